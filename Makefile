@@ -19,8 +19,10 @@ COMMANDS := $(wildcard cmd/*/)
 IMAGE    ?= docker
 # PLATFORM is what the image runs on: linux/amd64, linux/arm64, or both with a comma between them.
 PLATFORM ?= linux/$(shell $(GO) env GOARCH)
+# BASE_IMAGE replaces the base of the image katakv-redis, which is Alpine.
+BASE_IMAGE ?=
 
-.PHONY: build release package image kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
+.PHONY: build release package image redis-image image-context kubernetes check format vet lint test integration tidy race fuzz sim hunt mutants chaos moments promotions sentinel bank redis-suite compat bench bench-commands bench-json bench-search bench-apps bench-multi-key bench-peers bench-one-address bench-sentinel peer-servers bench-scale bench-after-load bench-beyond bench-collections bench-caches bench-churn tools figures clean
 
 ## build: one static binary a command, in bin/
 build:
@@ -36,13 +38,20 @@ package: build
 	rm -rf bin/release && deploy/release bin/katakv bin/release linux_$$($(GO) env GOARCH)
 
 ## image: the container image katakv, by IMAGE, for PLATFORM
-image:
+image: image-context
+	$(IMAGE) build --platform $(PLATFORM) --tag katakv --file deploy/container/Dockerfile bin/image
+
+## redis-image: the image katakv-redis, which replaces the official Redis and Valkey images
+redis-image: image-context
+	$(IMAGE) build --platform $(PLATFORM) --tag katakv-redis --file deploy/container/Dockerfile.redis \
+		$(if $(BASE_IMAGE),--build-arg BASE_IMAGE=$(BASE_IMAGE)) bin/image
+
+image-context:
 	rm -rf bin/image
 	set -e; for arch in $$(echo $(subst linux/,,$(PLATFORM)) | tr , ' '); do \
 		CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -trimpath -o bin/linux-$$arch/ ./cmd/katakv; \
 		deploy/stage-image bin/linux-$$arch/katakv bin/image $$arch; \
 	done
-	$(IMAGE) build --platform $(PLATFORM) --tag katakv --file deploy/container/Dockerfile bin/image
 
 ## kubernetes: test the Helm chart on a Kubernetes control plane, with pods as processes; needs root and micromamba
 kubernetes:

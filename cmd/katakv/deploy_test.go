@@ -78,7 +78,7 @@ func TestContainerVariables(t *testing.T) {
 			t.Fatal(err)
 		}
 		names := regexp.MustCompile(`\bKATAKV_[A-Z_]+`).FindAllString(string(data), -1)
-		if len(names) == 0 {
+		if len(names) == 0 && filepath.Ext(file) != ".sh" {
 			t.Errorf("%s sets nothing", file)
 		}
 		for _, name := range names {

@@ -1,0 +1,20 @@
+// Package privileges turns a server that a container has started as root into an unprivileged one.
+//
+// The server becomes user and group [ID], as in the official Redis images. Only its own data directory changes its
+// owner, so Redis's files beside it stay as they are.
+//
+// Compose files often leave root only some of its capabilities:
+//
+//	missing            consequence
+//	SETUID or SETGID   the process stays root, as Redis does
+//	CHOWN              the data directory is created after the drop, so its parent must be writable for the user
+//	DAC_OVERRIDE       root cannot read the user's files, so the drop must come first: see [Early]
+//
+// # Concurrency
+//
+// [Drop] changes all threads of the process, and possibly its working directory. Call it before other goroutines use
+// files.
+package privileges
+
+// ID is the user and group of the server. The official Redis and Valkey images use the same user.
+const ID = 999

@@ -1,0 +1,80 @@
+package privileges
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Possible reports whether the process is root and may become user [ID].
+func Possible() bool { return os.Geteuid() == 0 && has(unix.CAP_SETUID) && has(unix.CAP_SETGID) }
+
+// Early reports whether [Drop] must precede all use of Redis's directory dir. That is so if the directory belongs to
+// user [ID], and root may not override its permissions.
+func Early(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && Possible() && !has(unix.CAP_DAC_OVERRIDE) && info.Sys().(*syscall.Stat_t).Uid == ID
+}
+
+// Drop gives the data directory and the other files to user [ID] as far as it may, and becomes that user, without
+// supplementary groups and capabilities. It requires [Possible].
+//
+// It returns the path by which the user reaches the data directory. That is "." if the user may not search one of its
+// parents: Drop has then made it the working directory.
+func Drop(data string, files ...string) (string, error) {
+	if has(unix.CAP_CHOWN) {
+		if err := prepare(data, files); err != nil {
+			return "", err
+		}
+	}
+	dir, _ := os.Open(data) // if that fails, whoever creates or opens the directory next reports why
+	defer dir.Close()
+	if err := become(); err != nil {
+		return "", fmt.Errorf("switch to user %d: %w", ID, err)
+	}
+	if _, err := os.Stat(data); errors.Is(err, fs.ErrPermission) && dir.Chdir() == nil {
+		return ".", nil
+	}
+	return data, nil
+}
+
+// become changes the credentials of all threads.
+func become() error {
+	if has(unix.CAP_SETPCAP) {
+		for capability := uintptr(0); ; capability++ {
+			_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_CAPBSET_DROP, capability, 0)
+			if errno != 0 {
+				break // past the kernel's last capability
+			}
+		}
+	}
+	if err := syscall.Setgroups(nil); err != nil {
+		return err
+	}
+	if err := syscall.Setresgid(ID, ID, ID); err != nil {
+		return err
+	}
+	// This also clears the permitted, effective and ambient capabilities.
+	if err := syscall.Setresuid(ID, ID, ID); err != nil {
+		return err
+	}
+	// The rest only keeps another program from regaining privileges, and the server starts none. So errors are ignored:
+	// AllThreadsSyscall always fails in a build with cgo.
+	header, none := &unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, new([2]unix.CapUserData)
+	_, _, _ = syscall.AllThreadsSyscall(unix.SYS_CAPSET,
+		uintptr(unsafe.Pointer(header)), uintptr(unsafe.Pointer(none)), 0)
+	_, _, _ = syscall.AllThreadsSyscall6(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0, 0)
+	return nil
+}
+
+// has reports whether the process has an effective capability.
+func has(capability int) bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err == nil && sets[capability/32].Effective&(1<<(capability%32)) != 0
+}

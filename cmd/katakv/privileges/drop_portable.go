@@ -1,0 +1,12 @@
+//go:build !linux
+
+package privileges
+
+// Possible reports whether the process can become user [ID]. The container images exist only for Linux.
+func Possible() bool { return false }
+
+// Early reports whether [Drop] must precede all use of Redis's directory.
+func Early(string) bool { return false }
+
+// Drop does nothing on this platform.
+func Drop(data string, _ ...string) (string, error) { return data, nil }
