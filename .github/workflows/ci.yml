@@ -17,10 +17,11 @@ jobs:
     name: All checks on Linux
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    # .ci/run needs root on Debian 12. Its tests create loop devices, FUSE mounts and network namespaces.
+    # .ci/run needs root on Debian 12. Its tests create loop devices, FUSE mounts, network namespaces and containers.
+    # Podman can limit a container's memory only below the host's root control group.
     container:
       image: golang:1.26-bookworm
-      options: --privileged --init --volume /dev:/dev
+      options: --privileged --init --cgroupns=host --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
         with:

@@ -90,12 +90,38 @@ func defaultAddress(
 	if isOpen(ctx, serve.HTTP) {
 		return serve.HTTP
 	}
+	if address := configuredHTTPAddress(); address != "" && isOpen(ctx, address) {
+		return address
+	}
 	for _, node := range up {
 		if isOpen(ctx, port.In(node)) {
 			return port.In(node)
 		}
 	}
 	return port.In(serve)
+}
+
+// configuredHTTPAddress returns where to reach the HTTP port of a node that has this process's environment, or "" if
+// nothing configures that port.
+func configuredHTTPAddress() string {
+	const setting = "http-listen"
+	listen := os.Getenv(config.EnvName(setting))
+	if inImage() {
+		listen = cmp.Or(containerFlag(setting), listen)
+	}
+	if file := os.Getenv(config.EnvName(configVariable)); listen == "" && file != "" {
+		if cfg, err := config.NewValues().Load(file, os.LookupEnv); err == nil {
+			listen = cfg.Listen.HTTP
+		}
+	}
+	host, port, err := net.SplitHostPort(listen)
+	if err != nil {
+		return ""
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1" // Go's wildcard listeners accept IPv4, also for [::]
+	}
+	return net.JoinHostPort(host, port)
 }
 
 func isOpen(ctx context.Context, address string) bool {

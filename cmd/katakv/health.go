@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -16,7 +18,8 @@ func newHealthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check the liveness or readiness of a node",
-		Long: `Exit silently with code 0 if the node responds on its HTTP port.
+		Long: `Exit with code 0 if the node responds on its HTTP port. The only output is a warning if the node
+listens for remote clients but refuses them, because it has no password.
 
 With --ready, the node must also belong to a cluster and its replicas must have caught up. Readiness
 depends on other nodes, so do not restart a node because it is not ready. To check the whole
@@ -34,15 +37,22 @@ cluster, use 'katakv status'.`,
 			if ready {
 				path = "/readyz"
 			}
-			var answer struct{ Status string }
-			return adminapi.Fetch(ctx, node.address(), path, &answer)
+			if !cmd.Flags().Changed("addr") {
+				node.addr.given = cmp.Or(configuredHTTPAddress(), serveAddresses.HTTP)
+			}
+			var answer struct{ Warning string }
+			err := adminapi.Fetch(ctx, node.address(), path, &answer)
+			if answer.Warning != "" {
+				_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "katakv: warning: "+answer.Warning)
+			}
+			return err
 		},
 	}
 	node.add(cmd)
 	// The check is about one node: no other may answer in its place.
-	node.addr.given, node.addr.resolver.SameNode = serveAddresses.HTTP, true
-	addr := cmd.Flags().Lookup("addr")
-	addr.DefValue, addr.Usage = serveAddresses.HTTP, "any client port of the node"
+	node.addr.resolver.SameNode = true
+	cmd.Flags().Lookup("addr").Usage = "any client port of the node (default: $KATAKV_HTTP_LISTEN, else " +
+		serveAddresses.HTTP + ")"
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = healthTimeout.String()
 	node.timeout = healthTimeout

@@ -27,6 +27,7 @@ func main() {
 	if filepath.Base(os.Args[0]) == redisCLIName {
 		os.Exit(runRedisCLI(ctx, os.Args[1:], os.Stdout, os.Stderr))
 	}
+	keepRootRelativePaths(os.Args[1:])
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 

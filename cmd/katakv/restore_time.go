@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	_ "time/tzdata" // containers and minimal systems have no time zone files
 )
 
 // momentFormat is how commands show moments. parseMoment reads it.

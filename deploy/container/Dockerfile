@@ -9,8 +9,11 @@ COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --chown=65532:65532 data /data
 USER 65532:65532
 VOLUME /data
+# The only writable directory. Backups, exports, progress files and scratch directories go here by default.
+WORKDIR /data
 # Without cluster settings or a cluster's data, the node runs as with --single. Otherwise all ports listen on 0.0.0.0.
 ENV PATH=/usr/bin \
+    XDG_CACHE_HOME=/data \
     KATAKV_DATA=/data \
     KATAKV_IN_IMAGE=true
 EXPOSE 6379 7100 7200 7300 7400

@@ -68,6 +68,7 @@ func (k *kubelet) hosts() string {
 func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container) string {
 	dir := filepath.Join(k.dir, name)
 	files := map[string]string{"etc/hosts": k.hosts() + k.podIP(i) + " localhost\n", "etc/nsswitch.conf": "hosts: files\n"} // no DNS queries
+	must(k.t, os.MkdirAll(filepath.Join(dir, "data"), 0o755)) // the image's working directory
 	for _, m := range c.VolumeMounts {
 		if m.Name == k.nodes.Spec.VolumeClaimTemplates[0].Name {
 			must(k.t, os.MkdirAll(filepath.Join(dir, m.MountPath, "lost+found"), 0o755))
@@ -103,9 +104,11 @@ func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container
 	return dir
 }
 
+func (k *kubelet) dockerfile() []byte { return read(k.t, root+"/deploy/container/Dockerfile") }
+
 // environment returns the variables of the image, then those of the container in pod i.
 func (k *kubelet) environment(i int, c *core.Container) []string {
-	env := regexp.MustCompile(`KATAKV_\w+=\S+`).FindAllString(string(read(k.t, root+"/deploy/container/Dockerfile")), -1)
+	env := regexp.MustCompile(`(KATAKV|XDG)_\w+=\S+`).FindAllString(string(k.dockerfile()), -1)
 	for port, name := range []string{"PEER", "CLUSTER", "PLAIN", "HTTP"} { // the image would listen on all interfaces
 		env = append(env, fmt.Sprintf("KATAKV_%s_LISTEN=%s:%d", name, k.podIP(i), 7100+100*port))
 	}
@@ -131,7 +134,7 @@ func (k *kubelet) environment(i int, c *core.Container) []string {
 
 func (k *kubelet) command(ctx context.Context, name string, i int, pod *core.PodSpec, c core.Container) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/katakv", c.Args...)
-	cmd.Dir, cmd.Env = "/", k.environment(i, &c)
+	cmd.Dir, cmd.Env = string(regexp.MustCompile(`WORKDIR (\S+)`).FindSubmatch(k.dockerfile())[1]), k.environment(i, &c)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot: k.mount(name, i, pod, &c), Pdeathsig: syscall.SIGKILL,
 		Credential: &syscall.Credential{Uid: uint32(*pod.SecurityContext.RunAsUser), Gid: uint32(*pod.SecurityContext.RunAsGroup)},

@@ -179,6 +179,7 @@ func TestPodsMaintenance(t *testing.T) {
 	k.start(0, 1, 2, 3)
 	k.runJob()
 	k.exec(0, "put", "key", "stored")
+	k.exec(0, "backup", "backup-1") // the working directory is writable
 	k.exec(0, "drain", "n4", "--wait")
 	k.scale(3)
 	must(t, k.running[3].stop(syscall.SIGTERM))

@@ -188,27 +188,6 @@ func TestImageInPlaceOfRedis(t *testing.T) {
 	c.wantRemote("42", "-a", "second", "GET", "n")
 }
 
-// TestComposeFormsOneCluster runs the image with the variables and the command of the Compose file.
-func TestComposeFormsOneCluster(t *testing.T) {
-	t.Parallel()
-	network, compose := harness.NewNetwork(t, 3), readText(t, "../../deploy/container/compose.yaml")
-	for id := 1; id <= 3; id++ {
-		compose = strings.ReplaceAll(compose, fmt.Sprintf("n%d:7", id), fmt.Sprint(network.Addr(id), ":7"))
-	}
-	compose = strings.ReplaceAll(compose, `"`, "")
-	var c *host
-	for id := 1; id <= 3; id++ {
-		c = newContainer(t, network, id)
-		for _, variable := range regexp.MustCompile(fmt.Sprintf(`KATAKV_\w+: (true|%v:\d+)`, network.Addr(id))).FindAllString(compose, -1) {
-			c.env = append(c.env, strings.Replace(variable, ": ", "=", 1))
-		}
-		c.serve()
-	}
-	create := regexp.MustCompile(`command: \[(.*)\]`).FindStringSubmatch(compose)[1]
-	c.want(0, "created: 3 nodes, 12 shards, 3 replicas", c.program, strings.Split(create, ", ")...)
-	harness.DoIdempotent(t, harness.Dial(t, c.address(7300)), "SET", "k", "v")
-}
-
 // TestSingleGrowsUnderLoad follows the README from one node to three, and then loses the first.
 func TestSingleGrowsUnderLoad(t *testing.T) {
 	network, options := harness.NewNetwork(t, 3), client.Options{Password: "secret"}

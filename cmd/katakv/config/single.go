@@ -126,6 +126,14 @@ func (c *Config) peerPortOpen() bool {
 	return !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))
 }
 
+// Exposed reports whether a client port listens beyond loopback.
+func (c *Config) Exposed() bool {
+	return slices.ContainsFunc([]string{c.Listen.Plain, c.Listen.Cluster, c.Listen.HTTP}, func(address string) bool {
+		host, _, err := splitAddress(address)
+		return err == nil && !isLoopback(host)
+	})
+}
+
 func isLoopbackAddress(address string) bool {
 	host, _, _ := splitAddress(address) // validateAddresses reports errors
 	return isLoopback(host)

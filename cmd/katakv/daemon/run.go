@@ -81,6 +81,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
+		Exposed: cfg.Exposed(),
 	})
 
 	if err = startNode(ctx, n, cfg, logger); err != nil || ctx.Err() != nil {

@@ -139,6 +139,7 @@ func allowPost(serve http.HandlerFunc) http.HandlerFunc {
 type handler struct {
 	backend      Backend
 	authorizer   *authorizer
+	exposed      bool // Config.Exposed
 	requests     *requestMetrics
 	observer     *observer
 	recorder     recorder
@@ -167,13 +168,26 @@ func (h *handler) countPlanned(m *placement.Map, full []katakv.NodeID) int {
 
 // status is the body of /healthz and /readyz.
 type status struct {
-	Status string          `json:"status"`
-	Reason string          `json:"reason,omitempty"`
-	Detail adminapi.Detail `json:"detail,omitempty"`
+	Status  string          `json:"status"`
+	Reason  string          `json:"reason,omitempty"`
+	Detail  adminapi.Detail `json:"detail,omitempty"`
+	Warning string          `json:"warning,omitempty"`
+}
+
+// remoteWarning says why remote clients are refused, if the node listens for them. Otherwise it is empty.
+func (h *handler) remoteWarning() string {
+	if !h.exposed || !h.authorizer.protected || h.backend.Topology().Map == nil {
+		return ""
+	}
+	if user := h.authorizer.users().Default(); !user.NeedsNoPassword() || !user.HasFullKeyAccess() {
+		return ""
+	}
+	return "remote clients are refused (protected mode), because no password is set: set one, or set " +
+		"KATAKV_INSECURE_LISTEN=true in a trusted network"
 }
 
 func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, status{Status: "ok"})
+	writeJSON(w, http.StatusOK, status{Status: "ok", Warning: h.remoteWarning()})
 }
 
 func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
@@ -185,7 +199,7 @@ func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusServiceUnavailable, body)
 		return
 	}
-	writeJSON(w, http.StatusOK, status{Status: "ready"})
+	writeJSON(w, http.StatusOK, status{Status: "ready", Warning: h.remoteWarning()})
 }
 
 func (h *handler) node(w http.ResponseWriter, _ *http.Request) {

@@ -53,6 +53,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Protected refuses clients on other machines while the default user may do everything without a password.
 	Protected bool
+	// Exposed means that a client port listens beyond loopback. Health checks then warn about Protected.
+	Exposed bool
 	// Announce returns the value of discovery.Header for responses to /healthz; nil: there is no such header.
 	Announce func() string
 	// Vitals measures the node for /v1/history. One goroutine calls it, until Stop returns. If it is nil, the server
@@ -81,6 +83,7 @@ func New(config Config) *Server {
 	stopping := make(chan struct{})
 	unused := &idleConns{conns: map[net.Conn]struct{}{}}
 	h := newHandler(&authorizer{config.Backend, auth.New(config.Logger), config.Protected})
+	h.exposed = config.Exposed
 	return &Server{
 		handler:  h,
 		config:   config,
