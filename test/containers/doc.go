@@ -1,0 +1,10 @@
+// Package containers builds both container images from their Dockerfiles, and tests them under podman.
+//
+// No image is pulled. The base image is made from the machine's static busybox. A third image, with real Redis and
+// Valkey servers, stands in for the official ones. Podman keeps its storage in a temporary directory, and each container
+// gets a network namespace that the test has made.
+//
+// # Concurrency
+//
+// Tests run in parallel. They share the images, which the first test builds.
+package containers
