@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
@@ -19,18 +20,34 @@ func (u *User) ScriptRules() []byte {
 	if u.fullAccess {
 		return nil
 	}
-	return bytes.Join(append([][]byte{[]byte(u.Name())}, u.Record().Rules...), []byte("\n"))
+	return u.encodeRules(nil)
+}
+
+// ScriptRules is [User.ScriptRules] for scripts in which the renames apply. r may be nil.
+func (r *Renames) ScriptRules(user *User) []byte {
+	if r.Empty() {
+		return user.ScriptRules()
+	}
+	return user.encodeRules(r.scriptLines())
+}
+
+func (u *User) encodeRules(renames [][]byte) []byte {
+	return bytes.Join(slices.Concat([][]byte{[]byte(u.Name())}, u.Record().Rules, renames), []byte("\n"))
 }
 
 func scriptChecker(rules []byte) scripting.Authorizer {
 	lines := bytes.Split(rules, []byte("\n"))
-	user := Compile(&placement.User{Name: string(lines[0]), Rules: lines[1:]})
-	return func(spec *command.Spec, args [][]byte) *katakv.Error {
-		v := user.Check(spec, args)
-		if v.Reason == Allowed {
-			return nil
-		}
-		err := v.Error(user)
-		return katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
+	renames := new(Renames)
+	user := Compile(&placement.User{Name: string(lines[0]), Rules: slices.DeleteFunc(lines[1:], renames.addScriptLine)})
+	return scripting.Authorizer{
+		Translate: renames.Translate,
+		Check: func(spec *command.Spec, args [][]byte) *katakv.Error {
+			v := user.Check(spec, args)
+			if v.Reason == Allowed {
+				return renames.CheckIndirect(spec, args)
+			}
+			err := v.Error(user)
+			return katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
+		},
 	}
 }

@@ -32,6 +32,8 @@ type User struct {
 	fullKeyAccess bool
 	// fullAccess is fullKeyAccess and access to all channels.
 	fullAccess bool
+	// unrestrictedByRules is fullKeyAccess without regard to renamed commands.
+	unrestrictedByRules bool
 }
 
 // New returns a user without any permissions, who cannot sign in.
@@ -63,6 +65,7 @@ func Compile(record *placement.User) *User {
 func (u *User) cacheFullAccess() *User {
 	u.fullKeyAccess = slices.ContainsFunc(u.selectors, func(s selector) bool { return s.fullKeyAccess() })
 	u.fullAccess = slices.ContainsFunc(u.selectors, func(s selector) bool { return s.fullKeyAccess() && s.allChannels })
+	u.unrestrictedByRules = u.fullKeyAccess
 	return u
 }
 
@@ -88,6 +91,9 @@ func (u *User) Changed() katakv.Epoch { return u.record.Changed }
 
 // HasFullKeyAccess reports whether the user may run all commands on all keys.
 func (u *User) HasFullKeyAccess() bool { return u.fullKeyAccess }
+
+// Unrestricted is HasFullKeyAccess, but stays true if [Renames.Restrict] has taken commands from the user.
+func (u *User) Unrestricted() bool { return u.unrestrictedByRules }
 
 // HasFullAccess reports whether the user may also use all channels.
 func (u *User) HasFullAccess() bool { return u.fullAccess }
@@ -134,6 +140,16 @@ func (u *User) With(modifiers [][]byte) (*User, error) {
 		}
 	}
 	return next.cacheFullAccess(), nil
+}
+
+// ResetToAllChannels returns the rules with allchannels after each reset, as acl-pubsub-default allchannels requires.
+func ResetToAllChannels(modifiers [][]byte) (extended [][]byte) {
+	for _, m := range modifiers {
+		if extended = append(extended, m); bytes.EqualFold(m, []byte("reset")) {
+			extended = append(extended, []byte("allchannels"))
+		}
+	}
+	return extended
 }
 
 // redactModifier returns a rule for use in an error, without the password that it may contain.

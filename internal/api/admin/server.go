@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/base/invariant"
@@ -55,6 +56,8 @@ type Config struct {
 	Protected bool
 	// Exposed means that a client port listens beyond loopback. Health checks then warn about Protected.
 	Exposed bool
+	// Renames are the commands whose HTTP equivalents are denied; nil: none.
+	Renames *access.Renames
 	// Announce returns the value of discovery.Header for responses to /healthz; nil: there is no such header.
 	Announce func() string
 	// Vitals measures the node for /v1/history. One goroutine calls it, until Stop returns. If it is nil, the server
@@ -82,7 +85,9 @@ func New(config Config) *Server {
 		"admin: config is incomplete")
 	stopping := make(chan struct{})
 	unused := &idleConns{conns: map[net.Conn]struct{}{}}
-	h := newHandler(&authorizer{config.Backend, auth.New(config.Logger), config.Protected})
+	users := auth.New(config.Logger)
+	users.Renames = config.Renames
+	h := newHandler(&authorizer{config.Backend, users, config.Protected})
 	h.exposed = config.Exposed
 	return &Server{
 		handler:  h,

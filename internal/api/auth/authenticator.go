@@ -50,6 +50,9 @@ var (
 
 // Authenticator knows the users of the cluster map, and where wrong passwords came from.
 type Authenticator struct {
+	// Renames, unless nil, are the commands that no user may run. Set it before the first use.
+	Renames *access.Renames
+
 	logger *slog.Logger
 	users  atomic.Pointer[Users]
 	// compiling is held while the users of a new map are built: all clients ask for them at the same time.
@@ -95,7 +98,7 @@ func (a *Authenticator) Users(m *placement.Map) *Users {
 	if known = a.users.Load(); known != nil && known.clusterMap == m {
 		return known
 	}
-	next := newUsers(m, known)
+	next := newUsers(m, known, a.Renames)
 	if known == nil || known.clusterMap == nil || m != nil && m.Epoch >= known.clusterMap.Epoch {
 		a.users.Store(next)
 	}

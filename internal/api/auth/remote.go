@@ -18,7 +18,7 @@ var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
 //
 // The caller asks only for clients that [IsRemote], and only on ports that are protected in this way.
 func (a *Authenticator) DeniesRemote(user *access.User, address string) bool {
-	if !user.NeedsNoPassword() || !user.HasFullKeyAccess() {
+	if !user.NeedsNoPassword() || !user.Unrestricted() {
 		return false
 	}
 	if !a.loggedRemote.Swap(true) {

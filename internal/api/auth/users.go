@@ -17,10 +17,10 @@ type Users struct {
 }
 
 // newUsers returns the users of a map. It reuses those of before that have not changed since.
-func newUsers(m *placement.Map, before *Users) *Users {
+func newUsers(m *placement.Map, before *Users, renames *access.Renames) *Users {
 	u := &Users{clusterMap: m, byName: make(map[string]*access.User)}
 	if m == nil || m.User(katakv.DefaultUser) == nil {
-		u.add(access.Default())
+		u.add(renames.Restrict(access.Default()))
 	}
 	if m != nil {
 		for i := range m.Users {
@@ -31,7 +31,7 @@ func newUsers(m *placement.Map, before *Users) *Users {
 					continue
 				}
 			}
-			u.add(access.Compile(record))
+			u.add(renames.Restrict(access.Compile(record)))
 		}
 	}
 	slices.SortFunc(u.all, func(a, b *access.User) int { return strings.Compare(a.Name(), b.Name()) })

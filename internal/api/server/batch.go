@@ -118,12 +118,12 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			}
 			return err
 		}
-		spec, refusal := command.Resolve(args)
+		spec, refusal := c.resolve(args)
 		if c.db.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
 			spec, args, refusal = c.db.parseIn(args)
 		}
 		switch {
-		case refusal != nil && isExec(args):
+		case refusal != nil && isExec(args) && len(args) > 1:
 			w.control, w.controlArgs = execSpec, args
 			return nil
 		case refusal != nil:

@@ -144,6 +144,7 @@ func (c *clientStatus) flags(s *connInfo) (flags string) {
 		{c.push.Tracking().Broken(), "R"},
 		{c.push.Tracking().Broadcast(), "B"},
 		{s.readOnly, "r"},
+		{isUnix(c.net.Conn.Conn), "U"},
 	} {
 		if f.set {
 			flags += f.letter

@@ -120,6 +120,8 @@ type Config struct {
 	Activity *activity.Hub
 	// Search executes the FT.* commands for all ports of a node; nil: they are refused.
 	Search *ft.Service
+	// Directives is nil unless the node runs as `katakv redis-server`.
+	Directives *Directives
 
 	// The following have defaults, used when they are zero.
 	MaxConnections int
@@ -145,10 +147,16 @@ type Config struct {
 // connectionsFor returns how many clients a process accepts that may open this many files. If the limit is too low even
 // for the node itself, a few are accepted, so that an operator can look at it.
 func connectionsFor(files int) int {
-	const few = 16
-	own := max(ownFiles, int(ownFilesShare*float64(files)))
-	return min(max(files-own, few), DefaultMaxConnections)
+	return min(mostConnections(files), DefaultMaxConnections)
 }
+
+func mostConnections(files int) int {
+	const few = 16
+	return max(files-max(ownFiles, int(ownFilesShare*float64(files))), few)
+}
+
+// MostConnections returns the highest MaxConnections that the process's limit on open files allows.
+func MostConnections() int { return mostConnections(disk.MaxOpenFiles()) }
 
 // withDefaults replaces zero values by defaults.
 func (c Config) withDefaults() Config {

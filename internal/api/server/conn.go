@@ -77,8 +77,8 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.push = s.pubsub.NewClient(c.net.Conn)
 	c.status = clientStatus{opened: s.config.Now(), net: c.net, push: c.push, allBlocked: &s.blocked}
 	c.replies = replyShare{ctx: s.ctx, budget: s.unread, status: &c.status}
-	c.db.clustered = s.clustered()
-	c.remote = s.config.Protected && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
+	c.db.clustered, c.db.count, c.identity.renames = s.clustered(), s.databases(), s.renames
+	c.remote = s.config.Protected && !isUnix(nc) && auth.IsRemote(nc.RemoteAddr().String(), nc.LocalAddr().String())
 	c.identity.restricted = c.remote // until there is a map
 	c.parser = resp.NewParser(c.parserLimits())
 	c.dice = activity.Dice(c.status.opened.UnixNano())
@@ -267,6 +267,9 @@ func (c *conn) useSettings(topology *router.Topology) {
 	if topology.Map != nil {
 		c.db.zero = c.server.DefaultDatabase(topology.Map)
 		limits.MaxValueBytes = cmp.Or(topology.Map.Settings.MaxValueBytes, limits.MaxValueBytes)
+	}
+	if d := c.server.config.Directives; d != nil {
+		limits.MaxValueBytes = min(limits.MaxValueBytes, d.MaxBulkBytes)
 	}
 	if limits != c.limits {
 		c.limits = limits

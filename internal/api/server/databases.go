@@ -14,6 +14,7 @@ import (
 // databaseChoice is the database that a connection uses.
 type databaseChoice struct {
 	clustered bool  // the cluster port has only database 0
+	count     int   // see Server.databases
 	zero      uint8 // see Server.DefaultDatabase
 	selected  uint8 // by SELECT
 	override  databaseOverride
@@ -61,7 +62,7 @@ func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv
 		return 0, err
 	case n != 0 && d.clustered:
 		return 0, errSelectClustered
-	case !command.DatabaseExists(n):
+	case !command.DatabaseExists(n) || int(n) >= d.count:
 		return 0, command.ErrNoDatabase
 	}
 	return uint8(n), nil
@@ -127,6 +128,9 @@ func (s *Server) countedParts(t *router.Topology) (parts []activity.Part) {
 func (s *Server) databases() int {
 	if s.clustered() {
 		return 1
+	}
+	if d := s.config.Directives; d != nil {
+		return d.Databases
 	}
 	return slot.Single
 }

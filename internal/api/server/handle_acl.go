@@ -35,7 +35,7 @@ func (r *request) latestUsers() *auth.Users {
 
 // aclSetUser is ACL SETUSER username [rule ...].
 func (r *request) aclSetUser() {
-	if err := r.changeUsers(auth.SetUser(string(r.Args[2]), r.Args[3:])); err != nil {
+	if err := r.changeUsers(r.server.setUser(string(r.Args[2]), r.Args[3:])); err != nil {
 		r.Error(err)
 		return
 	}

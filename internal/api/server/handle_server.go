@@ -74,7 +74,7 @@ func onClusterPort(answer func(*request)) func(*request) {
 			return
 		}
 		message := "This instance has cluster support disabled"
-		if self := r.Topology.Node(r.Topology.Self); self != nil {
+		if self := r.Topology.Node(r.Topology.Self); self != nil && self.Addresses.Cluster != "" {
 			message += ": this is the plain port, the cluster port is " + self.Addresses.Cluster
 		}
 		r.Fail(message)

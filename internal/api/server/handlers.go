@@ -115,6 +115,11 @@ var handlerNames = map[string]func(*request){
 	"acl|cat":     (*request).aclCat,
 	"acl|genpass": (*request).aclGenPass,
 	"acl|dryrun":  (*request).aclDryRun,
+
+	// These are refused except under `katakv redis-server`; see conn.resolve.
+	"acl|load": (*request).aclLoad,
+	"acl|save": (*request).aclSave,
+	"shutdown": (*request).shutdown,
 }
 
 // handlers is handlerNames by spec. Commands without a handler are data commands.

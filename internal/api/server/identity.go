@@ -20,6 +20,8 @@ type identity struct {
 	user *access.User
 	// restricted says that some commands or keys are forbidden. If not, commands are not checked at all.
 	restricted bool
+	// renames are the server's, or nil.
+	renames *access.Renames
 }
 
 // Limits for clients that have not signed in: enough to do so, and little memory for each.
@@ -50,9 +52,9 @@ func (i *identity) permits(spec *command.Spec, args [][]byte) bool {
 // scriptRules returns the user's access rules for the scripts of an operation. It returns nil if there are no scripts,
 // or if the user may do everything.
 func (i *identity) scriptRules(op *command.Operation) (rules []byte) {
-	if i.restricted && i.user != nil && op.Spec != nil {
+	if (i.restricted || i.renames != nil) && i.user != nil && op.Spec != nil {
 		asked := *op // copied, so that only operations with scripts are allocated on the heap
-		txn.EachScript(&asked, func(*command.Operation) { rules = i.user.ScriptRules() })
+		txn.EachScript(&asked, func(*command.Operation) { rules = i.renames.ScriptRules(i.user) })
 	}
 	return rules
 }

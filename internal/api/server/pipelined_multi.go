@@ -53,7 +53,7 @@ func (c *conn) nextMayPublish() bool {
 	if args == nil {
 		return c.parser.Pending()
 	}
-	spec, refusal := command.Resolve(args)
+	spec, refusal := c.resolve(args)
 	return refusal != nil || spec.Flags.Has(command.SpecScript) || spec.Group == command.GroupKata
 }
 
@@ -65,7 +65,7 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 		if args == nil {
 			break
 		}
-		spec, refusal := command.Resolve(args)
+		spec, refusal := c.resolve(args)
 		if refusal != nil || !c.identity.permits(spec, args) {
 			break
 		}

@@ -43,6 +43,8 @@ func (s *Server) httpAnswer(topology *router.Topology) []byte {
 	text := "this port speaks the Redis protocol; HTTP is on another port of this node"
 	if self := topology.Node(topology.Self); self != nil && self.Addresses.HTTP != "" {
 		text = "this port speaks the Redis protocol; HTTP is at http://" + self.Addresses.HTTP
+	} else if s.config.Directives != nil {
+		text = "this port speaks the Redis protocol; set KATAKV_HTTP_LISTEN to open an HTTP port"
 	}
 	text += "\n"
 	announcement := ""

@@ -72,7 +72,7 @@ func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 			return calls[:i]
 		}
 		if !user.HasFullAccess() {
-			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = user.ScriptRules() })
+			txn.EachScript(op, func(*command.Operation) { op.ScriptRules = c.server.renames.ScriptRules(user) })
 		}
 	}
 	return calls

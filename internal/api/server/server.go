@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/control"
@@ -50,6 +51,11 @@ type Server struct {
 		full bool
 	}
 
+	// renames is nil unless commands are renamed. protectedMode is Redis's protected-mode; see Directives.
+	renames       *access.Renames
+	protectedMode atomic.Bool
+	idle          idleTimeout
+
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
 	blocked atomic.Int64
@@ -81,11 +87,14 @@ func New(config Config) *Server {
 		Keys: config.Activity.NewKeyspace(s.countedParts), Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
 	})
-	s.parameters = parameters.New(parameters.Config{
+	s.idle.changed = make(chan struct{}, 1)
+	table := parameters.Config{
 		Context: s.ctx, Backend: config.Backend, Auth: s.auth, Recorder: s.recorder, LogLevel: config.LogLevel,
 		Clustered: s.clustered(), TCPPort: port, Databases: s.databases(), MaxConnections: config.MaxConnections,
-		MaxValueBytes: config.Limits.MaxValueBytes,
-	})
+		MaxValueBytes: config.Limits.MaxValueBytes, IdleTimeout: &s.idle,
+	}
+	s.useDirectives(&table)
+	s.parameters = parameters.New(table)
 	s.pubsub = &pubsub.Port{
 		Context: s.ctx, Group: &s.group, Backend: config.Backend, Auth: s.auth, Logger: config.Logger,
 		Activity: config.Activity, Scope: s.scope(), WriteTimeout: config.WriteTimeout,
@@ -99,6 +108,7 @@ func (s *Server) Start() {
 	s.config.Logger.Info("redis port open", "address", s.Addr().String(), "mode", s.modeName(),
 		"maxclients", s.config.MaxConnections)
 	s.group.Go(s.acceptLoop)
+	s.group.Go(s.closeIdleLoop)
 }
 
 // Addr returns the listener's address.
@@ -124,6 +134,7 @@ func (s *Server) ConnectionLimit() (open *atomic.Int64, limit int) {
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		s.stopping.Store(true)
+		s.idle.wake()
 		if err := s.config.Listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			s.config.Logger.Warn("close listener", "error", err)
 		}
@@ -181,6 +192,11 @@ const tooManyText = "-ERR max number of clients reached\r\n"
 
 // accept starts serving a connection, or refuses it.
 func (s *Server) accept(nc net.Conn) {
+	if s.deniesRemote(nc) {
+		s.recorder.CountRefused()
+		s.group.Go(func() { Refuse(nc, DeniedText) })
+		return
+	}
 	c := newConn(s, nc)
 	if s.add(c) {
 		if s.stopping.Load() {
@@ -228,9 +244,12 @@ func (s *Server) logFull() {
 	s.mu.full = true
 	s.mu.Unlock()
 	if !logged {
-		s.config.Logger.Warn(fmt.Sprintf("too many clients: refusing new connections; "+
-			"raise the open file limit (ulimit -n) to allow up to %d",
-			DefaultMaxConnections), "address", s.Addr().String(), "maxclients", s.config.MaxConnections)
+		advice := fmt.Sprintf("raise the open file limit (ulimit -n) to allow up to %d", DefaultMaxConnections)
+		if s.config.Directives != nil {
+			advice = "raise maxclients, and the open file limit (ulimit -n) if necessary"
+		}
+		s.config.Logger.Warn("too many clients: refusing new connections; "+advice,
+			"address", s.Addr().String(), "maxclients", s.config.MaxConnections)
 	}
 }
 

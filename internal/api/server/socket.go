@@ -16,6 +16,34 @@ import (
 // clientSocket is the socket of a connection, with the queries and options that need its file descriptor.
 type clientSocket struct{ *socket.Conn }
 
+func isUnix(nc net.Conn) bool {
+	_, is := nc.(*net.UnixConn)
+	return is
+}
+
+// LocalAddr returns "PATH:0" for a Unix socket, as Redis does: tools split the addresses in CLIENT LIST at a colon.
+func (s clientSocket) LocalAddr() net.Addr {
+	if isUnix(s.Conn.Conn) {
+		return &net.UnixAddr{Net: "unix", Name: s.Conn.LocalAddr().String() + ":0"}
+	}
+	return s.Conn.LocalAddr()
+}
+
+// RemoteAddr is LocalAddr for a Unix socket, whose clients have no address.
+func (s clientSocket) RemoteAddr() net.Addr {
+	if isUnix(s.Conn.Conn) {
+		return s.LocalAddr()
+	}
+	return s.Conn.RemoteAddr()
+}
+
+// unixPeerClosed is peerClosed for a Unix socket.
+func unixPeerClosed(fd int) bool {
+	polled := []unix.PollFd{{Fd: int32(fd), Events: pollHangup}}
+	n, _ := unix.Poll(polled, 0) // never blocks; negative after an error
+	return n > 0 && polled[0].Revents&(pollHangup|unix.POLLHUP|unix.POLLERR) != 0
+}
+
 // raw returns the TCP socket, also if TLS is used. It returns nil and no error for other kinds of connections.
 func (s clientSocket) raw() (syscall.RawConn, error) {
 	under := s.Conn.Conn
@@ -37,7 +65,11 @@ func (s clientSocket) control(f func(fd uintptr)) (closed bool) {
 // Gone reports whether the client has closed the connection, even if unread commands from it are left. As in Redis, a
 // client that closes only its sending side counts as gone. It implements [router.Client].
 func (s clientSocket) Gone() (gone bool) {
-	closed := s.control(func(fd uintptr) { gone = peerClosed(int(fd)) })
+	check := peerClosed
+	if isUnix(s.Conn.Conn) {
+		check = unixPeerClosed
+	}
+	closed := s.control(func(fd uintptr) { gone = check(int(fd)) })
 	return closed || gone
 }
 

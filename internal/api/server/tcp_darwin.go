@@ -9,6 +9,9 @@ import (
 // tcpEstablished is the kernel's state of a connection that neither side has closed (TCPS_ESTABLISHED).
 const tcpEstablished = 4
 
+// pollHangup is the poll event for a peer that has closed its sending side.
+const pollHangup = unix.POLLHUP
+
 // peerClosed reports whether the other side has closed or reset a connection, even if unread bytes are left.
 func peerClosed(fd int) bool {
 	info, err := unix.GetsockoptTCPConnectionInfo(fd, unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)

@@ -30,6 +30,7 @@ type Files struct {
 // Keeper holds the certificate, key and authority of a node, and reads them again after a change.
 type Keeper struct {
 	files   Files
+	server  *ServerOptions // nil for a node's certificate
 	log     *slog.Logger
 	current atomic.Pointer[material]
 
@@ -53,7 +54,10 @@ type material struct {
 
 // Open reads the files, for a node or for a program that connects to nodes. The error names the files.
 func Open(files Files, log *slog.Logger) (*Keeper, error) {
-	k := &Keeper{files: files, log: log}
+	return open(&Keeper{files: files, log: log})
+}
+
+func open(k *Keeper) (*Keeper, error) {
 	m, sum, err := k.load()
 	if err != nil {
 		return nil, err
@@ -111,7 +115,11 @@ func (k *Keeper) warnOfExpiry() {
 func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	var parts [3][]byte
 	for i, path := range []string{k.files.Cert, k.files.Key, k.files.CA} {
-		data, failed := textfile.Read(path)
+		read := textfile.Read
+		if i == len(parts)-1 && k.server != nil {
+			read = k.server.readCAs
+		}
+		data, failed := read(path)
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("TLS: %w", failed))
 			data = []byte(failed.Error())
@@ -122,7 +130,11 @@ func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	if err != nil {
 		return nil, sum, err
 	}
-	m, err = parse(parts[0], parts[1], parts[2])
+	if k.server != nil {
+		m, err = k.server.parse(parts[0], parts[1], parts[2])
+	} else {
+		m, err = parse(parts[0], parts[1], parts[2])
+	}
 	if err != nil {
 		err = fmt.Errorf("TLS files %s, %s and %s: %w", k.files.Cert, k.files.Key, k.files.CA, err)
 	}

@@ -61,8 +61,8 @@ func (c *Conn) setTransport(nc net.Conn) {
 	switch nc := nc.(type) {
 	case *TLS:
 		c.transport.Store(&transport{tls: nc})
-	case *net.TCPConn:
-		if reader, writer := newDirectPair(nc); reader != nil {
+	case *net.TCPConn, *net.UnixConn:
+		if reader, writer := newDirectPair(nc.(syscall.Conn)); reader != nil {
 			c.transport.Store(&transport{reader: reader, writer: writer})
 		}
 	}
@@ -155,9 +155,9 @@ type direct struct {
 	errno unix.Errno
 }
 
-// newDirectPair returns a reader and a writer for a TCP socket, or nil for both.
-func newDirectPair(tcp *net.TCPConn) (reader, writer *direct) {
-	raw, err := tcp.SyscallConn()
+// newDirectPair returns a reader and a writer for a stream socket, or nil for both.
+func newDirectPair(stream syscall.Conn) (reader, writer *direct) {
+	raw, err := stream.SyscallConn()
 	if err != nil {
 		return nil, nil
 	}

@@ -140,7 +140,7 @@ func ResolveInternal(args [][]byte) (*Spec, *katakv.Error) {
 func Resolve(args [][]byte) (*Spec, *katakv.Error) {
 	s, ok := Lookup(args[0])
 	if !ok {
-		return nil, unknownCommand(args)
+		return nil, UnknownCommand(args)
 	}
 	if err := s.CheckArity(args); err != nil {
 		return nil, err
@@ -159,8 +159,8 @@ func Resolve(args [][]byte) (*Spec, *katakv.Error) {
 	return sub, sub.CheckArity(args)
 }
 
-// unknownCommand returns the error for a command that does not exist, in Redis's words because clients match on them.
-func unknownCommand(args [][]byte) *katakv.Error {
+// UnknownCommand returns the error for a command that does not exist, in Redis's words because clients match on them.
+func UnknownCommand(args [][]byte) *katakv.Error {
 	if why, known := UnsupportedReason(args[0]); known {
 		return syntax.Invalidf("unknown command '%s': %s", syntax.Printable(args[0]), why)
 	}

@@ -202,6 +202,7 @@ var Packages = map[string]Rule{
 	"internal/api/adminapi": {Goroutines: true},
 	"internal/api/admin":    {Goroutines: true},
 	"internal/api/server":   {Goroutines: true},
+	"internal/api/loading":  {Goroutines: true},
 
 	"internal/api/events":    {Pure: true},
 	"internal/api/problems":  {Pure: true},
@@ -274,6 +275,7 @@ var osOwners = []string{
 	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
 	"cmd/katakv/privileges",
+	"cmd/katakv/redisconf",
 }
 
 // kernelOwners make system calls, but use no processes or files. The clock reads CLOCK_BOOTTIME, the admin interface
@@ -340,6 +342,7 @@ var Owners = []Owner{
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
 		"internal/base/freeport", "internal/api/server/control", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 		"cmd/katakv/rediscli",
+		"internal/api/loading", "cmd/katakv/config",
 	}},
 	{"net/http", []string{
 		"examples/cdc", "cmd/katakv/kubernetes",

@@ -111,7 +111,7 @@ func setEviction(c *change, value string) (wrong string) {
 func maxMemory(s scope) string { return formatInt(s.limit().MaxBytes) }
 
 func setMaxMemory(c *change, value string) (wrong string) {
-	n, ok := parseMemory(value)
+	n, ok := ParseMemory(value)
 	if !ok {
 		return "argument must be a memory value"
 	}
@@ -132,8 +132,8 @@ var memoryUnits = []memoryUnit{
 	{"gb", 1 << 30}, {"mb", 1 << 20}, {"kb", 1 << 10}, {"g", 1e9}, {"m", 1e6}, {"k", 1e3}, {"b", 1}, {"", 1},
 }
 
-// parseMemory reads a number of bytes, perhaps with a unit such as mb.
-func parseMemory(value string) (int64, bool) {
+// ParseMemory reads a number of bytes, perhaps with a unit such as mb.
+func ParseMemory(value string) (int64, bool) {
 	value = strings.ToLower(value)
 	at := slices.IndexFunc(memoryUnits, func(u memoryUnit) bool { return strings.HasSuffix(value, u.suffix) })
 	unit := memoryUnits[at]

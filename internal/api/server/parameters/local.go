@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,12 +16,12 @@ import (
 )
 
 const (
-	// maxLogEntries bounds a command log: with the largest arguments this many take 50 MiB.
-	maxLogEntries = 10_000
+	// MaxLogEntries bounds a command log: with the largest arguments this many take 50 MiB.
+	MaxLogEntries = 10_000
 	// maxLogThreshold and maxSpikeThreshold prevent overflows.
 	maxLogThreshold, maxSpikeThreshold = 1 << 53, 24 * time.Hour
-	// maxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 200 bytes a key.
-	maxTrackedKeys = 100_000_000
+	// MaxTrackedKeys bounds the table of CLIENT TRACKING, which takes some 200 bytes a key.
+	MaxTrackedKeys = 100_000_000
 	// maxPercentiles bounds the length of a line of INFO.
 	maxPercentiles = 64
 )
@@ -33,20 +34,21 @@ func (c *Config) localParameters() []parameter {
 	var trackedKeys atomic.Int64
 	trackedKeys.Store(tracking.MaxKeys)
 	return []parameter{
+		variable("timeout", c.IdleTimeout.Seconds, c.IdleTimeout.SetSeconds, formatInt, parseRange(0, math.MaxInt32)),
 		number("slowlog-log-slower-than", -1, maxLogThreshold, &slow.Threshold),
 		number("commandlog-execution-slower-than", -1, maxLogThreshold, &slow.Threshold),
 		number("commandlog-request-larger-than", -1, maxLogThreshold, &request.Threshold),
 		number("commandlog-reply-larger-than", -1, maxLogThreshold, &reply.Threshold),
-		number("slowlog-max-len", 0, maxLogEntries, &slow.MaxEntries),
-		number("commandlog-slow-execution-max-len", 0, maxLogEntries, &slow.MaxEntries),
-		number("commandlog-large-request-max-len", 0, maxLogEntries, &request.MaxEntries),
-		number("commandlog-large-reply-max-len", 0, maxLogEntries, &reply.MaxEntries),
+		number("slowlog-max-len", 0, MaxLogEntries, &slow.MaxEntries),
+		number("commandlog-slow-execution-max-len", 0, MaxLogEntries, &slow.MaxEntries),
+		number("commandlog-large-request-max-len", 0, MaxLogEntries, &request.MaxEntries),
+		number("commandlog-large-reply-max-len", 0, MaxLogEntries, &reply.MaxEntries),
 		number("latency-monitor-threshold", 0, maxSpikeThreshold.Milliseconds(), &m.SpikeMillis),
 		variable("latency-tracking", m.TrackLatency.Load, m.TrackLatency.Store, yesNo, parseYesNo),
 		variable("latency-tracking-info-percentiles", m.Percentiles.Load, m.Percentiles.Store,
 			formatPercentiles, parsePercentiles),
 		// The ports of a node share these two.
-		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, parseLogLevel),
+		variable("loglevel", c.LogLevel.Level, c.LogLevel.Set, formatLogLevel, ParseLogLevel),
 		variable("tracking-table-max-keys", trackedKeys.Load, func(n int64) {
 			trackedKeys.Store(n)
 			c.Backend.Tracking().SetMaxKeys(int(n))
@@ -59,18 +61,22 @@ func (c *Config) fixedParameters() []parameter {
 	fixed := func(name, value, howToChange string) parameter {
 		return parameter{name: name, get: func(scope) string { return value }, howToChange: howToChange}
 	}
-	return []parameter{
+	all := []parameter{
 		fixed("appendfsync", "always", "every acknowledged write is on the disks of a majority"),
 		fixed("appendonly", "yes", "every acknowledged write is on the disks of a majority"),
 		fixed("save", "", "every acknowledged write is on disk already"),
 		fixed("tcp-keepalive", "15", "it is fixed"),
-		fixed("timeout", "0", "idle connections are never closed"),
 		fixed("databases", strconv.Itoa(c.Databases), "the number of databases is fixed"),
 		fixed("cluster-enabled", yesNo(c.Clustered), "a node has a cluster port and a plain port"),
 		fixed("maxclients", strconv.Itoa(c.MaxConnections),
 			"it is derived from the open file limit: raise ulimit -n"),
 		fixed("port", strconv.Itoa(c.TCPPort), "start the node with another --cluster-listen or --plain-listen"),
 	}
+	for name, value := range c.Directives {
+		all = slices.DeleteFunc(all, func(p parameter) bool { return p.name == name })
+		all = append(all, fixed(name, value, "change the configuration and restart"))
+	}
+	return all
 }
 
 // variable returns a parameter whose value is in the node's memory.
@@ -89,7 +95,11 @@ func variable[T any](
 
 // number returns a parameter whose values are numbers from least to most.
 func number(name string, least, most int64, at *atomic.Int64) parameter {
-	return variable(name, at.Load, at.Store, formatInt, func(value string) (n int64, wrong string) {
+	return variable(name, at.Load, at.Store, formatInt, parseRange(least, most))
+}
+
+func parseRange(least, most int64) func(value string) (n int64, wrong string) {
+	return func(value string) (n int64, wrong string) {
 		n, ok := syntax.ParseInt([]byte(value))
 		if !ok {
 			wrong = "argument couldn't be parsed into an integer"
@@ -97,16 +107,16 @@ func number(name string, least, most int64, at *atomic.Int64) parameter {
 			wrong = fmt.Sprintf("argument must be between %d and %d inclusive", least, most)
 		}
 		return n, wrong
-	})
+	}
 }
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 func parseTrackedKeys(value string) (n int64, wrong string) {
-	if n, ok := syntax.ParseInt([]byte(value)); ok && n >= 1 && n <= maxTrackedKeys {
+	if n, ok := syntax.ParseInt([]byte(value)); ok && n >= 1 && n <= MaxTrackedKeys {
 		return n, ""
 	}
-	return 0, fmt.Sprintf("argument must be between 1 and %d inclusive", maxTrackedKeys)
+	return 0, fmt.Sprintf("argument must be between 1 and %d inclusive", MaxTrackedKeys)
 }
 
 func yesNo(yes bool) string {
@@ -168,7 +178,8 @@ func formatLogLevel(level slog.Level) string {
 	return level.String()
 }
 
-func parseLogLevel(value string) (_ slog.Level, wrong string) {
+// ParseLogLevel returns the level with one of Redis's names, or why there is none.
+func ParseLogLevel(value string) (_ slog.Level, wrong string) {
 	for _, l := range logLevels {
 		if strings.EqualFold(value, l.name) {
 			return l.level, ""

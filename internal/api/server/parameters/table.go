@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/server/control"
@@ -26,6 +27,21 @@ type Config struct {
 
 	Clustered                                         bool
 	TCPPort, Databases, MaxConnections, MaxValueBytes int
+	IdleTimeout                                       IdleTimeout
+
+	// The following are set only under `katakv redis-server`.
+
+	// SharedMaxMemory makes maxmemory and its policy cover all databases.
+	SharedMaxMemory bool
+	ProtectedMode   *atomic.Bool
+	// Directives are reported by CONFIG GET, and cannot be changed.
+	Directives map[string]string
+}
+
+// IdleTimeout is the time after which the port closes an idle connection. Zero seconds mean never.
+type IdleTimeout interface {
+	Seconds() int64
+	SetSeconds(seconds int64)
 }
 
 // Backend is the node as CONFIG uses it.
@@ -70,6 +86,9 @@ type change struct {
 // New returns the parameters of a port, with their defaults.
 func New(c Config) *Table {
 	all := slices.Concat(c.localParameters(), c.fixedParameters(), c.clusterParameters(), encodingParameters())
+	if mode := c.ProtectedMode; mode != nil {
+		all = append(all, variable("protected-mode", mode.Load, mode.Store, yesNo, parseYesNo))
+	}
 	slices.SortFunc(all, func(a, b parameter) int { return strings.Compare(a.name, b.name) })
 	return &Table{c, all}
 }
@@ -116,13 +135,11 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 	set := make(map[string]bool)
 	for i := 0; i < len(args); i += 2 {
 		name, value := strings.ToLower(string(args[i])), string(args[i+1])
-		at, known := slices.BinarySearchFunc(t.all, name,
-			func(p parameter, name string) int { return strings.Compare(p.name, name) })
-		if !known {
+		p, wrong := t.find(name), ""
+		if p == nil {
 			r.Fail("Unknown option or number of arguments for CONFIG SET - '" + control.Printable(args[i]) + "'")
 			return
 		}
-		p, wrong := &t.all[at], ""
 		switch {
 		case set[name]:
 			wrong = "duplicate parameter"
@@ -139,10 +156,28 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 		}
 		set[name] = true
 	}
-	// Only the change of the cluster map can fail, so it goes first.
-	if err := t.commit(&c, by); err != nil {
+	if err := t.apply(&c, by); err != nil {
 		r.Error(err)
 		return
+	}
+	r.OK()
+}
+
+// find returns the parameter with a name in lower case, or nil.
+func (t *Table) find(name string) *parameter {
+	at, known := slices.BinarySearchFunc(t.all, name,
+		func(p parameter, name string) int { return strings.Compare(p.name, name) })
+	if !known {
+		return nil
+	}
+	return &t.all[at]
+}
+
+// apply makes a change take effect, or none of it.
+func (t *Table) apply(c *change, by []any) error {
+	// Only the change of the cluster map can fail, so it goes first.
+	if err := t.commit(c, by); err != nil {
+		return err
 	}
 	for _, apply := range c.local {
 		apply()
@@ -151,7 +186,7 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 		log := &t.config.Recorder.Logs[kind]
 		log.Trim(log.MaxEntries.Load())
 	}
-	r.OK()
+	return nil
 }
 
 // commit changes the cluster map, and returns once every reachable node enforces the change.

@@ -63,9 +63,8 @@ func configSpecs() []*command.Spec {
 		command.ServerSpec("resetstat", 2, observing, "", "2.0.0", "O(1)", "Resets this port's counters in INFO"),
 		{
 			Name: "rewrite", Arity: 2,
-			Refusal: "what CONFIG SET changes for the cluster is kept without it, and what it changes for a port " +
-				"must be set after each start; a node's own settings are flags, variables or a file: see " +
-				"`katakv serve --help`",
+			Refusal: "configuration files are never written; under `katakv serve` the cluster's parameters " +
+				"persist without it, and all others must be set at each start",
 		},
 	}
 }

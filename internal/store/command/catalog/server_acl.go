@@ -4,7 +4,7 @@ import "github.com/katakv/katakv/internal/store/command"
 
 // aclSpecs are the subcommands of ACL.
 func aclSpecs() []*command.Spec {
-	const file = "users belong to the cluster, which keeps them: there is no file"
+	const file = "only `katakv redis-server` with an aclfile has a file of users; otherwise the cluster stores them"
 	return []*command.Spec{
 		command.ServerSpec("setuser", -3, observing, "username [rule [rule ...]]", "6.0.0", "O(N) for N rules",
 			"Adds a user, or changes what one may do, for the whole cluster"),
@@ -22,8 +22,8 @@ func aclSpecs() []*command.Spec {
 			"Returns this port's denied requests, newest first"),
 		command.ServerSpec("dryrun", -4, observing, "username command [argument ...]", "7.0.0", "O(1)",
 			"Says whether a user may execute a command, which is not executed"),
-		{Name: "load", Arity: 2, Refusal: file},
-		{Name: "save", Arity: 2, Refusal: file},
+		{Name: "load", Arity: 2, Flags: command.SpecAdmin | command.SpecNoMulti, Refusal: file},
+		{Name: "save", Arity: 2, Flags: command.SpecAdmin | command.SpecNoMulti, Refusal: file},
 		command.HelpSpec("5.0.0"),
 	}
 }

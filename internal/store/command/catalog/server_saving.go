@@ -29,8 +29,8 @@ func savingSpecs() []*command.Spec {
 		{Name: "sync", Arity: 1, Refusal: role},
 		{Name: "psync", Arity: -3, Refusal: role},
 		{
-			Name: "shutdown", Arity: -1,
-			Refusal: "stop the node's process with SIGTERM, which hands over what it leads",
+			Name: "shutdown", Arity: -1, Flags: command.SpecAdmin | command.SpecNoMulti,
+			Refusal: "stop the node's process with SIGTERM; only `katakv redis-server` accepts this command",
 		},
 	}
 }

@@ -295,12 +295,12 @@ func TestReadOnlyScriptsPublishNothing(t *testing.T) {
 
 func TestScriptMayDoWhatItsUserMay(t *testing.T) {
 	scripting.SetAuthorizers(func(rules []byte) scripting.Authorizer {
-		return func(spec *command.Spec, _ [][]byte) *katakv.Error {
+		return scripting.Authorizer{Check: func(spec *command.Spec, _ [][]byte) *katakv.Error {
 			if spec.Name == string(rules) {
 				return nil
 			}
 			return katakv.Errorf(katakv.CodeNoPermission, "not %s", spec.Name)
-		}
+		}}
 	})
 	defer scripting.SetAuthorizers(nil)
 	s := commandtest.NewStore(t)

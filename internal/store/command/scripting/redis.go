@@ -92,12 +92,13 @@ var redisFunctions = map[string]lua.Native{
 		if err != nil {
 			raise(s, err.Error())
 		}
+		judge := s.Host.(*scriptRun).authorize
+		known := judge.translate(args)
 		spec, err := command.Resolve(args)
-		if err != nil {
+		if !known || err != nil {
 			raise(s, "ERR Invalid command passed to redis.acl_check_cmd()")
 		}
-		judge := s.Host.(*scriptRun).authorize
-		return s.Return(lua.Bool(judge == nil || judge(spec, args) == nil))
+		return s.Return(lua.Bool(judge.Check == nil || judge.Check(spec, args) == nil))
 	},
 	// All effects are replicated, in one entry.
 	"replicate_commands": func(s *lua.State, _ []lua.Value) []lua.Value { return s.Return(lua.Bool(true)) },
@@ -200,9 +201,12 @@ var (
 
 // call checks and executes a command that the script calls.
 func (r *scriptRun) call(args [][]byte) command.Reply {
+	if !r.authorize.translate(args) {
+		return command.ErrorReply(errScriptUnknown)
+	}
 	spec, refusal := scriptCommand(args)
-	if refusal == nil && r.authorize != nil {
-		refusal = r.authorize(spec, args)
+	if refusal == nil && r.authorize.Check != nil {
+		refusal = r.authorize.Check(spec, args)
 	}
 	if refusal != nil {
 		return command.ErrorReply(refusal)

@@ -22,8 +22,15 @@ var scriptStates = script.States{Limits: scriptLimits}
 // scriptCallSteps is the least number of steps that a call of a command costs. It limits a script to 80,000 commands.
 const scriptCallSteps = 500
 
-// Authorizer returns an error if a user may not execute a command.
-type Authorizer func(spec *command.Spec, args [][]byte) *katakv.Error
+// Authorizer decides which commands a script may call. Its zero value allows all.
+type Authorizer struct {
+	// Translate, unless nil, replaces the new name of a renamed command in args[0]. It returns false for a former name.
+	Translate func(args [][]byte) (known bool)
+	// Check returns an error if the user may not execute a command.
+	Check func(spec *command.Spec, args [][]byte) *katakv.Error
+}
+
+func (a *Authorizer) translate(args [][]byte) (known bool) { return a.Translate == nil || a.Translate(args) }
 
 // authorizerOf returns the authorizer for [command.Operation.ScriptRules]; see [SetAuthorizers].
 var authorizerOf func(rules []byte) Authorizer
@@ -36,7 +43,7 @@ func SetAuthorizers(of func(rules []byte) Authorizer) { authorizerOf = of }
 type scriptRun struct {
 	tx        command.Tx
 	run       func(op *command.Operation) (command.Reply, bool)
-	authorize Authorizer // nil: the user may do everything
+	authorize Authorizer
 	readOnly  bool
 	// allowOOM lets the script call any command in a full database. As in Redis, it is set if the script has declared
 	// the flag, and once the script has called a write command, even one that failed or changed nothing.

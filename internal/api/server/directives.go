@@ -1,0 +1,198 @@
+package server
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// Directives are the parts of a Redis configuration that change how a port behaves.
+type Directives struct {
+	// ProtectedMode refuses all connections except local ones while the default user has the flag nopass. Unlike
+	// Config.Protected, it does so whatever that user may do, and also for other users.
+	ProtectedMode bool
+	// Renames must not be nil.
+	Renames *access.Renames
+	// Databases limits SELECT, and MaxBulkBytes the size of a value.
+	Databases, MaxBulkBytes int
+	// DebugCommand says who may use DEBUG: "no", "local" or "yes".
+	DebugCommand string
+	// AllChannels gives new users access to all pub/sub channels.
+	AllChannels bool
+	// ACLFile is nil if there is none.
+	ACLFile ACLFile
+	// Shutdown asks the node to stop, and returns at once.
+	Shutdown func()
+	// Reported has further values for CONFIG GET.
+	Reported map[string]string
+}
+
+// ACLFile is the file of ACL LOAD and ACL SAVE.
+type ACLFile interface {
+	// Users reads all users, including the default user.
+	Users() ([]*access.User, error)
+	Save(users []*access.User) error
+}
+
+// useDirectives applies Config.Directives to a new server and to its parameters.
+func (s *Server) useDirectives(table *parameters.Config) {
+	d := s.config.Directives
+	if d == nil {
+		return
+	}
+	if !d.Renames.Empty() {
+		s.renames = d.Renames
+	}
+	s.protectedMode.Store(d.ProtectedMode)
+	table.SharedMaxMemory, table.ProtectedMode, table.Directives = true, &s.protectedMode, d.Reported
+}
+
+// Configure sets parameters as CONFIG SET does; see [parameters.Table.Configure].
+func (s *Server) Configure(values map[string]string) error { return s.parameters.Configure(values) }
+
+// DeniedText is the last reply to a client that protected mode refuses. Clients recognize its first word.
+const DeniedText = "-DENIED protected mode is on and the default user has no password, so only loopback and Unix " +
+	"socket connections are accepted. Set requirepass, or set 'protected-mode no' in a trusted network.\r\n"
+
+// deniesRemote reports whether protected mode refuses a new connection.
+func (s *Server) deniesRemote(nc net.Conn) bool {
+	return s.protectedMode.Load() && !IsLocal(nc) &&
+		s.auth.Users(s.config.Backend.Topology().Map).Default().AnyPassword()
+}
+
+// IsLocal reports whether a client is local as Redis defines it: it uses a Unix socket or a loopback address.
+func IsLocal(nc net.Conn) bool {
+	if isUnix(nc) {
+		return true
+	}
+	from, err := netip.ParseAddrPort(nc.RemoteAddr().String())
+	return err == nil && from.Addr().Unmap().IsLoopback()
+}
+
+// Refuse sends an error to a new connection, and closes it. It takes up to a few seconds.
+func Refuse(nc net.Conn, text string) {
+	s := clientSocket{socket.Wrap(nc)}
+	if _, detects := nc.(socket.ProtocolDetector); detects { // the first read makes the TLS handshake
+		_ = s.SetReadDeadline(deadline(lingerTimeout))
+		_, _ = s.Read(make([]byte, 1))
+	}
+	s.writeRaw(text)
+	s.linger()
+	_ = s.Close()
+}
+
+var errDebugDisabled = syntax.Invalidf("DEBUG command not allowed: set enable-debug-command in the configuration, " +
+	"and restart")
+
+// resolve is [command.Resolve] with the directives applied. It may change args[0].
+func (c *conn) resolve(args [][]byte) (*command.Spec, *katakv.Error) {
+	if c.server.config.Directives == nil {
+		return command.Resolve(args)
+	}
+	return c.resolveWithDirectives(args)
+}
+
+var (
+	debugSpec, _    = command.Lookup([]byte("debug"))
+	shutdownSpec, _ = command.Lookup([]byte("shutdown"))
+	aclSpec, _      = command.Lookup([]byte("acl"))
+)
+
+func (c *conn) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Error) {
+	d := c.server.config.Directives
+	if !d.Renames.Translate(args) {
+		return nil, command.UnknownCommand(args)
+	}
+	spec, refusal := command.Resolve(args)
+	switch {
+	case refusal != nil:
+		if enabled := d.enables(args); enabled != nil {
+			return enabled, nil
+		}
+		return spec, refusal
+	case spec.Parent() == debugSpec && d.DebugCommand != "yes":
+		if d.DebugCommand != "local" || !IsLocal(c.net.Conn.Conn) {
+			return nil, errDebugDisabled
+		}
+	}
+	return spec, d.Renames.CheckIndirect(spec, args)
+}
+
+// enables returns the command that args name if only `katakv redis-server` accepts it, and otherwise nil.
+func (d *Directives) enables(args [][]byte) *command.Spec {
+	spec, _ := command.Lookup(args[0])
+	if spec == shutdownSpec {
+		return spec
+	}
+	if spec == aclSpec && len(args) == 2 && d.ACLFile != nil {
+		if sub, ok := spec.Subcommand(args[1]); ok && (sub.Name == "load" || sub.Name == "save") {
+			return sub
+		}
+	}
+	return nil
+}
+
+// setUser returns the plan for ACL SETUSER.
+func (s *Server) setUser(name string, modifiers [][]byte) auth.Plan {
+	if d := s.config.Directives; d == nil || !d.AllChannels {
+		return auth.SetUser(name, modifiers)
+	}
+	return func(users *auth.Users) ([]placement.UserChange, error) {
+		rules := modifiers
+		if users.Find(name) == nil {
+			rules = slices.Concat([][]byte{[]byte("reset")}, modifiers)
+		}
+		return auth.SetUser(name, access.ResetToAllChannels(rules))(users)
+	}
+}
+
+// aclLoad is ACL LOAD. A file with an error changes nothing.
+func (r *request) aclLoad() {
+	s := r.server
+	users, err := s.config.Directives.ACLFile.Users()
+	if err == nil {
+		err = s.auth.Replace(s.ctx, s.config.Backend, users, r.changedBy()...)
+	}
+	if err != nil {
+		r.Error(err)
+		return
+	}
+	r.OK()
+}
+
+// aclSave is ACL SAVE.
+func (r *request) aclSave() {
+	if err := r.server.config.Directives.ACLFile.Save(r.latestUsers().All()); err != nil {
+		r.Fail("failed to save the ACL file: " + err.Error())
+		return
+	}
+	r.OK()
+}
+
+// shutdown is SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. The options make no difference, because all writes are
+// on disk. As in Redis, the connection closes without a reply.
+func (r *request) shutdown() {
+	for _, option := range r.Args[1:] {
+		switch strings.ToLower(string(option)) {
+		case "nosave", "save", "now", "force":
+		case "abort":
+			r.Fail("No shutdown in progress.")
+			return
+		default:
+			r.Fail("syntax error")
+			return
+		}
+	}
+	r.server.config.Directives.Shutdown()
+	r.closing = true
+}
