@@ -30,7 +30,7 @@ const (
 func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
-		sentinelPasswordVariable)
+		sentinelPasswordVariable, daemonVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

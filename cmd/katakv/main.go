@@ -24,11 +24,15 @@ const (
 
 func main() {
 	ctx := onSignal(func() { os.Exit(exitAborted) })
-	if filepath.Base(os.Args[0]) == redisCLIName {
-		os.Exit(runRedisCLI(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	args := os.Args[1:]
+	switch filepath.Base(os.Args[0]) {
+	case redisCLIName, "valkey-cli":
+		os.Exit(runRedisCLI(ctx, args, os.Stdout, os.Stderr))
+	case redisServerName, valkeyServerName:
+		args = append([]string{redisServerName}, args...)
 	}
-	keepRootRelativePaths(os.Args[1:])
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	keepRootRelativePaths(args)
+	os.Exit(run(ctx, args, os.Stdin, os.Stdout, os.Stderr))
 }
 
 // repeatWindow is the time within which several signals count as one request to stop: timeout(1) sends two, and Ctrl-C

@@ -34,7 +34,7 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 		},
 	}
 	root.SetFlagErrorFunc(suggestFlag)
-	addGroup(root, "local", "Run nodes:", newServeCommand(), newUpCommand(), newTourCommand())
+	addGroup(root, "local", "Run nodes:", newServeCommand(), newRedisServerCommand(), newUpCommand(), newTourCommand())
 	addGroup(root, "data", "Read and write data:",
 		newGetCommand(), newPutCommand(), newDelCommand(), newIncrCommand(), newLoadCommand(),
 		newImportCommand(), newExportCommand())

@@ -55,9 +55,6 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 			if err != nil {
 				return &settingsError{err}
 			}
-			room := config.FindRoom(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
-			cfg.FitMemory(room, datadir.Sized(cfg.Data))
-			daemon.RelaxTimers()
 			ctx := cmd.Context()
 			if stopOnEOF {
 				ctx = untilEOF(ctx, cmd.InOrStdin())
@@ -65,18 +62,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 			out := daemon.NewOutput(cmd.OutOrStdout(), cmd.ErrOrStderr(), &cfg, watchdogFD)
 			cmd.SetOut(out.Stdout)
 			cmd.SetErr(out.Stderr)
-			if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
-				out.Logger.Warn(problem)
-			}
-			for _, s := range strays() {
-				out.Logger.Warn(describeStray(s))
-			}
-			newCluster, err := formation(&cfg)
-			if err != nil {
-				return &settingsError{err}
-			}
-			defer panics.Contain(out.Logger)()
-			return daemon.Run(ctx, &daemon.Config{Config: cfg, Version: versionString(), NewCluster: newCluster}, out)
+			return runNode(ctx, &daemon.Config{Config: cfg}, out)
 		},
 	}
 	for _, v := range values.All() {
@@ -92,6 +78,25 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 	cmd.Flags().UintVar(&watchdogFD, "watchdog-fd", 0, "descriptor that gets the deadlines of sentinel-watchdog")
 	_ = cmd.Flags().MarkHidden("watchdog-fd")
 	return cmd
+}
+
+// runNode completes the configuration of a node, and runs it until ctx ends.
+func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
+	room := config.FindRoom(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
+	cfg.FitMemory(room, datadir.Sized(cfg.Data))
+	daemon.RelaxTimers()
+	if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
+		out.Logger.Warn(problem)
+	}
+	for _, s := range strays() {
+		out.Logger.Warn(describeStray(s))
+	}
+	if cfg.NewCluster, err = formation(&cfg.Config); err != nil {
+		return &settingsError{err}
+	}
+	cfg.Version = versionString()
+	defer panics.Contain(out.Logger)()
+	return daemon.Run(ctx, cfg, out)
 }
 
 // untilEOF returns a context that also ends at the end of r. If r is a pipe from the parent process, that is when the

@@ -15,15 +15,23 @@ import (
 func (c *Config) validateAddresses() []error {
 	var errs []error
 	taken := map[string]string{}
+	plain, socket, err := splitPlain(c.Listen.Plain)
+	switch {
+	case err != nil:
+		return []error{invalid("plain-listen", "%w", err)}
+	case plain == "" && socket != "" && c.Sentinel.Listen != "":
+		errs = append(errs, invalid("plain-listen", "Sentinel clients need a TCP address: add HOST:PORT"))
+	}
 	for _, endpoint := range []struct{ name, listen, advertise string }{
 		{"peer", c.Listen.Peer, c.Advertise.Peer},
 		{"cluster", c.Listen.Cluster, c.Advertise.Cluster},
-		{"plain", c.Listen.Plain, c.Advertise.Plain},
+		{"plain", plain, c.Advertise.Plain},
 		{"http", c.Listen.HTTP, c.Advertise.HTTP},
 		{"sentinel", c.Sentinel.Listen, c.Sentinel.Advertise},
 	} {
-		if endpoint.name == "sentinel" && endpoint.listen == "" {
-			continue // the only optional port
+		optional := endpoint.name == "sentinel" || endpoint.name == "plain" && socket != "" || c.Redis != nil
+		if optional && endpoint.listen == "" {
+			continue
 		}
 		host, port, err := splitAddress(endpoint.listen)
 		if err != nil {
@@ -58,6 +66,9 @@ func (c *Config) validateAddresses() []error {
 func (c *Config) checkExposure(name, host, address string) error {
 	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == secure.Require {
 		return nil
+	}
+	if c.Redis != nil && name == "plain" {
+		return nil // protected-mode decides
 	}
 	if c.Single && c.Protected() && name != "peer" && name != "sentinel" {
 		return nil // as in Redis, a password is enough

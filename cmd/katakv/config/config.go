@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
@@ -49,10 +50,15 @@ type Config struct {
 	Data string
 	// Single makes the node a replacement for one Redis server: see applyMode and FormsAlone.
 	Single bool
+	// Redis is no setting: it has the directives under `katakv redis-server`, and is otherwise nil. InRedisImage says
+	// that this command runs in the image that replaces Redis's.
+	Redis        *redisconf.Config
+	InRedisImage bool
 	// PasswordFile has the default user's password on a single node. Password is no setting: it is read from that file
 	// or from PasswordVariable, and is empty unless Single is set.
 	PasswordFile, Password string
-	// Listen are the addresses at which the node accepts connections. Port 0 lets the kernel choose.
+	// Listen are the addresses at which the node accepts connections. Port 0 lets the kernel choose. Listen.Plain may
+	// also name a Unix socket; see PlainEndpoints. With Redis, an empty address leaves a port closed.
 	Listen Addresses
 	// Advertise are the addresses at which others reach the node; an empty one means the same as in Listen.
 	Advertise Addresses

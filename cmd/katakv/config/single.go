@@ -45,6 +45,9 @@ const (
 // applyMode decides whether the node is single, and sets the defaults that depend on that.
 func (c *Config) applyMode(origins map[string]origin, lookup func(string) (string, bool)) error {
 	given := func(name string) bool { return origins[name] != originDefault }
+	if c.Redis != nil {
+		return c.applyRedis(given, lookup)
+	}
 	value, set := lookup(EnvName(ImageVariable))
 	image := set && value == "true"
 	if image && !given("single") {
@@ -123,7 +126,7 @@ func (c *Config) FormsAlone() bool { return c.Single && c.JoinPeers() == nil }
 
 // peerPortOpen reports whether nodes on other machines can connect.
 func (c *Config) peerPortOpen() bool {
-	return !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))
+	return c.Listen.Peer != "" && !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))
 }
 
 // Exposed reports whether a client port listens beyond loopback.

@@ -29,7 +29,9 @@ var settings = []setting{
 	text("peer-listen", "HOST:PORT", "address for other nodes", func(c *Config) *string { return &c.Listen.Peer }),
 	text("cluster-listen", "HOST:PORT", "address for Redis Cluster clients",
 		func(c *Config) *string { return &c.Listen.Cluster }),
-	text("plain-listen", "HOST:PORT", "address for standalone Redis clients; serves every key",
+	text("plain-listen", "HOST:PORT",
+		"address for standalone Redis clients, which serves every key; unix://PATH, alone or after a comma, adds a "+
+			"Unix socket",
 		func(c *Config) *string { return &c.Listen.Plain }),
 	text("http-listen", "HOST:PORT", "address for the HTTP API, console, metrics and health checks",
 		func(c *Config) *string { return &c.Listen.HTTP }),

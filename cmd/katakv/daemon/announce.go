@@ -25,9 +25,12 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 		discovery.Cluster: ports.cluster, discovery.Plain: ports.plain, discovery.HTTP: ports.http,
 	} {
 		advertised := kind.In(ports.advertised)
+		if advertised == "" {
+			continue // the port is closed, or only a Unix socket
+		}
 		a.addresses[kind] = []string{advertised}
 		_, listening, _ := net.SplitHostPort(listener.Addr().String())
-		if !strings.HasSuffix(advertised, ":"+listening) {
+		if listening != "" && !strings.HasSuffix(advertised, ":"+listening) {
 			a.addresses[kind] = append(a.addresses[kind], ":"+listening)
 		}
 	}

@@ -1,32 +1,48 @@
 package daemon
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"strings"
+	"syscall"
 	"time"
 
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/raft/transport"
 )
 
-// openPorts has a node's listeners, and the addresses at which others reach them.
+// openPorts has a node's listeners, and the addresses at which others reach them. A port that is not open has an empty
+// address, and a listener that never accepts.
 type openPorts struct {
-	peer, cluster, plain, http net.Listener
-	advertised                 placement.Addresses
+	peer, cluster, http net.Listener
+	// plain merges plainParts. It is nil until secure has added TLS to those.
+	plain      *mergedListener
+	plainParts []plainListener
+	advertised placement.Addresses
 	// sentinel is nil unless the settings open that port.
 	sentinel           net.Listener
 	advertisedSentinel string
+	// dial connects to other nodes; nil: without TLS.
+	dial transport.DialFunc
 	// outgoing is how the node speaks TLS to servers that are none of its nodes; nil: it speaks none.
 	outgoing func() *tls.Config
 	// certificateExpiry is nil without TLS.
 	certificateExpiry func() time.Time
 }
 
+// plainListener is an open endpoint of the plain port.
+type plainListener struct {
+	net.Listener
+	config.Endpoint
+}
+
 // listen opens all ports. If one fails, it closes the others.
 func listen(cfg *Config) (*openPorts, error) {
-	d := &openPorts{}
-	var opened []net.Listener
+	d := &openPorts{peer: merge(), cluster: merge(), http: merge()}
 	for _, port := range []struct {
 		name, listen, advertise string
 		listener                *net.Listener
@@ -34,7 +50,6 @@ func listen(cfg *Config) (*openPorts, error) {
 	}{
 		{"peer", cfg.Listen.Peer, cfg.Advertise.Peer, &d.peer, &d.advertised.Peer},
 		{"cluster", cfg.Listen.Cluster, cfg.Advertise.Cluster, &d.cluster, &d.advertised.Cluster},
-		{"plain", cfg.Listen.Plain, cfg.Advertise.Plain, &d.plain, &d.advertised.Plain},
 		{"http", cfg.Listen.HTTP, cfg.Advertise.HTTP, &d.http, &d.advertised.HTTP},
 		{"sentinel", cfg.Sentinel.Listen, cfg.Sentinel.Advertise, &d.sentinel, &d.advertisedSentinel},
 	} {
@@ -43,23 +58,63 @@ func listen(cfg *Config) (*openPorts, error) {
 		}
 		l, err := net.Listen("tcp", port.listen)
 		if err != nil {
-			for _, o := range opened {
-				err = errors.Join(err, o.Close())
-			}
-			return nil, fmt.Errorf("open the %s port: %w: stop the process that uses it, or choose another --%s-listen",
-				port.name, err, port.name)
+			d.close()
+			return nil, listenError(cfg, port.name, err)
 		}
-		opened = append(opened, l)
-		*port.listener, *port.advertised = l, port.advertise
-		if port.advertise == "" {
-			*port.advertised = advertisable(port.listen, l, d.advertised.Peer)
-		}
+		*port.listener = l
+		*port.advertised = cmp.Or(port.advertise, advertisable(port.listen, l, d.advertised.Peer))
+	}
+	if err := d.listenPlain(cfg); err != nil {
+		d.close()
+		return nil, listenError(cfg, "plain", err)
 	}
 	return d, nil
 }
 
+// listenPlain opens the endpoints of the plain port, and advertises the first one that uses TCP.
+func (d *openPorts) listenPlain(cfg *Config) error {
+	var keepAlive time.Duration
+	if cfg.Redis != nil {
+		keepAlive = cfg.Redis.KeepAlive
+	}
+	d.advertised.Plain = cfg.Advertise.Plain
+	for _, endpoint := range cfg.PlainEndpoints() {
+		l, err := listenOn(&endpoint, keepAlive)
+		if err != nil {
+			return err
+		}
+		if l == nil {
+			continue
+		}
+		d.plainParts = append(d.plainParts, plainListener{l, endpoint})
+		if d.advertised.Plain == "" && !endpoint.Unix() {
+			d.advertised.Plain = advertisable(endpoint.Address, l, d.advertised.Peer)
+		}
+	}
+	if len(d.plainParts) == 0 {
+		return fmt.Errorf("this machine has none of the addresses: %w", syscall.EADDRNOTAVAIL)
+	}
+	return nil
+}
+
+// listenError adds advice to the error for a port that cannot be opened.
+func listenError(cfg *Config, port string, err error) error {
+	setting := "--" + port + "-listen"
+	if cfg.Redis != nil {
+		if setting = config.EnvName(port + "-listen"); port == "plain" && cfg.Listen.Plain == "" {
+			setting = "port, bind or unixsocket"
+		}
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("open the %s port: %w: stop the process that uses it, or choose another %s",
+			port, err, setting)
+	}
+	return fmt.Errorf("open the %s port: %w: check %s", port, err, setting)
+}
+
 // advertisable returns the address to advertise for a listener: the host from the settings, and the actual port, which
-// the kernel chooses if the settings say 0. A listener on all interfaces gets the host of the peer address.
+// the kernel chooses if the settings say 0. A listener on all interfaces gets the host of the peer address, or loopback
+// if the peer port is closed.
 func advertisable(address string, l net.Listener, peer string) string {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -69,7 +124,23 @@ func advertisable(address string, l net.Listener, peer string) string {
 		host, _, _ = net.SplitHostPort(peer)
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String()) // always valid: the kernel's address
-	return net.JoinHostPort(host, port)
+	return net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port)
+}
+
+// describePlain lists the addresses at which the plain port listens.
+func (d *openPorts) describePlain() string {
+	var addresses []string
+	for _, l := range d.plainParts {
+		switch {
+		case l.Unix():
+			addresses = append(addresses, "unix://"+l.Address)
+		case l.RedisTLS:
+			addresses = append(addresses, l.Address+" (TLS)")
+		default:
+			addresses = append(addresses, l.Address)
+		}
+	}
+	return strings.Join(addresses, ", ")
 }
 
 // close closes all ports.
@@ -80,9 +151,16 @@ func (d *openPorts) close() {
 
 // closeClientPorts closes all ports except the peer port, which node.Open closes if it fails.
 func (d *openPorts) closeClientPorts() {
-	for _, l := range []net.Listener{d.cluster, d.plain, d.http, d.sentinel} {
+	listeners := []net.Listener{d.cluster, d.http, d.sentinel}
+	if d.plain != nil {
+		listeners = append(listeners, d.plain)
+	}
+	for _, l := range d.plainParts {
+		listeners = append(listeners, l)
+	}
+	for _, l := range listeners {
 		if l != nil {
-			_ = l.Close() // no connection was accepted yet
+			_ = l.Close() // no connection was served yet
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -30,6 +31,14 @@ type Config struct {
 	Version string
 	// NewCluster is the cluster that the node forms, alone or with its peers; nil if it forms none.
 	NewCluster *bootstrap.Options
+	// Answering, unless nil, is called when the Redis port begins to answer, also with LOADING. It may be called twice.
+	Answering func()
+}
+
+func (c *Config) reportAnswering() {
+	if c.Answering != nil {
+		c.Answering()
+	}
 }
 
 // minDrainDelay is the least time that load balancers get to notice that a node is drained. Unlike a stopped node it
@@ -38,15 +47,43 @@ const minDrainDelay = 2 * time.Second
 
 // Run runs a node until ctx ends or the node fails.
 func Run(ctx context.Context, cfg *Config, out *Output) error {
+	limitHeap(cfg.Memory().GoLimitBytes)
+	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
+	defer stopped()
+	ports, err := listen(cfg)
+	if err != nil {
+		return err
+	}
+	defer ports.close()
+	if err := ports.secure(running, cfg, out.Logger); err != nil {
+		return err
+	}
+	if cfg.Redis == nil {
+		return serve(ctx, cfg, ports, nil, out)
+	}
+	ctx, shutdown := context.WithCancel(ctx)
+	defer shutdown()
+	redis, err := newRedisServer(cfg, shutdown, out.Logger)
+	if err != nil {
+		return err
+	}
+	defer redis.writePIDFile()()
+	if err := redis.prepareData(ctx, ports); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return serve(ctx, cfg, ports, redis, out)
+}
+
+// serve opens the node and serves the ports. redisMode is nil except under `katakv redis-server`.
+func serve(ctx context.Context, cfg *Config, ports *openPorts, redisMode *redisServer, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
-	limitHeap(memory.GoLimitBytes)
 	password, err := secure.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {
 		return err
 	}
-	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
-	defer stopped()
-	n, ports, err := openNode(running, cfg, logger)
+	n, err := openNode(cfg, ports, logger)
 	if err != nil {
 		return err
 	}
@@ -54,12 +91,14 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Search, n.Activity, cfg.MemoryBytes)
 	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
-		return server.New(server.Config{
+		port := server.Config{
 			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 			DropIndexes: n.Search.DropAll,
-		})
+		}
+		redisMode.adjustPort(&port)
+		return server.New(port)
 	}
 	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}
 	clusterServer := redis(ports.cluster, router.Redirect, discovery.Cluster, shared)
@@ -81,15 +120,24 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
-		Exposed: cfg.Exposed(),
+		Exposed: cfg.Exposed(), Renames: redisMode.renames(),
 	})
 
-	if err = startNode(ctx, n, cfg, logger); err != nil || ctx.Err() != nil {
+	configure := func() error { return setPassword(ctx, n, cfg.Password, logger) }
+	if redisMode != nil {
+		configure = func() error { return redisMode.configure(ctx, n, plainServer, clusterServer) }
+	}
+	if err = startNode(ctx, n, cfg, configure, logger); err != nil || ctx.Err() != nil {
 		ports.closeClientPorts()
 		return stopNode(n, err, n.Stop)
 	}
-	startAll(clusterServer, plainServer, sentinelServer, httpServer)
-	announce(out.Stdout, n, ports, cfg)
+	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
+	if redisMode != nil {
+		redisMode.announce(out.Stdout, ports)
+	} else {
+		announce(out.Stdout, n, ports, cfg)
+	}
+	cfg.reportAnswering()
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
 	if password != "" {
@@ -126,19 +174,26 @@ func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cf
 	}
 }
 
-// startNode starts the node, and waits until it has the current users and settings.
-func startNode(ctx context.Context, n *node.Node, cfg *Config, logger *slog.Logger) error {
+// startNode starts the node, and waits until it has the current users and settings. configure is for a single
+// node; see prepareSingle.
+func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
 	n.Start()
 	n.Changes.CatchUp(ctx)
 	if cfg.Single {
-		return prepareSingle(ctx, n, cfg, logger)
+		return prepareSingle(ctx, n, cfg, configure, logger)
 	}
 	return nil
 }
 
-func startAll(ports ...interface{ Start() }) {
-	for _, port := range ports {
-		port.Start()
+// startAll starts the servers of the ports that are open.
+func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) {
+	if cfg.Listen.Cluster != "" {
+		cluster.Start()
+	}
+	plain.Start()
+	sentinel.Start()
+	if cfg.Listen.HTTP != "" {
+		http.Start()
 	}
 }
 
@@ -155,28 +210,19 @@ func followAccess(cfg *Config) (access link.Access, err error) {
 	return access, err
 }
 
-// openNode opens the ports and the data directory.
-func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node, *openPorts, error) {
+// openNode opens the data directory.
+func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
 	follow, err := followAccess(cfg)
 	if err != nil {
-		return nil, nil, err
-	}
-	ports, err := listen(cfg)
-	if err != nil {
-		return nil, nil, err
-	}
-	dial, err := ports.secure(ctx, cfg, logger)
-	if err != nil {
-		ports.close()
-		return nil, nil, err
+		return nil, err
 	}
 	memory := cfg.Memory()
 	formation := cfg.NewCluster
 	if cfg.FormsAlone() {
 		formation = nil // see prepareSingle
 	}
-	n, err := node.Open(node.Config{
-		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: dial, Advertised: ports.advertised,
+	return node.Open(node.Config{
+		Dir: cfg.Data, Cores: cfg.Cores, Listener: ports.peer, Dial: ports.dial, Advertised: ports.advertised,
 		Sentinel: ports.advertisedSentinel, Zone: cfg.Zone, Join: cfg.JoinPeers(),
 		TickInterval: cfg.TickInterval, RequestTimeout: cfg.RequestTimeout,
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
@@ -184,16 +230,13 @@ func openNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*node.Node
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: cfg.MemoryBytes,
 	})
-	if err != nil {
-		ports.closeClientPorts()
-	}
-	return n, ports, err
 }
 
 // announce writes the addresses of the node, and what it waits for.
 func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *Config) {
 	a := ports.advertised
-	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster, a.Plain, a.HTTP)
+	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster,
+		cmp.Or(a.Plain, ports.describePlain()), a.HTTP)
 	if ports.sentinel != nil {
 		where += ", sentinel " + ports.advertisedSentinel
 	}

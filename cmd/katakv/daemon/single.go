@@ -19,9 +19,10 @@ import (
 // leaderPollInterval is how often a starting single node checks whether it leads its shards.
 const leaderPollInterval = 10 * time.Millisecond
 
-// prepareSingle creates the cluster of a single node, waits for its shards and sets its password. The client ports
-// start afterwards, so a reply to PING means that commands work, and a replaced password is never accepted.
-func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, logger *slog.Logger) error {
+// prepareSingle creates the cluster of a single node, waits for its shards and calls configure, which sets its
+// users. The client ports start afterwards, so a reply to PING means that commands work, and a replaced password is
+// never accepted.
+func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
 	if n.Topology().Map == nil && cfg.FormsAlone() {
 		if err := n.Joiner.FormAlone(*cfg.NewCluster); err != nil {
 			return fmt.Errorf("create the cluster: %w", err)
@@ -31,15 +32,13 @@ func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, logger *slog.
 	if m == nil {
 		return nil
 	}
-	users, hash := auth.New(logger), access.Hash([]byte(cfg.Password))
-	if len(m.Nodes) > 1 { // a restart with outdated settings must not undo a password change
-		if cfg.Password != "" && !users.Users(m).Default().AcceptsHash(hash) {
+	if len(m.Nodes) > 1 && cfg.Redis == nil { // a restart with outdated settings must not undo a password change
+		if cfg.Password != "" && !auth.New(logger).Users(m).Default().AcceptsHash(access.Hash([]byte(cfg.Password))) {
 			logger.Warn("the configured password is ignored, because the cluster has several nodes: " +
 				"change it with CONFIG SET requirepass")
 		}
 		return nil
 	}
-	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte("#" + hash)})
 	for {
 		select {
 		case <-ctx.Done():
@@ -51,18 +50,27 @@ func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, logger *slog.
 		if slices.Contains(n.Topology().Leaders, 0) {
 			continue
 		}
-		if cfg.Password == "" {
-			return nil
-		}
-		err := users.Change(ctx, resettingNode{n, logger}, plan, "by", "--single")
+		err := configure()
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}
 		// Other errors are temporary, such as a timeout while the node replays a long log.
 		if coded, ok := errors.AsType[*katakv.Error](err); !ok || coded.Code == katakv.CodeInvalid {
-			return fmt.Errorf("set the password: %w", err)
+			return err
 		}
 	}
+}
+
+// setPassword replaces the default user's passwords, unless password is empty.
+func setPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) error {
+	if password == "" {
+		return nil
+	}
+	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte(">" + password)})
+	if err := auth.New(logger).Change(ctx, resettingNode{n, logger}, plan, "by", "--single"); err != nil {
+		return fmt.Errorf("set the password: %w", err)
+	}
+	return nil
 }
 
 // announceSingle writes the addresses of a single node, and who may connect.

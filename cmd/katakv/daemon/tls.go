@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/secure"
@@ -23,22 +24,42 @@ const (
 		`"outcome":"not-applied"}` + "\n"
 )
 
-// secure adds TLS to all ports, and returns the function that connects to other nodes. Without TLS in the settings it
-// changes nothing and returns nil. A goroutine reloads replaced certificates until ctx ends.
-func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (transport.DialFunc, error) {
-	if !cfg.Secured() {
-		return nil, nil
+// secure adds TLS to the ports, as far as the settings ask for it, and merges the plain port's listeners. Goroutines
+// reload replaced certificates until ctx ends.
+func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
+	var clients, redisClients *secure.Port
+	if cfg.Secured() {
+		if clients, err = d.secureNode(ctx, cfg, logger); err != nil {
+			return err
+		}
 	}
+	if cfg.Redis != nil && cfg.Redis.TLS.Port != 0 {
+		if redisClients, err = d.openRedisTLS(ctx, &cfg.Redis.TLS, logger); err != nil {
+			return err
+		}
+	}
+	var parts []net.Listener
+	for _, part := range d.plainParts {
+		switch {
+		case part.RedisTLS:
+			parts = append(parts, secure.Listen(part, *redisClients))
+		case clients != nil && !part.Unix():
+			parts = append(parts, secure.Listen(part, *clients))
+		default:
+			parts = append(parts, part)
+		}
+	}
+	d.plain = merge(parts...)
+	return nil
+}
+
+// secureNode adds TLS with the node's certificate to all ports except the plain port, for which it returns the options.
+func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*secure.Port, error) {
 	keeper, err := secure.Open(cfg.TLS, logger)
 	if err != nil {
 		return nil, err
 	}
-	d.certificateExpiry = keeper.Expiry
-	go func() {
-		for clock.SleepUnless(ctx.Done(), refreshInterval) {
-			keeper.Refresh()
-		}
-	}()
+	d.keepCurrent(ctx, keeper)
 	d.peer = secure.Listen(d.peer, secure.Port{
 		Keeper: keeper, Mode: cfg.TLSMode,
 		Nodes: true, Refusal: transport.NeedsTLS,
@@ -47,18 +68,43 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 		Keeper: keeper, Mode: cfg.TLSMode, ClientCerts: cfg.TLSAuthClients,
 		Refusal: redisNeedsTLS, Log: logger,
 	}
-	d.cluster, d.plain = secure.Listen(d.cluster, clients), secure.Listen(d.plain, clients)
+	d.cluster = secure.Listen(d.cluster, clients)
 	if d.sentinel != nil {
 		d.sentinel = secure.Listen(d.sentinel, clients)
 	}
-	clients.Refusal = httpNeedsTLS
-	d.http = secure.Listen(d.http, clients)
+	httpClients := clients
+	httpClients.Refusal = httpNeedsTLS
+	d.http = secure.Listen(d.http, httpClients)
 	if cfg.TLSMode == secure.Require {
 		d.outgoing = keeper.ClientConfig
 	}
-	dial := func(ctx context.Context, address string) (net.Conn, error) {
+	d.dial = func(ctx context.Context, address string) (net.Conn, error) {
 		return keeper.Dial(ctx, cfg.TLSMode, address, transport.DialTCP)
 	}
-	admin.DialPeers(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) })
-	return dial, nil
+	admin.DialPeers(func(ctx context.Context, _, address string) (net.Conn, error) { return d.dial(ctx, address) })
+	return &clients, nil
+}
+
+// openRedisTLS returns the options of Redis's tls-port.
+func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*secure.Port, error) {
+	keeper, err := secure.OpenServer(secure.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, secure.ServerOptions{
+		CADir: t.CADir, ClientAuth: t.ClientAuth, MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
+	}, logger)
+	if err != nil {
+		return nil, err
+	}
+	d.keepCurrent(ctx, keeper)
+	return &secure.Port{Keeper: keeper, Mode: secure.Require, Refusal: redisNeedsTLS, Log: logger}, nil
+}
+
+// keepCurrent reloads a certificate until ctx ends. The node reports the expiry of the first one.
+func (d *openPorts) keepCurrent(ctx context.Context, keeper *secure.Keeper) {
+	if d.certificateExpiry == nil {
+		d.certificateExpiry = keeper.Expiry
+	}
+	go func() {
+		for clock.SleepUnless(ctx.Done(), refreshInterval) {
+			keeper.Refresh()
+		}
+	}()
 }

@@ -1,0 +1,91 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"path/filepath"
+
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/store/datadir"
+)
+
+const (
+	// redisImage is the value of ImageVariable in the image that replaces Redis's.
+	redisImage = "redis"
+
+	// redisSubdirectory is the data directory within Redis's dir.
+	redisSubdirectory = "katakv"
+)
+
+// LoadRedis is [Values.Load] for `katakv redis-server`. It also reads the password file. Variables and the file take
+// precedence over the directives, so it may change redis.
+func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(string) (string, bool)) (Config, error) {
+	vs.config.Redis = redis
+	c, err := vs.Load(file, lookup)
+	if err == nil {
+		err = c.ReadPasswordFile()
+	}
+	redis.Accounts.OverridePassword, c.Password = c.Password, ""
+	return c, err
+}
+
+// applyRedis derives the settings that were not given from the directives.
+func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (string, bool)) error {
+	redis := c.Redis
+	image, _ := lookup(EnvName(ImageVariable))
+	c.Single, c.InRedisImage = true, image == redisImage
+	c.Password, _ = lookup(EnvName(PasswordVariable))
+	c.Data = dataDirectory(c.Data, redis.Dir)
+	if (c.InRedisImage || c.InsecureListen) && !redis.Given("protected-mode") {
+		redis.ProtectedMode = false
+	}
+	if !given("log-level") {
+		c.LogLevel = redis.LogLevel
+	}
+	if !given("log-format") && redis.LogJSON {
+		c.LogFormat = "json"
+	}
+	// The other ports would bypass bind, tls-port and the permissions of a Unix socket, so none is open by default.
+	for name, address := range map[string]*string{
+		"peer": &c.Listen.Peer, "cluster": &c.Listen.Cluster, "plain": &c.Listen.Plain, "http": &c.Listen.HTTP,
+	} {
+		if !given(name + "-listen") {
+			*address = ""
+		}
+	}
+	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
+		c.Listen.Peer = cmp.Or(c.Listen.Peer, allInterfaces.Peer)
+	}
+	return errors.Join(c.checkRedis(given), c.checkSingleData())
+}
+
+// dataDirectory returns the data directory for Redis's dir. given is the setting data, or empty.
+func dataDirectory(given, dir string) string {
+	if absolute, _ := filepath.Abs(given); given != "" && absolute != dir {
+		return given
+	}
+	// A directory that `katakv serve` has used must not appear empty.
+	if id, _, err := datadir.Peek(dir); err == nil && !id.Empty() {
+		return dir
+	}
+	return filepath.Join(dir, redisSubdirectory)
+}
+
+// checkRedis refuses the settings that contradict the directives.
+func (c *Config) checkRedis(given func(name string) bool) error {
+	for _, name := range []string{"initial-password-file", "reset-password-file"} {
+		if given(name) {
+			return invalid(name, "redis-server takes its users from the configuration: use requirepass")
+		}
+	}
+	for _, name := range []string{"join", "peers"} {
+		if id, _, err := datadir.Peek(c.Data); given(name) && err == nil && id.Empty() {
+			return invalid(name, "redis-server would replace the users of that cluster: add nodes with "+
+				"'katakv serve --single --join'")
+		}
+	}
+	if len(c.PlainEndpoints()) == 0 {
+		return errors.New("the configuration opens no listener: set port, tls-port or unixsocket")
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/user"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+)
+
+// listenOn opens an endpoint. It returns no listener and no error if the machine lacks an optional address.
+func listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error) {
+	if e.Unix() {
+		return listenUnix(e)
+	}
+	options := net.ListenConfig{KeepAlive: keepAlive}
+	if keepAlive > 0 { // as in Redis, three unanswered probes within another such period close the connection
+		const probes = 3
+		options.KeepAliveConfig = net.KeepAliveConfig{
+			Enable: true, Idle: keepAlive, Interval: max(keepAlive/probes, time.Second), Count: probes,
+		}
+	}
+	l, err := options.Listen(context.Background(), e.Network, e.Address)
+	// Redis skips an address of a family that the kernel lacks even if it is not optional.
+	if e.Optional && errors.Is(err, syscall.EADDRNOTAVAIL) ||
+		e.Network == "tcp6" && errors.Is(err, syscall.EAFNOSUPPORT) {
+		return nil, nil
+	}
+	return l, err
+}
+
+// listenUnix opens a Unix socket, in place of one that a killed process has left.
+func listenUnix(e *config.Endpoint) (_ net.Listener, err error) {
+	if info, err := os.Lstat(e.Address); err == nil && info.Mode().Type() == fs.ModeSocket {
+		conn, err := net.Dial("unix", e.Address)
+		if err == nil {
+			_ = conn.Close() // in use, so binding fails below
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			_ = os.Remove(e.Address) // after an error, binding fails below
+		}
+	}
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), e.Address)
+	defer file.Close() // the listener has its own descriptor
+	if err := unix.Bind(fd, &unix.SockaddrUnix{Name: e.Address}); err != nil {
+		return nil, fmt.Errorf("bind %s: %w", e.Address, err)
+	}
+	// Nobody can connect before listen(2), so no client gets in under the umask's wider permissions.
+	var l net.Listener
+	if err = setPermissions(e); err == nil {
+		err = unix.Listen(fd, maxBacklog)
+	}
+	if err == nil {
+		l, err = net.FileListener(file)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(e.Address))
+	}
+	l.(*net.UnixListener).SetUnlinkOnClose(true)
+	return l, nil
+}
+
+// maxBacklog asks for the longest queue of pending connections. The kernel lowers it to its own limit.
+const maxBacklog = 1<<16 - 1
+
+func setPermissions(e *config.Endpoint) error {
+	if e.Group != "" {
+		id, err := strconv.Atoi(e.Group)
+		if err != nil {
+			group, err := user.LookupGroup(e.Group)
+			if err != nil {
+				return fmt.Errorf("unixsocketgroup: %w", err)
+			}
+			id, _ = strconv.Atoi(group.Gid) // always a number on Unix
+		}
+		if err := os.Chown(e.Address, -1, id); err != nil {
+			return err
+		}
+	}
+	if e.Mode == 0 {
+		return nil
+	}
+	return os.Chmod(e.Address, e.Mode)
+}
+
+// accepted is a result of [net.Listener.Accept].
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+// mergedListener accepts the connections of any number of listeners. Without any, it stands for a port that is not
+// open.
+type mergedListener struct {
+	addr     net.Addr
+	accepted chan accepted
+	closed   chan struct{}
+	close    func() error
+}
+
+// merge takes over the listeners. The first one provides the address.
+func merge(listeners ...net.Listener) *mergedListener {
+	m := &mergedListener{addr: &net.TCPAddr{}, accepted: make(chan accepted), closed: make(chan struct{})}
+	m.close = sync.OnceValue(func() (err error) {
+		close(m.closed)
+		for _, l := range listeners {
+			err = errors.Join(err, l.Close())
+		}
+		return err
+	})
+	for i, l := range listeners {
+		if i == 0 {
+			m.addr = l.Addr()
+		}
+		go m.forward(l)
+	}
+	return m
+}
+
+func (m *mergedListener) forward(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		select {
+		case m.accepted <- accepted{conn, err}:
+		case <-m.closed:
+			if err == nil {
+				_ = conn.Close()
+			}
+			return
+		}
+	}
+}
+
+// lend returns a listener for the same connections. Closing it leaves m open.
+func (m *mergedListener) lend() net.Listener {
+	loan := merge()
+	loan.addr, loan.accepted = m.addr, m.accepted
+	return loan
+}
+
+// Accept implements [net.Listener].
+func (m *mergedListener) Accept() (net.Conn, error) {
+	select {
+	case a := <-m.accepted:
+		return a.conn, a.err
+	case <-m.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements [net.Listener].
+func (m *mergedListener) Close() error { return m.close() }
+
+// Addr implements [net.Listener].
+func (m *mergedListener) Addr() net.Addr { return m.addr }

@@ -1,0 +1,5 @@
+package daemon
+
+import "log/slog"
+
+func dropPrivileges(*Config, *slog.Logger) error { return nil }

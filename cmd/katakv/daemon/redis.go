@@ -1,0 +1,180 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/loading"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+// redisServer is what `katakv redis-server` adds to the start of a single node.
+type redisServer struct {
+	cfg    *Config
+	logger *slog.Logger
+	// users are read before privileges are dropped, since only root may be able to read the ACL file.
+	users      []*access.User
+	directives server.Directives
+	// maxClients is zero for the default.
+	maxClients int
+}
+
+// newRedisServer logs how the directives are treated. shutdown is for the SHUTDOWN command.
+func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisServer, error) {
+	redis := cfg.Redis
+	users, err := redis.Accounts.Users()
+	if err != nil {
+		return nil, err
+	}
+	r := &redisServer{cfg: cfg, logger: logger, users: users, maxClients: min(redis.MaxClients, server.MostConnections())}
+	r.directives = server.Directives{
+		ProtectedMode: redis.ProtectedMode, Renames: &redis.Renames, Databases: redis.Databases,
+		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
+		Shutdown: shutdown, Reported: redis.Reported(),
+	}
+	if redis.Accounts.File != "" {
+		r.directives.ACLFile = &redis.Accounts
+	}
+	if len(redis.Ignored) > 0 {
+		logger.Info("these directives do not apply to KataKV, and are ignored",
+			"directives", strings.Join(redis.Ignored, " "))
+	}
+	for _, warning := range redis.Warnings {
+		logger.Warn(warning)
+	}
+	if r.maxClients < redis.MaxClients {
+		logger.Warn("maxclients is limited by the number of open files: raise it with ulimit -n",
+			"maxclients", r.maxClients)
+	}
+	if redis.Accounts.Password != "" && !r.needsPassword() {
+		logger.Warn("requirepass has no effect, because a user line defines the default user without a password")
+	}
+	return r, nil
+}
+
+// adjustPort applies the directives to a Redis port. r may be nil.
+func (r *redisServer) adjustPort(port *server.Config) {
+	if r == nil {
+		return
+	}
+	port.Directives, port.MaxConnections = &r.directives, r.maxClients
+	if port.Mode == router.Forward {
+		port.Protected = false // on the plain port, only protected-mode decides
+	}
+}
+
+// renames returns the renamed commands. r may be nil.
+func (r *redisServer) renames() *access.Renames {
+	if r == nil {
+		return nil
+	}
+	return r.directives.Renames
+}
+
+func (r *redisServer) needsPassword() bool {
+	return !slices.ContainsFunc(r.users,
+		func(u *access.User) bool { return u.Name() == katakv.DefaultUser && u.NeedsNoPassword() })
+}
+
+// prepareData drops root's privileges and adopts Redis's data. It returns ctx's error if the node was asked to stop.
+func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
+	adoption, err := inspectRedisData(r.cfg, r.logger)
+	if err == nil {
+		err = dropPrivileges(r.cfg, r.logger)
+	}
+	if err != nil || adoption == nil {
+		return err
+	}
+	answering, stop := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		loading.Serve(answering, loading.Config{
+			Listener: ports.plain.lend(), Logger: r.logger, Users: r.users, ProtectedMode: r.directives.ProtectedMode,
+			Renames:        r.directives.Renames,
+			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),
+		})
+	}()
+	defer func() { stop(); <-stopped }()
+	r.cfg.reportAnswering()
+	return adoption.run(ctx, r.cfg, r.logger)
+}
+
+// configure makes the cluster's users and parameters those of the configuration. Nothing that an earlier configuration
+// or a client has set survives it.
+func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*server.Server) error {
+	err := auth.New(r.logger).Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
+	if err != nil {
+		return fmt.Errorf("set the users: %w", err)
+	}
+	if limit := r.cfg.Redis.MaxBulkBytes; limit > n.Topology().Map.Settings.MaxValueBytes {
+		change := placement.Change{SetMaxValueBytes: &placement.SetMaxValueBytes{MaxValueBytes: limit}}
+		if err := n.Changes.Change(ctx, change); err != nil {
+			return fmt.Errorf("set proto-max-bulk-len: %w", err)
+		}
+	}
+	values := map[string]string{}
+	for _, parameter := range r.cfg.Redis.Parameters {
+		values[parameter.Name] = parameter.Value
+	}
+	for _, port := range ports {
+		if err := port.Configure(values); err != nil {
+			return fmt.Errorf("apply the configuration: %w", err)
+		}
+	}
+	return nil
+}
+
+// announce writes the line that tools wait for, and warns if anybody can connect.
+func (r *redisServer) announce(w io.Writer, ports *openPorts) {
+	clients := "Clients must authenticate."
+	switch {
+	case r.needsPassword():
+	case r.directives.ProtectedMode:
+		clients = "No password is set, so protected mode refuses remote clients."
+	default:
+		clients = "No password is set."
+		if slices.ContainsFunc(ports.plainParts, r.isExposed) {
+			r.logger.Warn("no password is set, so anyone who can reach this server can read and change all data: " +
+				"set requirepass unless the network is private")
+		}
+	}
+	_, _ = fmt.Fprintf(w, "katakv: single node with data in %s\nkatakv: Ready to accept connections on %s. %s\n",
+		r.cfg.Data, ports.describePlain(), clients)
+}
+
+// isExposed reports whether other machines can use a listener without a certificate.
+func (r *redisServer) isExposed(l plainListener) bool {
+	address, isTCP := l.Addr().(*net.TCPAddr)
+	return isTCP && !address.IP.IsLoopback() &&
+		!(l.RedisTLS && r.cfg.Redis.TLS.ClientAuth == tls.RequireAndVerifyClientCert)
+}
+
+// writePIDFile writes the file of the directive pidfile, and returns the function that removes it. As in Redis, a
+// failure is not fatal: stock configurations name a directory that often does not exist.
+func (r *redisServer) writePIDFile() (remove func()) {
+	path := r.cfg.Redis.PIDFile
+	if path == "" {
+		return func() {}
+	}
+	if err := os.WriteFile(path, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
+		r.logger.Warn("failed to write the PID file", "error", err)
+		return func() {}
+	}
+	return func() { _ = os.Remove(path) }
+}

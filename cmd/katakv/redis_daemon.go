@@ -1,0 +1,89 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
+)
+
+// A Go program cannot fork, so `daemonize yes` starts the program again in a new session. The first process, the
+// launcher, exits once the daemon answers clients. So a script can connect right away, and sees why a start has failed.
+
+const (
+	// daemonVariable is set for the daemon, which inherits a pipe to the launcher as launcherFD.
+	daemonVariable = "daemon"
+	launcherFD     = 3
+
+	// startedReport is the daemon's report of a successful start. Any other is the text of an error.
+	startedReport = "\x00"
+)
+
+// runsAsDaemon reports whether the server detaches itself. As in Redis, it does not under a supervisor.
+func runsAsDaemon(redis *redisconf.Config) bool {
+	systemd := (redis.Supervised == "systemd" || redis.Supervised == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
+	return redis.Daemonize && !systemd
+}
+
+// startDaemon starts `katakv redis-server` in the background, and waits for its report.
+func startDaemon(args []string, stdin io.Reader) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	reports, childEnd, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer reports.Close()
+	daemon := exec.Command(program, args...)
+	daemon.Args[0] = redisServerName // selects the command, and is the name that init scripts look for
+	daemon.Env = append(os.Environ(), config.EnvName(daemonVariable)+"=true")
+	daemon.Stdin, daemon.ExtraFiles = stdin, []*os.File{childEnd}
+	daemon.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := errors.Join(daemon.Start(), childEnd.Close()); err != nil {
+		return fmt.Errorf("start the daemon: %w", err)
+	}
+	switch report, _ := io.ReadAll(reports); string(report) {
+	case startedReport:
+		return nil
+	case "":
+		return fmt.Errorf("the daemon ended during its start: %w", daemon.Wait())
+	default:
+		return errors.New(string(report))
+	}
+}
+
+// launcher is a daemon's connection to the process that started it. It is nil in other processes.
+type launcher struct {
+	pipe *os.File
+	once sync.Once
+}
+
+func inheritedLauncher() *launcher {
+	if os.Getenv(config.EnvName(daemonVariable)) == "" {
+		return nil
+	}
+	return &launcher{pipe: os.NewFile(launcherFD, "launcher")}
+}
+
+// report tells the launcher how the start has ended. Only the first call has an effect.
+func (l *launcher) report(failure error) {
+	if l == nil {
+		return
+	}
+	l.once.Do(func() {
+		report := startedReport
+		if failure != nil {
+			report = failure.Error()
+		}
+		_, _ = l.pipe.WriteString(report) // the launcher may have been killed
+		_ = l.pipe.Close()
+	})
+}

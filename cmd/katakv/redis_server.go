@@ -1,0 +1,111 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/daemon"
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/logqueue"
+)
+
+// The program runs as `katakv redis-server` if it has one of these names.
+const redisServerName, valkeyServerName = "redis-server", "valkey-server"
+
+func newRedisServerCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     redisServerName + " [FILE] [--directive value ...]",
+		Aliases: []string{valkeyServerName},
+		Short:   "Run a single node from a Redis configuration",
+		Long: `Run a single node with the configuration file and options of redis-server or valkey-server. A link to
+katakv with one of these names does the same. As a first or last argument, - reads directives from standard input.
+
+The data is in the subdirectory katakv of Redis's dir. The first start loads dump.rdb or the append-only files that
+Redis would have loaded, and leaves them unchanged. Directives that do not apply, such as save, are logged and ignored.
+Unsupported ones, such as replicaof, stop the start.
+
+Each start replaces all users with those of the configuration. The KATAKV_* variables of 'katakv serve' also apply, and
+override directives. The HTTP port, which 'katakv status' and 'katakv backup' need, is open only if KATAKV_HTTP_LISTEN
+is set.`,
+		Example: `  katakv redis-server /etc/redis/redis.conf
+  katakv redis-server --port 6380 --requirepass secret --maxmemory 256mb --maxmemory-policy allkeys-lru
+  KATAKV_HTTP_LISTEN=127.0.0.1:7400 katakv redis-server --dir /var/lib/redis`,
+		DisableFlagParsing:    true,
+		DisableFlagsInUseLine: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case len(args) > 0 && (args[0] == "-h" || args[0] == "--help"):
+				return cmd.Help()
+			case len(args) > 0 && (args[0] == "-v" || args[0] == "--version"):
+				// Scripts look for v= to learn which commands they may use.
+				_, err := fmt.Fprintf(cmd.OutOrStdout(), "Redis server v=%s katakv=%s\n",
+					server.RedisVersion, versionString())
+				return err
+			}
+			launcher := inheritedLauncher()
+			err := runRedisServer(cmd, args, launcher)
+			launcher.report(err)
+			return err
+		},
+	}
+}
+
+func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error {
+	var input bytes.Buffer // what was read of standard input, for a daemon
+	cfg, err := loadRedisSettings(args, io.TeeReader(cmd.InOrStdin(), &input))
+	if err != nil {
+		return &settingsError{err}
+	}
+	if launcher == nil && runsAsDaemon(cfg.Redis) {
+		return startDaemon(args, &input)
+	}
+	log, err := daemon.OpenRedisLog(cfg.Redis, cmd.OutOrStdout())
+	if err != nil {
+		return &settingsError{err}
+	}
+	stderr := cmd.ErrOrStderr()
+	out := daemon.NewOutput(log, log, &cfg, 0)
+	err = runNode(cmd.Context(), &daemon.Config{Config: cfg, Answering: func() { launcher.report(nil) }}, out)
+	if err != nil && (cfg.Redis.LogFile != "" || cfg.Redis.Syslog.Enabled) {
+		out.Logger.Error(err.Error())
+	}
+	out.Stdout.Flush()
+	out.Stderr.Flush()
+	cmd.SetErr(logqueue.New(stderr, nil)) // a stalled reader must not keep the process from exiting
+	return err
+}
+
+// loadRedisSettings combines Redis's directives with the KATAKV_* variables.
+func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
+	if os.Getenv(config.EnvName(config.ImageVariable)) == "true" {
+		// The image of `katakv serve` has no working directory, and names its volume in this variable.
+		_ = os.Chdir(os.Getenv(config.EnvName("data"))) // after a failure, the data directory reports the cause
+	}
+	redis, err := redisconf.Load(args, stdin)
+	if unknown, ok := errors.AsType[*redisconf.UnknownError](err); ok {
+		err = fmt.Errorf("%w%s", err, directiveHint(unknown.Name))
+	}
+	if err != nil {
+		return config.Config{}, err
+	}
+	return config.NewValues().LoadRedis(redis, os.Getenv(config.EnvName(configVariable)), os.LookupEnv)
+}
+
+// directiveHint returns advice for a name that is no directive, or "".
+func directiveHint(name string) string {
+	if slices.Contains(config.Names(), name) {
+		return ": it is a setting of 'katakv serve', so set the variable " + config.EnvName(name)
+	}
+	if near := config.Nearest(name, redisconf.Names()); near != "" {
+		return ": did you mean " + near + "?"
+	}
+	return ""
+}

@@ -1,0 +1,166 @@
+package redisconf
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+// Config is the effective configuration of one server. Its paths are absolute, except for the names of data files.
+type Config struct {
+	// Port and TLS.Port are opened on each address of Bind. Zero disables a port.
+	Port int
+	Bind []BindAddress
+	TLS  TLS
+	// UnixSocket is empty if there is none. A UnixSocketMode of zero leaves the permissions to the umask.
+	UnixSocket, UnixSocketGroup string
+	UnixSocketMode              fs.FileMode
+	// KeepAlive is the TCP keepalive interval. Zero selects the default, and a negative value disables it.
+	KeepAlive  time.Duration
+	MaxClients int // zero: derived from the open file limit
+
+	ProtectedMode bool
+	Accounts      Accounts
+	Renames       access.Renames
+	// DebugCommand is the value of enable-debug-command: "no", "local" or "yes".
+	DebugCommand string
+
+	// Dir contains Redis's data files, which the other fields of this group select and describe.
+	Dir, DBFilename, AppendFilename, AppendDirname string
+	AppendOnly, AOFLoadTruncated, RDBChecksum      bool
+
+	Databases      int
+	MaxMemoryBytes int64 // zero: no limit
+	MaxBulkBytes   int
+	// Parameters are applied as by CONFIG SET, in order. Later values override earlier ones.
+	Parameters []Parameter
+
+	LogLevel slog.Level
+	LogFile  string // empty: standard output
+	LogJSON  bool
+	Syslog   Syslog
+
+	Daemonize bool
+	// Supervised is the value of the directive: "no", "auto", "systemd" or "upstart".
+	Supervised string
+	PIDFile    string
+
+	// Ignored lists the irrelevant directives that were given, sorted by name.
+	Ignored []string
+	// Warnings describe directives that take effect with another value.
+	Warnings []string
+
+	given map[string]bool
+}
+
+// BindAddress is one argument of the bind directive.
+type BindAddress struct {
+	Host string // "0.0.0.0" and "::" stand for all interfaces
+	// Optional addresses are skipped if the machine does not have them.
+	Optional bool
+}
+
+// Parameter is a directive that CONFIG SET also changes.
+type Parameter struct{ Name, Value string }
+
+// Syslog describes the optional copy of the log.
+type Syslog struct {
+	Enabled         bool
+	Ident, Facility string
+}
+
+// Redis's defaults.
+const (
+	defaultPort    = 6379
+	defaultPIDFile = "/var/run/redis.pid" // only for a daemon
+)
+
+func defaults() (*Config, error) {
+	dir, err := os.Getwd()
+	return &Config{
+		Port: defaultPort, Bind: []BindAddress{{Host: "0.0.0.0"}, {Host: "::", Optional: true}},
+		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
+		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
+		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
+		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
+		Parameters: []Parameter{{"maxmemory", "0"}, {"maxmemory-policy", "noeviction"}, {"notify-keyspace-events", ""}},
+		Syslog:     Syslog{Ident: "redis", Facility: "local0"},
+		given:      map[string]bool{},
+	}, err
+}
+
+// Load reads the arguments of redis-server: an optional file, then directives such as "--port 6380". A first or last
+// argument "-" also reads directives from stdin. Later directives override earlier ones.
+func Load(args []string, stdin io.Reader) (*Config, error) {
+	c, err := defaults()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.readArguments(args, stdin); err != nil {
+		return nil, err
+	}
+	if err := c.finish(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Given reports whether the configuration contains a directive.
+func (c *Config) Given(name string) bool { return c.given[name] }
+
+// finish checks what depends on several directives.
+func (c *Config) finish() error {
+	if c.Daemonize && !c.Given("pidfile") {
+		c.PIDFile = defaultPIDFile
+	}
+	// Redis makes dir its working directory before it opens any of these files.
+	for _, path := range []*string{
+		&c.UnixSocket, &c.LogFile, &c.PIDFile, &c.Accounts.File,
+		&c.TLS.CertFile, &c.TLS.KeyFile, &c.TLS.CAFile, &c.TLS.CADir,
+	} {
+		*path = c.resolve(*path)
+	}
+	slices.Sort(c.Ignored)
+	c.Ignored = slices.Compact(c.Ignored)
+	if c.Port != 0 && c.Port == c.TLS.Port {
+		return fmt.Errorf("port and tls-port are both %d: add 'port 0' to accept only TLS connections", c.Port)
+	}
+	_, err := c.Accounts.Users()
+	return errors.Join(err, c.TLS.finish())
+}
+
+// resolve returns the absolute form of a path that is relative to Dir. An empty path stays empty.
+func (c *Config) resolve(path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(c.Dir, path)
+}
+
+// Reported returns the directives that CONFIG GET reports and CONFIG SET cannot change, with their values.
+func (c *Config) Reported() map[string]string {
+	var hosts []string
+	for _, address := range c.Bind {
+		host := address.Host
+		if address.Optional {
+			host = "-" + host
+		}
+		hosts = append(hosts, host)
+	}
+	return map[string]string{
+		"dir": c.Dir, "bind": strings.Join(hosts, " "), "port": fmt.Sprint(c.Port), "tls-port": fmt.Sprint(c.TLS.Port),
+		"unixsocket": c.UnixSocket, "unixsocketperm": fmt.Sprintf("%o", c.UnixSocketMode),
+		"logfile": c.LogFile, "pidfile": c.PIDFile, "aclfile": c.Accounts.File, "enable-debug-command": c.DebugCommand,
+	}
+}

@@ -1,0 +1,163 @@
+package redisconf
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/katakv/katakv/internal/base/resp"
+	"github.com/katakv/katakv/internal/base/textfile"
+)
+
+const (
+	// maxFileBytes stops the read of a data file or a device that was named by mistake. A stock redis.conf has about
+	// 100 KiB.
+	maxFileBytes = 16 << 20
+
+	// maxIncludeDepth ends a cycle of include directives.
+	maxIncludeDepth = 32
+)
+
+var errQuotes = errors.New("unbalanced quotes")
+
+// readArguments applies the file, then standard input, then the options.
+func (c *Config) readArguments(args []string, stdin io.Reader) error {
+	fromStdin := false
+	switch {
+	case len(args) > 0 && args[0] == "-":
+		args, fromStdin = args[1:], true
+	case len(args) > 0 && !strings.HasPrefix(args[0], "-"):
+		if err := c.readFiles(args[0], 0); err != nil {
+			return err
+		}
+		args = args[1:]
+	}
+	if last := len(args) - 1; last >= 0 && args[last] == "-" {
+		args, fromStdin = args[:last], true
+	}
+	if fromStdin {
+		if err := c.read(stdin, "standard input", 0); err != nil {
+			return err
+		}
+	}
+	options, err := splitOptions(args)
+	if err != nil {
+		return err
+	}
+	for _, words := range options {
+		if err := c.apply(words, 0); err != nil {
+			return fmt.Errorf("command line: %w", err)
+		}
+	}
+	return nil
+}
+
+// splitOptions turns "--save 60 1 --port 7000" into one list of words for each directive.
+func splitOptions(args []string) (options [][]string, _ error) {
+	// The argument after a name is a value even if it begins with two dashes, as a password may. Only --save and
+	// --sentinel can stand alone.
+	needsValue := false
+	for _, arg := range args {
+		text, isOption := strings.CutPrefix(arg, "--")
+		switch {
+		case isOption && !needsValue:
+			words, ok := splitWords([]byte(text)) // one argument may have the name and its values
+			if !ok || len(words) == 0 {
+				return nil, fmt.Errorf("command line: option %d has no name, or %w", len(options)+1, errQuotes)
+			}
+			options = append(options, words)
+			needsValue = len(words) == 1 && !strings.EqualFold(text, "save") && !strings.EqualFold(text, "sentinel")
+		case len(options) == 0:
+			return nil, fmt.Errorf("command line: unexpected argument %.40q: pass one file, then --directive value", arg)
+		default:
+			last := &options[len(options)-1]
+			*last, needsValue = append(*last, arg), false
+		}
+	}
+	return options, nil
+}
+
+// readFiles applies a file, or the files that match a pattern in alphabetical order. A pattern may match nothing.
+func (c *Config) readFiles(pattern string, depth int) (err error) {
+	if depth > maxIncludeDepth {
+		return fmt.Errorf("more than %d nested includes: check whether a file includes itself", maxIncludeDepth)
+	}
+	paths := []string{c.resolve(pattern)}
+	if strings.ContainsAny(pattern, "*?[") {
+		if paths, err = filepath.Glob(paths[0]); err != nil {
+			return fmt.Errorf("%s: %w", pattern, err)
+		}
+	}
+	for _, path := range paths {
+		if err := c.readFile(path, depth); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Config) readFile(path string, depth int) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("read the configuration: %w", err)
+	}
+	defer file.Close()
+	// Docker mounts an empty directory in place of a file that the host lacks, and Redis reads it as an empty file.
+	if info, err := file.Stat(); err == nil && info.IsDir() {
+		c.Warnings = append(c.Warnings, path+" is a directory, and is treated as an empty configuration file")
+		return nil
+	}
+	return c.read(file, path, depth)
+}
+
+func (c *Config) read(in io.Reader, name string, depth int) error {
+	return forEachLine(in, name, func(words []string) error { return c.apply(words, depth) })
+}
+
+// forEachLine calls use with the words of each line that is neither empty nor a comment.
+func forEachLine(in io.Reader, name string, use func(words []string) error) error {
+	return forEachRawLine(in, name, func(line []byte) error {
+		words, ok := splitWords(line)
+		if !ok {
+			return errQuotes
+		}
+		return use(words)
+	})
+}
+
+// forEachRawLine calls use with each line that is neither empty nor a comment. Errors get the line's number.
+func forEachRawLine(in io.Reader, name string, use func(line []byte) error) error {
+	data, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+	switch {
+	case err != nil:
+		return fmt.Errorf("read %s: %w", name, err)
+	case bytes.HasPrefix(data, []byte("REDIS0")) || bytes.HasPrefix(data, []byte("VALKEY0")):
+		return fmt.Errorf("%s is an RDB file, not a configuration: select it with --dir and --dbfilename", name)
+	case len(data) > maxFileBytes:
+		return fmt.Errorf("%s is larger than %d MiB, so it is no configuration file", name, maxFileBytes>>20)
+	}
+	number := 0
+	for line := range bytes.Lines(textfile.Decode(data)) {
+		number++
+		if line = bytes.Trim(line, " \t\n\v\f\r"); len(line) == 0 || line[0] == '#' {
+			continue
+		}
+		if err := use(line); err != nil {
+			return fmt.Errorf("%s, line %d: %w", name, number, err)
+		}
+	}
+	return nil
+}
+
+// splitWords splits a line by the quoting rules of Redis. ok is false if a quote is not closed.
+func splitWords(line []byte) (words []string, ok bool) {
+	args, ok := resp.SplitLine(line)
+	for _, arg := range args {
+		words = append(words, string(arg))
+	}
+	return words, ok
+}

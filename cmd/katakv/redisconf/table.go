@@ -1,0 +1,202 @@
+package redisconf
+
+import (
+	"math"
+
+	"github.com/katakv/katakv/internal/api/server/parameters"
+)
+
+const maxPort = math.MaxUint16
+
+// table has every directive of Redis 8.8 and Valkey 9, and those of older versions that configurations still contain.
+// The manual lists the rows in this order.
+var table = []directive{
+	// Network.
+	{names: "port", set: integer(func(c *Config) *int { return &c.Port }, 0, maxPort)},
+	{names: "bind", set: setBind},
+	{names: "unixsocket", set: text(func(c *Config) *string { return &c.UnixSocket })},
+	{names: "unixsocketperm", set: single(setSocketMode)},
+	{names: "unixsocketgroup", set: text(func(c *Config) *string { return &c.UnixSocketGroup })},
+	{names: "timeout", set: parameter},
+	{names: "tcp-keepalive", set: single(setKeepAlive), note: "The default is 15."},
+	{
+		names: "maxclients", set: integer(func(c *Config) *int { return &c.MaxClients }, 1, math.MaxInt32),
+		note: "The default is 12,000. Clients get at most 60 % of the open file limit.",
+	},
+
+	// Access.
+	{names: "protected-mode", set: yesNo(func(c *Config) *bool { return &c.ProtectedMode })},
+	{names: "requirepass", set: text(func(c *Config) *string { return &c.Accounts.Password })},
+	{names: "user", set: addUser},
+	{names: "aclfile", set: text(func(c *Config) *string { return &c.Accounts.File })},
+	{
+		names: "acl-pubsub-default",
+		set:   toggle(func(c *Config) *bool { return &c.Accounts.AllChannels }, "allchannels", "resetchannels"),
+	},
+	{names: "rename-command", set: renameCommand},
+	{names: "enable-debug-command", set: choice(func(c *Config) *string { return &c.DebugCommand }, "no", "local", "yes")},
+	{
+		names: "enable-module-command enable-protected-configs",
+		set:   choice(func(*Config) *string { return new(string) }, "no", "local", "yes"),
+		note:  "Always `no`: clients can neither load modules nor change paths.",
+	},
+
+	// TLS.
+	{names: "tls-port", set: integer(func(c *Config) *int { return &c.TLS.Port }, 0, maxPort)},
+	{names: "tls-cert-file", set: text(func(c *Config) *string { return &c.TLS.CertFile })},
+	{names: "tls-key-file", set: text(func(c *Config) *string { return &c.TLS.KeyFile })},
+	{names: "tls-ca-cert-file", set: text(func(c *Config) *string { return &c.TLS.CAFile })},
+	{names: "tls-ca-cert-dir", set: text(func(c *Config) *string { return &c.TLS.CADir })},
+	{names: "tls-auth-clients", set: choice(func(c *Config) *string { return &c.TLS.authClients }, "yes", "no", "optional")},
+	{names: "tls-protocols", set: text(func(c *Config) *string { return &c.TLS.protocols }), note: "TLS 1.2 and 1.3."},
+	{
+		names: "tls-ciphers", set: text(func(c *Config) *string { return &c.TLS.ciphers }),
+		note: "Selects among the ECDHE ciphers with AES-GCM or ChaCha20.",
+	},
+
+	// Data.
+	{names: "dir", set: single(setDir), note: "KataKV's data is in the subdirectory `katakv`."},
+	{names: "appendonly", set: yesNo(func(c *Config) *bool { return &c.AppendOnly }), note: forAdoption},
+	{names: "dbfilename", set: fileName(func(c *Config) *string { return &c.DBFilename }), note: forAdoption},
+	{names: "appendfilename", set: fileName(func(c *Config) *string { return &c.AppendFilename }), note: forAdoption},
+	{names: "appenddirname", set: fileName(func(c *Config) *string { return &c.AppendDirname }), note: forAdoption},
+	{names: "aof-load-truncated", set: yesNo(func(c *Config) *bool { return &c.AOFLoadTruncated }), note: forAdoption},
+	{names: "rdbchecksum", set: yesNo(func(c *Config) *bool { return &c.RDBChecksum }), note: forAdoption},
+	{names: "databases", set: single(setDatabases), note: "At most 16."},
+	{names: "maxmemory", set: single(setMaxMemory)},
+	{names: "maxmemory-policy", set: parameter, note: "Except `allkeys-lrm` and `volatile-lrm`."},
+	{names: "proto-max-bulk-len", set: single(setMaxBulk), note: "At most, and by default, `64mb`."},
+	{names: "notify-keyspace-events", set: parameter},
+	{names: "tracking-table-max-keys", set: capped(parameters.MaxTrackedKeys, true)},
+
+	// Process and monitoring.
+	{names: "include"}, // see Config.apply
+	{names: "daemonize", set: yesNo(func(c *Config) *bool { return &c.Daemonize })},
+	{
+		names: "supervised", note: "Only systemd is notified.",
+		set: choice(func(c *Config) *string { return &c.Supervised }, "no", "auto", "systemd", "upstart"),
+	},
+	{names: "pidfile", set: text(func(c *Config) *string { return &c.PIDFile })},
+	{names: "loglevel", set: single(setLogLevel)},
+	{names: "logfile", set: text(func(c *Config) *string { return &c.LogFile })},
+	{names: "log-format", set: toggle(func(c *Config) *bool { return &c.LogJSON }, "json", "legacy", "logfmt")},
+	{names: "syslog-enabled", set: yesNo(func(c *Config) *bool { return &c.Syslog.Enabled })},
+	{names: "syslog-ident", set: text(func(c *Config) *string { return &c.Syslog.Ident })},
+	{
+		names: "syslog-facility",
+		set: choice(func(c *Config) *string { return &c.Syslog.Facility },
+			"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"),
+	},
+	{
+		names: "slowlog-log-slower-than commandlog-execution-slower-than commandlog-request-larger-than " +
+			"commandlog-reply-larger-than latency-monitor-threshold latency-tracking latency-tracking-info-percentiles",
+		set: parameter,
+	},
+	{
+		names: "slowlog-max-len commandlog-slow-execution-max-len commandlog-large-request-max-len " +
+			"commandlog-large-reply-max-len",
+		set: capped(parameters.MaxLogEntries, false), note: "At most 10,000.",
+	},
+
+	{
+		class: irrelevant, note: "Every write is synced to disk before it is acknowledged.",
+		names: "save appendfsync stop-writes-on-bgsave-error rdbcompression rdb-del-sync-files " +
+			"rdb-save-incremental-fsync no-appendfsync-on-rewrite auto-aof-rewrite-percentage " +
+			"auto-aof-rewrite-min-size aof-use-rdb-preamble aof-timestamp-enabled aof-rewrite-incremental-fsync " +
+			"aof-disable-auto-gc aof-load-corrupt-tail-max-size rdb-version-check sanitize-dump-payload " +
+			"shutdown-timeout shutdown-on-sigint shutdown-on-sigterm",
+	},
+	{
+		class: irrelevant, note: "Values are stored on disk, in other encodings.",
+		names: "hash-max-listpack-entries hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value " +
+			"list-max-listpack-size list-max-ziplist-size list-max-ziplist-entries list-max-ziplist-value " +
+			"list-compress-depth set-max-intset-entries set-max-listpack-entries set-max-listpack-value " +
+			"zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value " +
+			"hll-sparse-max-bytes stream-node-max-bytes stream-node-max-entries array-slice-size array-sparse-kmax " +
+			"array-sparse-kmin",
+	},
+	{
+		class: irrelevant, note: "KataKV manages memory, expiry and eviction differently.",
+		names: "activedefrag active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us " +
+			"active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower " +
+			"active-defrag-threshold-upper active-expire-effort activerehashing jemalloc-bg-thread disable-thp " +
+			"lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del " +
+			"lazyfree-lazy-user-flush lazyexpire-nested-arbitrary-keys lfu-decay-time lfu-log-factor " +
+			"maxmemory-samples maxmemory-eviction-tenacity key-memory-histograms hash-seed oom-score-adj " +
+			"oom-score-adj-values",
+	},
+	{
+		class: irrelevant, note: "KataKV uses all CPUs, and has no main event loop.",
+		names: "io-threads io-threads-do-reads io-threads-always-active events-per-io-thread hz dynamic-hz lookahead " +
+			"prefetch-batch-max-size server-cpulist server_cpulist bio-cpulist bio_cpulist aof-rewrite-cpulist " +
+			"aof_rewrite_cpulist bgsave-cpulist bgsave_cpulist max-new-connections-per-cycle " +
+			"max-new-tls-connections-per-cycle min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply " +
+			"min-string-size-avoid-copy-reply-threaded tcp-backlog mptcp vset-force-single-threaded-execution",
+	},
+	{
+		class: irrelevant, note: "Client buffers, scripts and logs have fixed limits.",
+		names: "client-output-buffer-limit client-query-buffer-limit maxmemory-clients busy-reply-threshold " +
+			"lua-time-limit lua-replicate-commands lua-enable-deprecated-api lua-enable-insecure-api acllog-max-len " +
+			"slowlog-entry-max-argc slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize",
+	},
+	{
+		class: irrelevant, note: "They apply only to Redis replication or Redis Cluster.",
+		names: "repl-* replica-* slave-* cluster-* masterauth masteruser primaryauth primaryuser " +
+			"min-replicas-max-lag min-slaves-max-lag dual-channel-replication-enabled propagation-error-behavior " +
+			"slot-migration-max-failover-repl-bytes availability-zone bind-source-addr socket-mark-id " +
+			"tls-replication tls-cluster tls-client-cert-file tls-client-key-file tls-client-key-file-pass",
+	},
+	{
+		class: irrelevant, note: "They tune OpenSSL. Changed certificate files are always reloaded.",
+		names: "tls-dh-params-file tls-prefer-server-ciphers tls-session-caching tls-session-cache-size " +
+			"tls-session-cache-timeout tls-auto-reload-interval",
+	},
+	{
+		class: irrelevant, note: "They change Redis's own diagnostics or compatibility modes.",
+		names: "always-show-logo set-proc-title proc-title-template locale-collate crash-log-enabled " +
+			"crash-memcheck-enabled ignore-warnings log-timestamp-format hide-user-data-from-log watchdog-period " +
+			"use-exit-on-panic enable-debug-assert debug-context key-load-delay rdb-key-save-delay " +
+			"loading-process-events-interval-bytes extended-redis-compatibility",
+	},
+	{
+		class: irrelevant, note: "They tune modules, or transports that are not enabled.",
+		names: "search-* search.* json.* bf-* cf-* ts-* rdma-bind rdma-rx-size rdma-completion-vector",
+	},
+
+	{
+		class: unsupported, names: "replicaof slaveof", harmless: isOneOf("no one"),
+		note: "copy from a running Redis with `katakv import`; for replicas, grow to three nodes with `katakv serve`",
+	},
+	{
+		class: unsupported, names: "min-replicas-to-write min-slaves-to-write", harmless: isOneOf("0"),
+		note: "a single node has no replicas; with three nodes of `katakv serve`, every write reaches a majority",
+	},
+	{
+		class: unsupported, names: "cluster-enabled", harmless: isOneOf("no"),
+		note: "run `katakv serve`, whose cluster port serves Redis Cluster clients",
+	},
+	{class: unsupported, names: "sentinel", note: "run `katakv serve` with `--sentinel-listen`"},
+	{
+		class: unsupported, names: "loadmodule", harmless: isBuiltInModule,
+		note: "only the JSON and search modules are built in; remove the line if no application uses this module",
+	},
+	{
+		class: unsupported, names: "import-mode", harmless: isOneOf("no"),
+		note: "copy data with `katakv import`",
+	},
+	{class: unsupported, names: "rdma-port", harmless: isOneOf("0"), note: "use `port` or `unixsocket`"},
+	{
+		class: unsupported, names: "tls-key-file-pass", harmless: isOneOf(""),
+		note: "decrypt the key with `openssl pkey`, and protect the file by its permissions",
+	},
+	{
+		class: unsupported, names: "tls-auth-clients-user", harmless: isOneOf("off"),
+		note: "give the users passwords, and authenticate with `AUTH`",
+	},
+	{
+		class: unsupported, names: "tls-ciphersuites", harmless: listsAllSuites,
+		note: "all three standard cipher suites of TLS 1.3 are always enabled; remove the line",
+	},
+}
+
+const forAdoption = "Only affects [which data is adopted](redis-data.md)."

@@ -1,0 +1,231 @@
+package redisconf
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/server/parameters"
+	"github.com/katakv/katakv/internal/base/slot"
+)
+
+// setter is the type of [directive.set].
+type setter = func(c *Config, name string, args []string) error
+
+// single returns the setter of a directive with exactly one argument.
+func single(set func(c *Config, value string) error) setter {
+	return func(c *Config, _ string, args []string) error {
+		if len(args) != 1 {
+			return errArguments
+		}
+		return set(c, args[0])
+	}
+}
+
+func text(field func(*Config) *string) setter {
+	return single(func(c *Config, value string) error {
+		*field(c) = value
+		return nil
+	})
+}
+
+// fileName is text for a name within dir.
+func fileName(field func(*Config) *string) setter {
+	return single(func(c *Config, value string) error {
+		if value == "" || strings.ContainsAny(value, `/\`) {
+			return errors.New("it must be a file name, not a path")
+		}
+		*field(c) = value
+		return nil
+	})
+}
+
+// choose returns the choice that equals value, whatever its case.
+func choose(value string, choices ...string) (string, error) {
+	if value = strings.ToLower(value); slices.Contains(choices, value) {
+		return value, nil
+	}
+	return "", fmt.Errorf("%.40q is not one of %s", value, strings.Join(choices, ", "))
+}
+
+func choice(field func(*Config) *string, choices ...string) setter {
+	return single(func(c *Config, value string) (err error) {
+		*field(c), err = choose(value, choices...)
+		return err
+	})
+}
+
+// toggle returns the setter of a field that is true for the first of the choices.
+func toggle(field func(*Config) *bool, choices ...string) setter {
+	return single(func(c *Config, value string) error {
+		chosen, err := choose(value, choices...)
+		*field(c) = chosen == choices[0]
+		return err
+	})
+}
+
+func yesNo(field func(*Config) *bool) setter { return toggle(field, "yes", "no") }
+
+func parseInteger(value string, least, most int) (int, error) {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < least || n > most {
+		return 0, fmt.Errorf("%.40q is not an integer from %d to %d", value, least, most)
+	}
+	return n, nil
+}
+
+func integer(field func(*Config) *int, least, most int) setter {
+	return single(func(c *Config, value string) (err error) {
+		*field(c), err = parseInteger(value, least, most)
+		return err
+	})
+}
+
+func parseMemory(value string) (int64, error) {
+	n, ok := parameters.ParseMemory(value)
+	if !ok {
+		return 0, fmt.Errorf("%.40q is not a size such as 100mb or 2gb", value)
+	}
+	return n, nil
+}
+
+// listOf returns the values of a directive that takes several. They may also come as one argument.
+func listOf(args []string) []string { return strings.Fields(strings.Join(args, " ")) }
+
+// isOneOf returns a [directive.harmless] that accepts these values.
+func isOneOf(values ...string) func([]string) bool {
+	return func(args []string) bool {
+		return slices.Contains(values, strings.ToLower(strings.Join(listOf(args), " ")))
+	}
+}
+
+// parameter is the setter of a directive that CONFIG SET also changes.
+func parameter(c *Config, name string, args []string) error {
+	if len(args) == 0 || len(args) > 1 && name != "latency-tracking-info-percentiles" {
+		return errArguments
+	}
+	value := strings.Join(args, " ")
+	if err := parameters.Check(name, value); err != nil {
+		return err
+	}
+	c.Parameters = append(c.Parameters, Parameter{name, value})
+	return nil
+}
+
+// capped is parameter for a count that Redis allows to be larger than most. Zero means "unlimited" if zeroIsUnlimited.
+func capped(most int, zeroIsUnlimited bool) setter {
+	return func(c *Config, name string, args []string) error {
+		if n, err := strconv.Atoi(strings.Join(args, " ")); err == nil && (n > most || n == 0 && zeroIsUnlimited) {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("%s is limited to %d", name, most))
+			args = []string{strconv.Itoa(most)}
+		}
+		return parameter(c, name, args)
+	}
+}
+
+func setBind(c *Config, _ string, args []string) error {
+	if len(args) == 0 {
+		return errArguments
+	}
+	c.Bind = nil
+	for _, word := range listOf(args) {
+		host, optional := strings.CutPrefix(word, "-")
+		switch host {
+		case "*":
+			host = "0.0.0.0"
+		case "::*":
+			host = "::"
+		case "":
+			return errors.New("an address is missing after -")
+		}
+		c.Bind = append(c.Bind, BindAddress{host, optional})
+	}
+	return nil
+}
+
+func setDir(c *Config, value string) error {
+	dir := filepath.Clean(c.resolve(value))
+	if info, err := os.Stat(dir); value == "" || err != nil || !info.IsDir() {
+		return fmt.Errorf("%q is not an existing directory", value)
+	}
+	c.Dir = dir
+	return nil
+}
+
+func setSocketMode(c *Config, value string) error {
+	mode, err := strconv.ParseUint(value, 8, 32)
+	if err != nil || mode > uint64(fs.ModePerm) {
+		return fmt.Errorf("%.40q is not an octal mode such as 770", value)
+	}
+	c.UnixSocketMode = fs.FileMode(mode)
+	return nil
+}
+
+func setKeepAlive(c *Config, value string) error {
+	seconds, err := parseInteger(value, 0, math.MaxInt32)
+	if c.KeepAlive = time.Duration(seconds) * time.Second; seconds == 0 {
+		c.KeepAlive = -1
+	}
+	return err
+}
+
+func setDatabases(c *Config, value string) error {
+	n, err := parseInteger(value, 1, math.MaxInt32)
+	if c.Databases = min(n, slot.Single); n > slot.Single {
+		c.Warnings = append(c.Warnings,
+			fmt.Sprintf("databases is limited to %d: SELECT fails for higher numbers", slot.Single))
+	}
+	return err
+}
+
+func setMaxMemory(c *Config, value string) (err error) {
+	c.MaxMemoryBytes, err = parseMemory(value)
+	c.Parameters = append(c.Parameters, Parameter{"maxmemory", value})
+	return err
+}
+
+// minBulkBytes is Redis's lowest proto-max-bulk-len.
+const minBulkBytes = 1 << 20
+
+func setMaxBulk(c *Config, value string) error {
+	n, err := parseMemory(value)
+	if err == nil && n < minBulkBytes {
+		return errors.New("it must be at least 1mb")
+	}
+	if c.MaxBulkBytes = int(min(n, katakv.MaxValueBytes)); n > katakv.MaxValueBytes {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("proto-max-bulk-len is limited to %dmb", katakv.MaxValueBytes>>20))
+	}
+	return err
+}
+
+func setLogLevel(c *Config, value string) error {
+	level, wrong := parameters.ParseLogLevel(value)
+	if c.LogLevel = level; wrong != "" {
+		return errors.New(wrong)
+	}
+	return nil
+}
+
+func renameCommand(c *Config, _ string, args []string) error {
+	if len(args) != 2 {
+		return errArguments
+	}
+	return c.Renames.Add(args[0], args[1])
+}
+
+// builtInModules are the files of the modules whose commands KataKV implements.
+var builtInModules = []string{
+	"redisearch.so", "module-enterprise.so", "libsearch.so", "rejson.so", "librejson.so", "libjson.so",
+}
+
+func isBuiltInModule(args []string) bool {
+	return len(args) > 0 && slices.Contains(builtInModules, strings.ToLower(filepath.Base(args[0])))
+}
