@@ -1,0 +1,61 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+)
+
+// imageWorkDir is the working directory of the katakv image. It is the only writable one.
+const imageWorkDir = "/data"
+
+// inImage reports whether the program runs in the katakv image, as opposed to katakv-redis or no container.
+func inImage() bool { return os.Getenv(config.EnvName(config.ImageVariable)) == "true" }
+
+// keepRootRelativePaths changes to the root directory if an argument or a variable names a path relative to it. That
+// was the image's working directory up to release 0.5, so KATAKV_DATA=data must not turn into an empty /data/data.
+func keepRootRelativePaths(args []string) {
+	if dir, _ := os.Getwd(); !inImage() || dir != imageWorkDir {
+		return
+	}
+	variables := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "KATAKV_") })
+	if slices.ContainsFunc(slices.Concat(args, variables), isRootRelative) {
+		_ = os.Chdir("/") // on failure, the command reports the missing file
+	}
+}
+
+// isRootRelative reports whether word, or the value in NAME=VALUE, is a relative path whose first element exists in the
+// root directory but not in the working directory.
+func isRootRelative(word string) bool {
+	if _, value, ok := strings.Cut(word, "="); ok {
+		word = value
+	}
+	if !filepath.IsLocal(word) {
+		return false
+	}
+	first, _, _ := strings.Cut(filepath.Clean(word), "/")
+	_, here := os.Lstat(first)
+	_, there := os.Lstat("/" + first)
+	return here != nil && there == nil
+}
+
+// containerFlag returns the value of a flag in the command line of the container's main process, or "".
+func containerFlag(name string) string {
+	commandLine, err := os.ReadFile("/proc/1/cmdline")
+	if err != nil {
+		return ""
+	}
+	var value string
+	args := strings.Split(string(commandLine), "\x00")
+	for i, arg := range args {
+		if given, ok := strings.CutPrefix(arg, "--"+name+"="); ok {
+			value = given
+		} else if arg == "--"+name && i+1 < len(args) {
+			value = args[i+1]
+		}
+	}
+	return value
+}
