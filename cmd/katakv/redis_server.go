@@ -67,6 +67,9 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	if launcher == nil && runsAsDaemon(cfg.Redis) {
 		return startDaemon(args, &input)
 	}
+	if err := daemon.DropPrivilegesEarly(&cfg); err != nil {
+		return err
+	}
 	log, err := daemon.OpenRedisLog(cfg.Redis, cmd.OutOrStdout())
 	if err != nil {
 		return &settingsError{err}

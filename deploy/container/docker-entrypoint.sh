@@ -2,6 +2,9 @@
 # The entrypoint of the image katakv-redis. It takes Redis's flags, a configuration file, or any command.
 # The server drops root privileges itself, so it also does when another entrypoint or `sh -c` starts it.
 
+# Process 1 would otherwise ignore a stop that arrives before the exec.
+trap 'exit 0' TERM INT
+
 case ${1:-} in
 '') set -- redis-server ;;
 -* | *.conf) set -- redis-server "$@" ;;

@@ -1,5 +1,34 @@
 package daemon
 
-import "log/slog"
+import (
+	"log/slog"
+	"os"
 
-func dropPrivileges(*Config, *slog.Logger) error { return nil }
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/privileges"
+)
+
+// leavesRoot reports whether the process should become another user. SKIP_DROP_PRIVS is the official image's switch.
+func leavesRoot(cfg *config.Config) bool {
+	return cfg.InRedisImage && privileges.Possible() && os.Getenv("SKIP_DROP_PRIVS") == ""
+}
+
+// DropPrivilegesEarly leaves root before any file or port is opened, if root lacks the capabilities to work in Redis's
+// directory. It may change cfg.Data.
+func DropPrivilegesEarly(cfg *config.Config) (err error) {
+	if leavesRoot(cfg) && privileges.Early(cfg.Redis.Dir) {
+		cfg.Data, err = privileges.Drop(cfg.Data)
+	}
+	return err
+}
+
+// dropPrivileges leaves root in the image that replaces Redis's. It may change cfg.Data.
+func dropPrivileges(cfg *Config, logger *slog.Logger) (err error) {
+	if leavesRoot(&cfg.Config) {
+		cfg.Data, err = privileges.Drop(cfg.Data, cfg.Redis.UnixSocket, cfg.Redis.LogFile, cfg.Redis.PIDFile)
+	} else if cfg.InRedisImage && os.Geteuid() == 0 {
+		logger.Warn("the server stays root, because SKIP_DROP_PRIVS is set or the container lacks the capability " +
+			"SETUID or SETGID: run the container with --user")
+	}
+	return err
+}

@@ -5,10 +5,9 @@
 //
 // Compose files often leave root only some of its capabilities:
 //
-//	missing            consequence
-//	SETUID or SETGID   the process stays root, as Redis does
-//	CHOWN              the data directory is created after the drop, so its parent must be writable for the user
-//	DAC_OVERRIDE       root cannot read the user's files, so the drop must come first: see [Early]
+//   - Without SETUID or SETGID, the process stays root, as Redis does.
+//   - Without CHOWN, the user creates the data directory after the drop, so its parent must be writable.
+//   - Without DAC_OVERRIDE, root cannot read the user's files, so the drop must come first: see [Early].
 //
 // # Concurrency
 //

@@ -15,21 +15,24 @@ import (
 func Possible() bool { return os.Geteuid() == 0 && has(unix.CAP_SETUID) && has(unix.CAP_SETGID) }
 
 // Early reports whether [Drop] must precede all use of Redis's directory dir. That is so if the directory belongs to
-// user [ID], and root may not override its permissions.
+// user [ID], and root could not read the files there, or not give away those that it creates.
 func Early(dir string) bool {
 	info, err := os.Stat(dir)
-	return err == nil && Possible() && !has(unix.CAP_DAC_OVERRIDE) && info.Sys().(*syscall.Stat_t).Uid == ID
+	return err == nil && info.Sys().(*syscall.Stat_t).Uid == ID && !(has(unix.CAP_DAC_OVERRIDE) && has(unix.CAP_CHOWN))
 }
 
-// Drop gives the data directory and the other files to user [ID] as far as it may, and becomes that user, without
-// supplementary groups and capabilities. It requires [Possible].
+// Drop gives the data directory to user [ID] as far as it may, and becomes that user, without supplementary groups and
+// capabilities. It requires [Possible]. files are those that the process may have created as root, such as a socket.
 //
 // It returns the path by which the user reaches the data directory. That is "." if the user may not search one of its
 // parents: Drop has then made it the working directory.
 func Drop(data string, files ...string) (string, error) {
 	if has(unix.CAP_CHOWN) {
-		if err := prepare(data, files); err != nil {
+		if err := prepare(data); err != nil {
 			return "", err
+		}
+		for _, file := range files {
+			chownFile(file)
 		}
 	}
 	dir, _ := os.Open(data) // if that fails, whoever creates or opens the directory next reports why

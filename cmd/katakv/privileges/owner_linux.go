@@ -1,6 +1,7 @@
 package privileges
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,24 +10,30 @@ import (
 	"syscall"
 )
 
-// prepare creates the data directory, and gives it and the other files to user [ID].
+// prepare creates the data directory, and gives it to user [ID].
 //
 // A denied operation is no error here. On NFS, or without DAC_OVERRIDE, the user may be able to do what root cannot. If
 // not, opening the data directory fails with advice.
-func prepare(data string, files []string) error {
+func prepare(data string) error {
 	err := create(data)
 	if err == nil {
 		err = chownTree(data)
-	}
-	for _, file := range files {
-		if err == nil || errors.Is(err, fs.ErrPermission) {
-			err = os.Lchown(file, ID, ID)
-		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("prepare data directory %s for user %d: %w", data, ID, err)
 	}
 	return nil
+}
+
+// chownFile gives a regular file or a socket of root to user [ID]. A group other than root's was chosen, and stays.
+func chownFile(path string) {
+	info, err := os.Lstat(path)
+	if err != nil || info.Mode().Type()&^fs.ModeSocket != 0 {
+		return
+	}
+	if stat := info.Sys().(*syscall.Stat_t); stat.Uid == 0 {
+		_ = os.Lchown(path, ID, cmp.Or(int(stat.Gid), ID)) // the server has it open, and works either way
+	}
 }
 
 // create creates a directory if it is absent, and syncs its parent, which the user may be unable to open.
