@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/english"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/ops/archive"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // describeState returns the verdict on a cluster.
@@ -81,14 +82,17 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	}
 	b.WriteString(describeArchive(view, now))
 	for database, limit := range view.Settings.Limits {
-		if limit.MaxBytes == 0 {
+		if limit.MaxBytes == 0 || int(view.Settings.Limits.Governing(uint8(database))) != database {
 			continue
 		}
-		name := fmt.Sprint(database)
-		if database == slot.Single {
-			name = "0 of the plain port"
+		name := fmt.Sprint("Database ", database)
+		switch database {
+		case slot.Single:
+			name = "Database 0 of the plain port"
+		case placement.AllDatabases:
+			name = "All databases"
 		}
-		fmt.Fprintf(&b, "Database %s: limit %s, policy %v\n", name, config.FormatBytes(limit.MaxBytes), limit.Eviction)
+		fmt.Fprintf(&b, "%s: limit %s, policy %v\n", name, config.FormatBytes(limit.MaxBytes), limit.Eviction)
 	}
 	if view.SentinelMaster != 0 {
 		fmt.Fprintf(&b, "Sentinel master: %v\n", view.SentinelMaster)

@@ -45,6 +45,22 @@ func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
 	return sums
 }
 
+// SharedBytes returns the size of all databases as their shared limit counts it. It is false until this node has
+// counted every shard, which requires that it leads them all.
+func (n *Node) SharedBytes() (bytes int64, counted bool) {
+	for _, shard := range n.Topology().Map.Shards {
+		if shard.Slots == nil {
+			continue
+		}
+		report := n.limited.sizes.of(shard.ID).Load()
+		if report == nil || report.Usage.Slots != *shard.Slots {
+			return 0, false
+		}
+		bytes += report.Usage.Bytes()
+	}
+	return bytes, true
+}
+
 // Only a shard's leader knows how the keys of a cache are used. A new leader fetches that history from its predecessor,
 // page by page. The history is a hint, so lost messages are not repeated.
 

@@ -9,7 +9,7 @@ import (
 const (
 
 	// MinMaxBytes is the smallest limit of a database. A smaller one is a slip, as a forgotten unit, and would evict
-	// nearly everything.
+	// nearly everything. The limit of [AllDatabases] may be smaller, as in Redis.
 	MinMaxBytes = 1 << 20
 )
 
@@ -22,9 +22,9 @@ type SetMaxBytes struct {
 // String says what the step does.
 func (b *SetMaxBytes) String() string {
 	if b.MaxBytes == 0 {
-		return fmt.Sprintf("remove the size limit of database %d", b.Database)
+		return fmt.Sprintf("remove the size limit of %s", DescribeDatabase(b.Database))
 	}
-	return fmt.Sprintf("set a limit of %d bytes on database %d", b.MaxBytes, b.Database)
+	return fmt.Sprintf("set a limit of %d bytes on %s", b.MaxBytes, DescribeDatabase(b.Database))
 }
 
 func (b *SetMaxBytes) apply(m *Map) (*Map, error) {
@@ -39,11 +39,19 @@ type SetEviction struct {
 
 // String says what the step does.
 func (e *SetEviction) String() string {
-	return fmt.Sprintf("use eviction policy %v for database %d", e.Eviction, e.Database)
+	return fmt.Sprintf("use eviction policy %v for %s", e.Eviction, DescribeDatabase(e.Database))
 }
 
 func (e *SetEviction) apply(m *Map) (*Map, error) {
 	return m.withLimit(e.Database, func(l *DatabaseLimit) { l.Eviction = e.Eviction })
+}
+
+// Changes returns the steps that give a database this limit.
+func (l DatabaseLimit) Changes(database uint8) []Change {
+	return []Change{
+		{SetEviction: &SetEviction{Database: database, Eviction: l.Eviction}},
+		{SetMaxBytes: &SetMaxBytes{Database: database, MaxBytes: l.MaxBytes}},
+	}
 }
 
 func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, error) {
@@ -54,12 +62,18 @@ func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, erro
 	if err == nil {
 		err = m.RequireLevel("limits on databases", feature.Level9)
 	}
+	if err == nil && database == AllDatabases {
+		err = m.RequireLevel("a limit for all databases", feature.SharedLimit)
+	}
 	return next, err
 }
 
 // validate checks that every limit is large enough.
 func (l *DatabaseLimits) validate() error {
-	for database := range l {
+	if n := l[AllDatabases].MaxBytes; n < 0 {
+		return fmt.Errorf("settings: %d bytes for all databases, want 0 at least", n)
+	}
+	for database := range AllDatabases {
 		if n := l[database].MaxBytes; n != 0 && n < MinMaxBytes {
 			return fmt.Errorf("settings: %d bytes for database %d, want %d at least", n, database, MinMaxBytes)
 		}

@@ -77,8 +77,56 @@ func (l DatabaseLimit) EvictsMoreThan(other DatabaseLimit) bool {
 		(l.below(other) || l.MaxBytes != 0 && l.MaxBytes == other.MaxBytes && l.Eviction != other.Eviction)
 }
 
-// DatabaseLimits are the limits by the internal number of the database. Their JSON lists those databases that have any.
-type DatabaseLimits [slot.Single + 1]DatabaseLimit
+// AllDatabases stands for the number of a database in the limit that all databases share, as Redis's maxmemory. While
+// that limit has a size, those of single databases do not apply. It needs [feature.SharedLimit].
+const AllDatabases = slot.Single + 1
+
+// DatabaseLimits are the limits by the internal number of the database, and that of [AllDatabases]. Their JSON lists
+// those that are set.
+type DatabaseLimits [AllDatabases + 1]DatabaseLimit
+
+// DescribeDatabase returns the name of a database, or of [AllDatabases], in a sentence.
+func DescribeDatabase(database uint8) string {
+	if database == AllDatabases {
+		return "all databases"
+	}
+	return fmt.Sprint("database ", database)
+}
+
+// Setting returns the arguments of `katakv set` that give a database this limit.
+func (l DatabaseLimit) Setting(database uint8) string {
+	name := fmt.Sprint(database)
+	if database == AllDatabases {
+		name = "all"
+	}
+	return fmt.Sprintf("max-bytes=%s:%d maxmemory-policy=%s:%v", name, l.MaxBytes, name, l.Eviction)
+}
+
+// Governing returns whose limit applies to a database: its own number, or [AllDatabases].
+func (l *DatabaseLimits) Governing(database uint8) uint8 {
+	if shared := l[AllDatabases]; shared.MaxBytes > 0 || l[database] == (DatabaseLimit{}) && shared != l[database] {
+		return AllDatabases
+	}
+	return database
+}
+
+// Of returns the limit that applies to a database.
+func (l *DatabaseLimits) Of(database uint8) DatabaseLimit { return l[l.Governing(database)] }
+
+// Portable returns the settings as backups and archives record them, in a form that earlier releases can read.
+func (s *Settings) Portable() Settings {
+	portable := *s
+	portable.Limits = s.Limits.perDatabase()
+	return portable
+}
+
+// perDatabase returns the limit that applies to each database, without an entry for [AllDatabases].
+func (l *DatabaseLimits) perDatabase() (limits DatabaseLimits) {
+	for database := range uint8(AllDatabases) {
+		limits[database] = l.Of(database)
+	}
+	return limits
+}
 
 type numberedLimit struct {
 	Database int `json:"database"`
@@ -118,7 +166,13 @@ func (m *Map) DatabaseLimits() *DatabaseLimits {
 	if m.Settings.Closed() || m.Settings.Limits == (DatabaseLimits{}) {
 		return nil
 	}
-	limits := m.Settings.Limits
+	limits := m.Settings.Limits.perDatabase()
+	if shared := m.Settings.Limits[AllDatabases]; shared.MaxBytes > 0 {
+		for database := range AllDatabases {
+			limits[database].MaxBytes = unreachableBytes // so that leaders count each one
+		}
+		limits[AllDatabases] = shared
+	}
 	return &limits
 }
 
@@ -132,7 +186,7 @@ func (m *Map) EvictableDatabases() *DatabaseLimits {
 	if limits == nil {
 		return nil
 	}
-	for database := range limits {
+	for database := range AllDatabases {
 		if l := &limits[database]; l.MaxBytes == 0 && l.Eviction != NoEviction {
 			l.MaxBytes = unreachableBytes
 		}
@@ -141,11 +195,12 @@ func (m *Map) EvictableDatabases() *DatabaseLimits {
 }
 
 // In returns the limits for a shard with these slots. Database 0 is spread over all slots, so its shards share the
-// limit by how many slots they have. Every other database is in one slot, and has no limit elsewhere.
+// limit by how many slots they have. Every other database is in one slot, and has no limit elsewhere. The limit
+// of [AllDatabases] stays whole, because leaders compare it with the size of all shards.
 func (l *DatabaseLimits) In(slots slot.Range) DatabaseLimits {
 	limits := *l
 	limits[0].MaxBytes = limits[0].MaxBytes / katakv.SlotCount * int64(slots.Len())
-	for database := 1; database < len(limits); database++ {
+	for database := 1; database < AllDatabases; database++ {
 		if !slots.Contains(slot.In(uint8(database), nil)) {
 			limits[database] = DatabaseLimit{}
 		}

@@ -140,8 +140,8 @@ var Settings = []Setting{
 		},
 	},
 	{
-		"max-bytes", "[DATABASE:]SIZE", "0",
-		"size limit of a database (0 unless given), counting one replica; 0 is unlimited",
+		"max-bytes", "[DATABASE:|all:]SIZE", "0",
+		"size limit of a database (0 unless given) or of all together, counting one replica; 0 is unlimited",
 		func(value string) (placement.Change, error) {
 			database, size, err := ofDatabase(value)
 			if err != nil {
@@ -152,7 +152,7 @@ var Settings = []Setting{
 		},
 	},
 	{
-		"maxmemory-policy", "[DATABASE:]POLICY", "noeviction",
+		"maxmemory-policy", "[DATABASE:|all:]POLICY", "noeviction",
 		"eviction policy at max-bytes, such as allkeys-lru; noeviction rejects writes",
 		func(value string) (placement.Change, error) {
 			database, name, err := ofDatabase(value)
@@ -243,7 +243,13 @@ func ofDatabase(value string) (database uint8, rest string, err error) {
 	if !some {
 		return 0, value, nil
 	}
+	if number == "all" {
+		return placement.AllDatabases, rest, nil
+	}
 	n, err := strconv.ParseUint(number, 10, 8)
+	if n >= placement.AllDatabases && err == nil {
+		err = adviceError(fmt.Sprintf("there is no database %d", n))
+	}
 	return uint8(n), rest, err
 }
 

@@ -132,6 +132,15 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	for _, parameter := range r.cfg.Redis.Parameters {
 		values[parameter.Name] = parameter.Value
 	}
+	limit := placement.DatabaseLimit{MaxBytes: r.cfg.Redis.MaxMemoryBytes}
+	if limit.Eviction, err = placement.ParseEviction(values["maxmemory-policy"]); err != nil {
+		return err
+	}
+	if err := applyMaxMemory(ctx, n, r.cfg.Data, limit, r.logger); err != nil {
+		return err
+	}
+	delete(values, "maxmemory")
+	delete(values, "maxmemory-policy")
 	for _, port := range ports {
 		if err := port.Configure(values); err != nil {
 			return fmt.Errorf("apply the configuration: %w", err)

@@ -189,8 +189,7 @@ func (s *Switchover) checkLimits(ctx context.Context) error {
 		for database, own := range view.Settings.Limits {
 			if other := primary.Settings.Limits[database]; own.EvictsMoreThan(other) {
 				err = fmt.Errorf("the standby may evict keys that the primary keeps: on the standby, run "+
-					"'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v', or let --force do that",
-					database, other.MaxBytes, database, other.Eviction)
+					"'katakv set %s', or let --force do that", other.Setting(uint8(database)))
 			}
 		}
 		if err == nil || clock.Monotonic() > deadline {

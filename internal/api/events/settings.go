@@ -31,7 +31,11 @@ func (l *Log) compareSettings(before, now *placement.Map) {
 		}
 	}
 	for database, limit := range now.Settings.Limits {
-		if limit != before.Settings.Limits[database] {
+		switch {
+		case limit == before.Settings.Limits[database]:
+		case database == placement.AllDatabases:
+			l.add(Setting, "All databases: max-bytes=%d, maxmemory-policy=%v", limit.MaxBytes, limit.Eviction)
+		default:
 			l.add(Setting, "Database %d: max-bytes=%d, maxmemory-policy=%v", database, limit.MaxBytes, limit.Eviction)
 		}
 	}

@@ -143,6 +143,6 @@ func (s *cutStorer) store(ctx context.Context, cut archive.Cut) error {
 	defer cancel()
 	m := s.service.cfg.Host.Topology().Map
 	return s.writer.Add(ctx, cut, &archive.Surroundings{
-		Epoch: m.Epoch, FeatureLevel: m.FeatureLevel, Settings: m.Settings, Users: m.Users,
+		Epoch: m.Epoch, FeatureLevel: m.FeatureLevel, Settings: m.Settings.Portable(), Users: m.Users,
 	})
 }

@@ -59,7 +59,7 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	if keys := l.members[0].keys; len(keys) > 0 {
 		key = keys[0]
 	}
-	if !settings.Closed() && (!o.Demands.DenyOOM || settings.Limits[key.DB].MaxBytes == 0) {
+	if !settings.Closed() && (!o.Demands.DenyOOM || settings.Limits.Of(key.DB).MaxBytes == 0) {
 		return nil
 	}
 	return []command.Operation{inDatabase(key.DB, scripting.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}

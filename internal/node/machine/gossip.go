@@ -98,7 +98,7 @@ func (m *Machine) Gossip() {
 	next.Suspects, _ = m.PeerStates()
 	now := m.host.Monotonic()
 	m.locks.Router.Lock()
-	next.Leading = m.router.Leading()
+	next.Leading, next.Usages = m.router.Leading(), slices.Clone(m.usages.own)
 	next.Lagging, next.Locked = m.troublesOf(next.Leading)
 	g := &m.gossip
 	next.GossipVersion = max(g.latest.GossipVersion, uint64(m.boot)<<gossipVersionBits) + 1
@@ -213,7 +213,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 				suspected = append(suspected, id)
 			}
 		}
-		m.lastGossip[from] = g
+		m.lastGossip[from], m.usages.all = g, nil
 		r.Gossip(from, g.Leading)
 		r.SetBusy(from, g.Busy)
 		if g.Stopping {

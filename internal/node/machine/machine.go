@@ -46,6 +46,7 @@ type Machine struct {
 	history  mapHistory
 	boot     katakv.BootID
 	use      use
+	usages   usages
 	// clockStep is the latest step of the wall clock or of a replica's time, for reports. undoable is how far the
 	// replicas have stepped back.
 	clockStep, undoable recentStep
@@ -195,6 +196,7 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 		if m.use.note(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
 			next = restInterval
 		}
+		m.gossip.due = m.usages.takeDue(m.host.Monotonic()) || m.gossip.due
 		soon = m.gossip.takeDue(m.host.Monotonic())
 	})
 	if soon {
@@ -255,7 +257,7 @@ func (m *Machine) Follow(self katakv.NodeID, clusterMap *placement.Map) {
 	before := m.host.Topology().Map
 	m.Route(func(r *router.Router) {
 		r.SetMap(self, clusterMap)
-		m.gossip.due = true
+		m.gossip.due, m.usages.all = true, nil
 		maps.DeleteFunc(m.lastGossip, func(id katakv.NodeID, _ *wire.Gossip) bool { return clusterMap.Node(id) == nil })
 	})
 	m.watchAll()

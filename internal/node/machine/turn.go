@@ -71,6 +71,9 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 	}
 	state.SetPromises(m.host.Promises())
 	state.SetTime(m.host.Time())
+	if state.NeedsUsages() {
+		state.SetUsages(m.allUsages())
+	}
 	fx, err := state.Pass()
 	if err != nil {
 		return err
@@ -126,6 +129,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if len(fx.Findings) > 0 {
 		e := Propose(fx.Findings...)
 		m.host.Run(&e)
+	}
+	if len(fx.Sizes) > 0 {
+		m.noteUsages(fx.Sizes)
 	}
 	m.noteTroubles(fx.Troubles)
 	m.Answered(fx.Leaderships, fx.Completions)

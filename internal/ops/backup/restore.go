@@ -194,10 +194,14 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	return nil
 }
 
+// estimateError is the part, as a divisor, by which the size in a manifest may exceed the size that a limit counts.
+const estimateError = 8
+
 // checkLimits returns an error if the cluster would evict restored keys. A manifest has only the total size, so each
 // database is assumed to have its share by the number of keys.
 func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) error {
-	for from := range uint8(len(limits)) {
+	var total int64
+	for from := range uint8(placement.AllDatabases) {
 		into := from
 		if choice.One {
 			into = choice.Into
@@ -206,9 +210,19 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 			continue
 		}
 		bytes := int64(float64(m.Bytes) * float64(m.Databases[from]) / float64(m.Records))
-		if limit := limits[into]; limit.EvictsMoreThan(m.Settings.Limits[from]) && bytes > limit.MaxBytes {
-			return fmt.Errorf("the backup has about %d bytes for database %d, whose limit of %d bytes would evict "+
-				"keys: raise max-bytes first", bytes, into, limit.MaxBytes)
+		into = limits.Governing(into)
+		limit := limits[into]
+		evicts := limit.EvictsMoreThan(m.Settings.Limits[from])
+		if into == placement.AllDatabases {
+			total += bytes
+			// The source may have had the same limit for each database instead of one for all.
+			bytes, evicts = total, evicts || limit.EvictsMoreThan(placement.DatabaseLimit{
+				MaxBytes: total - total/estimateError, Eviction: limit.Eviction,
+			})
+		}
+		if evicts && bytes > limit.MaxBytes {
+			return fmt.Errorf("the backup has about %d bytes for %s, whose limit of %d bytes would evict "+
+				"keys: raise max-bytes first", bytes, placement.DescribeDatabase(into), limit.MaxBytes)
 		}
 	}
 	return nil

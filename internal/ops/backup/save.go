@@ -152,7 +152,7 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 	defer nodes.close()
 	s := &attempt{dir: dir, options: options, manifest: &Manifest{
 		Format: formatBeforeStreams, Release: options.Release, Cluster: cluster.ID, Epoch: cluster.Epoch,
-		FeatureLevel: cluster.FeatureLevel, Settings: cluster.Settings, From: began, To: clock.Wall(),
+		FeatureLevel: cluster.FeatureLevel, Settings: cluster.Settings.Portable(), From: began, To: clock.Wall(),
 		Consistent: nodes.consistent,
 	}}
 	extras, err := source.Extras(ctx)

@@ -110,7 +110,7 @@ func settingChanges(m *placement.Map, was *appliedCatalog, now *catalogSettings)
 	}
 	for i, limit := range now.Limits {
 		if limit != m.Settings.Limits[i] && (was.Epoch == 0 || limit != was.Limits[i]) {
-			changes = append(changes, setLimit(uint8(i), limit)...)
+			changes = append(changes, limit.Changes(uint8(i))...)
 		}
 	}
 	return changes

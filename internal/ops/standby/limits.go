@@ -12,7 +12,7 @@ import (
 
 // ReplacedLimit is a size limit of a standby that its promotion has replaced.
 type ReplacedLimit struct {
-	// Database is the internal number.
+	// Database is the internal number, or [placement.AllDatabases].
 	Database uint8                   `json:"database"`
 	Was      placement.DatabaseLimit `json:"was"`
 	Now      placement.DatabaseLimit `json:"now"`
@@ -24,9 +24,13 @@ func (r ReplacedLimit) String() string {
 	if r.Now.MaxBytes != 0 {
 		now = fmt.Sprintf("max-bytes=%d with %v", r.Now.MaxBytes, r.Now.Eviction)
 	}
-	return fmt.Sprintf("No keys were evicted: database %d now has %s, like the primary. "+
-		"To apply the standby's limit, which may evict keys, run 'katakv set max-bytes=%d:%d maxmemory-policy=%d:%v'.",
-		r.Database, now, r.Database, r.Was.MaxBytes, r.Database, r.Was.Eviction)
+	subject := placement.DescribeDatabase(r.Database)
+	if r.Database == placement.AllDatabases {
+		subject = "the cluster"
+	}
+	return fmt.Sprintf("No keys were evicted: %s now has %s, like the primary. "+
+		"To apply the standby's limit, which may evict keys, run 'katakv set %s'.",
+		subject, now, r.Was.Setting(r.Database))
 }
 
 // UnsafeLimits returns the limits in a standby's map that must be replaced before it accepts writes. If the primary's
@@ -44,14 +48,7 @@ func (s *State) UnsafeLimits(m *placement.Map) (replaced []ReplacedLimit) {
 func ReplaceLimits(replaced []ReplacedLimit) placement.Change {
 	var changes []placement.Change
 	for _, r := range replaced {
-		changes = append(changes, setLimit(r.Database, r.Now)...)
+		changes = append(changes, r.Now.Changes(r.Database)...)
 	}
 	return placement.Combine(changes...)
-}
-
-func setLimit(database uint8, limit placement.DatabaseLimit) []placement.Change {
-	return []placement.Change{
-		{SetEviction: &placement.SetEviction{Database: database, Eviction: limit.Eviction}},
-		{SetMaxBytes: &placement.SetMaxBytes{Database: database, MaxBytes: limit.MaxBytes}},
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/raftlog"
 	"github.com/katakv/katakv/internal/store/space"
 )
@@ -198,6 +199,8 @@ type Core struct {
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
 	promises promises
+	// usages are the sizes of all shards, if they share a limit.
+	usages []quota.Usage
 }
 
 // awaitingBatch holds the responses that replicas may send once log batch seq is durable.
@@ -280,6 +283,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})
+	r.SetUsages(c.usages)
 	m := &member{Replica: r}
 	c.members[shard] = m
 	c.replicasChanged()

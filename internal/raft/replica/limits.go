@@ -5,6 +5,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -17,6 +18,8 @@ type DatabaseSizes struct {
 	Evicted uint64
 	// Traces is the leader's eviction history. It is nil until the first count has determined its size.
 	Traces *traces.Table
+	// Usage is what counts toward a limit that all databases share. Without one it has no databases.
+	Usage quota.Usage
 }
 
 // limits records what a leader has reported of the databases with a limit.
@@ -24,6 +27,9 @@ type limits struct {
 	reported []kv.DatabaseSize
 	evicted  uint64 // by the present evaluator
 	traces   *traces.Table
+	usage    []quota.Database
+	// usages are those of all shards.
+	usages []quota.Usage
 }
 
 // followLimits passes the limits on databases to the evaluator, and asks for a count of what they hold if it needs one.
@@ -32,6 +38,7 @@ func (w *writePath) followLimits(out *Output) {
 	if w.evaluator != nil {
 		before := w.raft.state.Traces()
 		w.evaluator.SetLimits(w.target.Limits)
+		w.evaluator.SetUsages(w.limits.usages)
 		w.evaluator.GrowTraces()
 		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.Traces() != before {
 			w.lease.RenewTicket() // readers leave their traces where the ticket says
@@ -47,20 +54,32 @@ func (w *writePath) followLimits(out *Output) {
 func (w *writePath) reportSizes(out *Output) {
 	l := &w.limits
 	var sizes []kv.DatabaseSize
+	var usage quota.Usage
 	evicted := l.evicted
 	if w.evaluator != nil {
 		sizes, evicted = w.evaluator.Sizes()
+		usage = w.evaluator.Usage()
 	}
 	var table *traces.Table
 	if t := w.raft.state.Traces(); t != nil && (len(sizes) > 0 || l.traces != nil) {
 		table = t.Table
 	}
-	if slices.Equal(sizes, l.reported) && table == l.traces && evicted == l.evicted {
+	if slices.Equal(sizes, l.reported) && table == l.traces && evicted == l.evicted &&
+		slices.Equal(usage.Databases, l.usage) {
 		return
 	}
-	out.Sizes = append(out.Sizes,
-		DatabaseSizes{Shard: w.raft.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table})
-	l.reported, l.evicted, l.traces = sizes, evicted, table
+	out.Sizes = append(out.Sizes, DatabaseSizes{
+		Shard: w.raft.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table, Usage: usage,
+	})
+	l.reported, l.evicted, l.traces, l.usage = sizes, evicted, table, usage.Databases
+}
+
+// SetUsages sets what all shards hold of a limit that they share. Afterwards the replica may have work.
+func (r *Replica) SetUsages(all []quota.Usage) {
+	r.writes.limits.usages = all
+	if r.writes.evaluator != nil {
+		r.writes.evaluator.SetUsages(all)
+	}
 }
 
 // Measured takes the count that Output.Measures asked for.

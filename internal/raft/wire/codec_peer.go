@@ -161,7 +161,7 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
-	hasReserve := m.DiskReserve.Bytes > 0
+	hasReserve := m.DiskReserve.Bytes > 0 || len(m.Usages) > 0
 	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
 		return dst
 	}
@@ -171,6 +171,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	if hasReserve {
 		dst = appendReserve(dst, m.DiskReserve)
+	}
+	if len(m.Usages) > 0 {
+		dst = appendUsages(dst, m.Usages)
 	}
 	return dst
 }
@@ -218,6 +221,9 @@ func decodeGossip(d *decoder) Message {
 	}
 	if d.more() {
 		m.DiskReserve = d.reserve()
+	}
+	if d.more() {
+		m.Usages = d.usages()
 	}
 	return m
 }

@@ -14,11 +14,15 @@ func appendReserve(dst []byte, r space.Reserve) []byte {
 }
 
 func (d *decoder) reserve() space.Reserve {
-	return space.Reserve{
-		Bytes:        int64(min(max(d.uvarint(), 1), math.MaxInt64)),
+	r := space.Reserve{
+		Bytes:        int64(min(d.uvarint(), math.MaxInt64)),
 		EvictPercent: int(min(d.uvarint(), space.MaxEvictPercent)),
 		Low:          d.bool(),
 	}
+	if r.Bytes == 0 { // a placeholder before later fields
+		return space.Reserve{}
+	}
+	return r
 }
 
 // Disk returns the status of the sender's disk.

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/space"
 )
 
@@ -143,6 +144,8 @@ type Gossip struct {
 	DiskNearlyFull bool
 	// DiskReserve is what is left on a nearly full disk. It needs feature level 13.
 	DiskReserve space.Reserve
+	// Usages are the sizes of the shards that the sender leads, if all databases share a limit. That needs level 13.
+	Usages []quota.Usage
 	// Lagging are voters of shards that the sender leads whose logs are not complete yet.
 	Lagging []Lagging
 	// ArchivedUntil is set if the cluster's archive is behind: it lacks changes, after that time, of shards that the

@@ -50,7 +50,8 @@ func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	return t.writer.limited != nil && !t.locks.inPart && t.writer.limited.full(t.database)
+	l := t.writer.limited
+	return l != nil && !t.locks.inPart && (l.full(t.database) || l.counts(t.database) && t.writer.sharedLimitFull())
 }
 
 // full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change

@@ -39,6 +39,7 @@ type Evaluator struct {
 	expiries    expiries
 	// limited is nil unless the shard has databases with a limit: see [Evaluator.SetLimits].
 	limited   *limited
+	elsewhere elsewhere
 	allLimits *placement.DatabaseLimits
 	// before is the state of the entry before the current command. If undoable is set, the command's writes can be
 	// rolled back to it.

@@ -49,8 +49,9 @@ type hand struct {
 
 // candidate is a key that may be evicted. The highest rank goes first.
 type candidate struct {
-	key  []byte
-	rank uint64
+	database uint8
+	key      []byte
+	rank     uint64
 }
 
 // DeletionDue reports whether the core should make an entry to delete keys that have expired, or for which there is no
@@ -61,12 +62,12 @@ func (e *Evaluator) evictionDue(now int64) bool {
 	if e.limited == nil {
 		return false
 	}
-	for database := range e.limited.limits {
+	for database := range layout.Databases {
 		if e.mustEvict(database, e.limited.held.bytes[database], now) {
 			return true
 		}
 	}
-	return false
+	return e.sharedExcess(e.limited.heldSize, now) > 0
 }
 
 // mustEvict reports whether keys must go from a database of a size, and may be there.
@@ -74,7 +75,7 @@ func (e *Evaluator) mustEvict(database int, size, now int64) bool {
 	l := e.limited
 	limit := &l.limits[database]
 	return limit.MaxBytes > 0 && size > l.bound(database) && limit.Eviction != placement.NoEviction &&
-		l.held.known && (!l.hands[database].barren || l.hands[database].rest <= now)
+		l.held.known && !l.hands[database].rests(now)
 }
 
 // bound returns the size above which keys of a database are evicted.
@@ -124,33 +125,38 @@ func (e *Evaluator) evict() {
 	}
 	steps := evictionSteps + evictionStepsPerWrite*len(d.list) + d.bytes/evictionBytesPerStep
 	steps = min(steps, maxEvictionSteps)
-	for database := range l.limits {
+	e.evictShared(&steps)
+	for database := range layout.Databases {
 		if !e.mustEvict(database, l.size(database), d.state.Time) {
 			continue
 		}
 		goal := l.bound(database) - l.bound(database)/evictionSlack
 		for steps > 0 && l.size(database) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
-			group := e.nextGroup(uint8(database), &steps)
-			if h := &l.hands[database]; h.barren && h.rest > d.state.Time {
+			group := e.nextGroup(nil, uint8(database), groupKeys, &steps)
+			if l.hands[database].rests(d.state.Time) {
 				break
 			}
-			e.evictWorst(uint8(database), e.spareReserved(uint8(database), group), goal)
+			e.evictWorst(uint8(database), e.spareReserved(group), goal)
 		}
 	}
 }
 
 // spareReserved removes the reserved keys from a group, unless it has no others: the limit must still hold.
-func (e *Evaluator) spareReserved(database uint8, group []candidate) []candidate {
-	reserved := func(c candidate) bool { return e.isReserved(database, c.key) }
+func (e *Evaluator) spareReserved(group []candidate) []candidate {
+	reserved := func(c candidate) bool { return e.isReserved(c.database, c.key) }
 	if !e.HasReservations() || !slices.ContainsFunc(group, func(c candidate) bool { return !reserved(c) }) {
 		return group
 	}
 	return slices.DeleteFunc(group, reserved)
 }
 
-// evictWorst evicts the worst keys of a group, or fewer if the database has come down to its goal.
+// evictWorst evicts the worst keys of a group, or fewer if the database has come down to its goal. The
+// database may be [placement.AllDatabases].
 func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	size := e.limited.size(int(database))
+	if size <= goal {
+		return
+	}
 	// If a large part of the database must go, as much of each group goes.
 	worst := (len(group) + groupShare - 1) / groupShare
 	worst = min(max(worst, int(int64(len(group))*2*(size-goal)/size)), len(group))
@@ -162,7 +168,7 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 		if e.limited.size(int(database)) <= goal || e.draft.bytes >= maxSweptBytes {
 			return
 		}
-		e.evictKey(database, c.key)
+		e.evictKey(c.database, c.key)
 		e.countGrowth()
 	}
 }
@@ -186,8 +192,8 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t.Delete(key)
 }
 
-// nextGroup returns the next keys that may be evicted from a database, and moves the hand behind them.
-func (e *Evaluator) nextGroup(database uint8, steps *int) (group []candidate) {
+// nextGroup appends up to count keys that may be evicted from a database to group, and moves the hand behind them.
+func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, steps *int) []candidate {
 	l, slots := e.limited, *e.shard.meta.Slots
 	h, expiring := &l.hands[database], l.limits[database].Eviction.OnlyExpiring()
 	prefix := byte(layout.PrefixRecord)
@@ -198,9 +204,9 @@ func (e *Evaluator) nextGroup(database uint8, steps *int) (group []candidate) {
 	if h.at != nil {
 		span.Start = h.at
 	}
-	ended, read := true, 0
+	ended, read, before := true, 0, len(group)
 	err := e.tx.view.reader.Scan(span, func(key, value []byte) bool {
-		if len(group) == groupKeys || *steps <= 0 {
+		if len(group) == before+count || *steps <= 0 {
 			h.at, ended = bytes.Clone(key), false
 			return false
 		}
@@ -213,7 +219,7 @@ func (e *Evaluator) nextGroup(database uint8, steps *int) (group []candidate) {
 		return true
 	})
 	e.tx.fail(err, "look for keys to evict")
-	h.found = h.found || len(group) > 0
+	h.found = h.found || len(group) > before
 	if ended {
 		h.barren, h.rest = !h.found, e.draft.state.Time+barrenRest
 		h.at, h.found = nil, false
@@ -240,15 +246,15 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
 		return c, false
 	}
-	c.key, c.rank = bytes.Clone(c.key), e.rankOf(database, c.key, expireAt)
+	c.database, c.key, c.rank = database, bytes.Clone(c.key), e.rankOf(database, c.key, expireAt)
 	return c, true
 }
 
 // rankOf returns how urgently a key should go, by the policy of its database.
 func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 	switch policy := e.limited.limits[database].Eviction; {
-	case policy.Random():
-		return 0
+	case policy.Random(): // an order that favors neither a database nor, over time, a key
+		return uint64(traces.Hash(database, key) * (2*uint32(e.draft.index) + 1))
 	case policy == placement.VolatileTTL:
 		return math.MaxUint64 - uint64(expireAt)
 	default:

@@ -187,8 +187,15 @@ func (l *limited) counts(database uint8) bool {
 	return int(database) < layout.Databases && l.limits[database].MaxBytes > 0
 }
 
-// size returns the size of a database after the entry that is being made.
+// size returns the size of a database, or of [placement.AllDatabases], after the entry that is being made.
 func (l *limited) size(database int) int64 {
+	if database == placement.AllDatabases {
+		var sum int64
+		for database := range layout.Databases {
+			sum += l.size(database)
+		}
+		return sum
+	}
 	if l.growth.flushed[database] {
 		return l.growth.bytes[database]
 	}

@@ -114,6 +114,7 @@ var Packages = map[string]Rule{
 	"internal/store/datatype/str":              {Pure: true},
 	"internal/store/datatype/zset":             {Pure: true},
 	"internal/store/space":                     {Pure: true},
+	"internal/store/quota":                     {Pure: true},
 	"internal/store/syntax":                    {Pure: true},
 	// any goroutine may read the in-memory engine, as it may read one on disk
 	"internal/store/engine":                 {Pure: true, Except: []string{"sync"}},

@@ -61,7 +61,8 @@ function showSettings(view) {
   if (view.preferredNode) facts['Leaders are concentrated on'] = node(view.preferredNode);
   for (const { database, maxBytes, eviction } of s.limits ?? []) {
     if (maxBytes > 0) {
-      facts[database === 16 ? 'Database 0 of the plain port' : `Database ${database}`] = `up to ${bytes(maxBytes)}, ${eviction}`;
+      const name = { 16: 'Database 0 of the plain port', 17: 'All databases' }[database] ?? `Database ${database}`;
+      facts[name] = `up to ${bytes(maxBytes)}, ${eviction}`;
     }
   }
   fill(byID('settings'), ...Object.entries(facts).map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value))));

@@ -206,7 +206,7 @@ func (s *Info) memoryInfo() []InfoField {
 		InfoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.used)/float64(max(m.peak, m.used)))})
 	limit := placement.DatabaseLimit{}
 	if t := s.Backend.Topology(); t.Map != nil {
-		limit = t.Map.Settings.Limits[s.Port.DefaultDatabase(t.Map)]
+		limit = t.Map.Settings.Limits.Of(s.Port.DefaultDatabase(t.Map))
 	}
 	fields = append(fields, field("maxmemory", limit.MaxBytes), InfoField{"maxmemory_human", human(limit.MaxBytes)},
 		InfoField{"maxmemory_policy", limit.Eviction.String()},

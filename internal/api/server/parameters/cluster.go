@@ -34,9 +34,9 @@ func (c *Config) clusterParameters() []parameter {
 			name: "proto-max-bulk-len", inMap: true, get: c.maxValueBytes,
 			howToChange: "it is a setting of the whole cluster: raise it with `katakv set max-value-bytes=SIZE`",
 		},
-		// Clients that use Redis as a cache set these two when they start. They apply to the selected database.
-		{name: "maxmemory", inMap: true, set: setMaxMemory, get: maxMemory},
-		{name: "maxmemory-policy", inMap: true, set: setEviction, get: eviction},
+		// Clients that use Redis as a cache set these two when they start. See limitedDatabase.
+		{name: "maxmemory", inMap: true, set: c.setMaxMemory, get: maxMemory},
+		{name: "maxmemory-policy", inMap: true, set: c.setEviction, get: eviction},
 	}
 }
 
@@ -92,33 +92,46 @@ func (c *Config) maxValueBytes(s scope) string {
 
 func (s scope) limit() (limit placement.DatabaseLimit) {
 	if s.cluster != nil {
-		limit = s.cluster.Settings.Limits[s.database]
+		limit = s.cluster.Settings.Limits.Of(s.database)
 	}
 	return limit
 }
 
 func eviction(s scope) string { return s.limit().Eviction.String() }
 
-func setEviction(c *change, value string) (wrong string) {
+// limitedDatabase returns whose limit CONFIG SET changes: that of all databases, or of the selected one.
+func (c *Config) limitedDatabase(selected uint8) uint8 {
+	if c.SharedMaxMemory {
+		return placement.AllDatabases
+	}
+	if m := c.Backend.Topology().Map; m != nil {
+		return m.Settings.Limits.Governing(selected)
+	}
+	return selected
+}
+
+func (c *Config) setEviction(to *change, value string) (wrong string) {
 	policy, err := placement.ParseEviction(value)
 	if err != nil {
 		return err.Error()
 	}
-	c.add(placement.Change{SetEviction: &placement.SetEviction{Database: c.database, Eviction: policy}})
+	database := c.limitedDatabase(to.database)
+	to.add(placement.Change{SetEviction: &placement.SetEviction{Database: database, Eviction: policy}})
 	return ""
 }
 
 func maxMemory(s scope) string { return formatInt(s.limit().MaxBytes) }
 
-func setMaxMemory(c *change, value string) (wrong string) {
+func (c *Config) setMaxMemory(to *change, value string) (wrong string) {
 	n, ok := ParseMemory(value)
 	if !ok {
 		return "argument must be a memory value"
 	}
-	if n != 0 && n < placement.MinMaxBytes {
+	database := c.limitedDatabase(to.database)
+	if n != 0 && n < placement.MinMaxBytes && database != placement.AllDatabases {
 		return fmt.Sprintf("argument must be 0, for no limit, or at least %d", placement.MinMaxBytes)
 	}
-	c.add(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: c.database, MaxBytes: n}})
+	to.add(placement.Change{SetMaxBytes: &placement.SetMaxBytes{Database: database, MaxBytes: n}})
 	return ""
 }
 

@@ -1,0 +1,148 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/disk"
+)
+
+const (
+	// limitRecordName is the file in the data directory that holds a limitRecord.
+	limitRecordName = "MAXMEMORY"
+	// headroomShare is the part of the adopted data, as a divisor, by which a raised limit exceeds it. Without any, the
+	// first write would be refused or evict a key.
+	headroomShare = 4
+	// upgradeTimeout is how long a start waits for the feature level of an earlier release's data to rise.
+	upgradeTimeout = 10 * time.Second
+)
+
+// limitRecord is what the last start has made of maxmemory. The two sizes differ if it has raised the limit.
+type limitRecord struct {
+	Configured int64 `json:"configured"`
+	Applied    int64 `json:"applied"`
+}
+
+// applyMaxMemory makes wanted the limit that all databases share.
+//
+// Sizes are not counted as in Redis, so data that fitted there may exceed the limit here. The first start therefore
+// raises the limit above the data that it finds. Later starts keep the raised limit until maxmemory is changed.
+func applyMaxMemory(
+	ctx context.Context, n *node.Node, dir string, wanted placement.DatabaseLimit, logger *slog.Logger,
+) error {
+	m := n.Topology().Map
+	if m == nil { // the node is joining a cluster, whose limit applies
+		return nil
+	}
+	path, stored := filepath.Join(dir, limitRecordName), m.Settings.Limits[placement.AllDatabases]
+	last, first, err := readLimitRecord(path)
+	if err != nil {
+		return err
+	}
+	next := limitRecord{Configured: wanted.MaxBytes, Applied: wanted.MaxBytes}
+	if stored != wanted {
+		awaitSharedLimit(ctx, n)
+	}
+	switch {
+	case wanted.MaxBytes == 0:
+	case last == limitRecord{Configured: wanted.MaxBytes, Applied: stored.MaxBytes}:
+		next = last
+	case len(m.Nodes) == 1 && !m.Settings.Closed(): // only then does this node count every shard
+		bytes, err := measureData(ctx, n, wanted.MaxBytes)
+		switch {
+		case err != nil:
+			return err
+		case bytes > wanted.MaxBytes && first:
+			next.Applied = (bytes+bytes/headroomShare)>>20<<20 + 1<<20
+		case bytes > wanted.MaxBytes:
+			logger.Warn("the data exceeds maxmemory, so keys are evicted or writes refused: raise maxmemory to avoid that",
+				"dataBytes", bytes, "maxmemory", wanted.MaxBytes, "policy", wanted.Eviction)
+		}
+	}
+	if next.Applied != next.Configured {
+		logger.Warn(fmt.Sprintf("the existing data exceeded maxmemory, which KataKV counts differently from Redis, "+
+			"so the limit is raised to %s and no keys are evicted: set maxmemory to %d in the configuration, or run "+
+			"CONFIG SET maxmemory %d to enforce the lower limit",
+			config.FormatBytes(next.Applied), next.Applied, next.Configured))
+	}
+	err = setSharedLimit(ctx, n, placement.DatabaseLimit{MaxBytes: next.Applied, Eviction: wanted.Eviction})
+	if err != nil || !first && next == last || ctx.Err() != nil {
+		return err
+	}
+	data, _ := json.Marshal(next) // two numbers always encode
+	return disk.Replace(path, data, 0o644)
+}
+
+// readLimitRecord reads a record. first is set if no start has written one.
+func readLimitRecord(path string) (record limitRecord, first bool, err error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return record, true, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &record)
+	}
+	if err != nil {
+		err = fmt.Errorf("read %s (delete the file if it is damaged): %w", path, err)
+	}
+	return record, false, err
+}
+
+// awaitSharedLimit waits until the feature level allows a shared limit. If it does not rise, setting one fails.
+func awaitSharedLimit(ctx context.Context, n *node.Node) {
+	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
+	defer cancel()
+	clock.Poll(ctx, leaderPollInterval, func() bool { return n.Topology().Map.FeatureLevel >= feature.SharedLimit })
+}
+
+// measureData returns the size of all databases. Leaders count it only under a limit, so it sets one that evicts
+// nothing. No client is connected yet whose writes that limit could refuse.
+func measureData(ctx context.Context, n *node.Node, maxBytes int64) (bytes int64, err error) {
+	if err := setSharedLimit(ctx, n, placement.DatabaseLimit{MaxBytes: maxBytes}); err != nil {
+		return 0, err
+	}
+	for counted := false; !counted; bytes, counted = n.SharedBytes() {
+		select {
+		case <-ctx.Done():
+			return 0, nil
+		case err := <-n.Failed():
+			return 0, err
+		case <-clock.After(leaderPollInterval):
+		}
+	}
+	return bytes, nil
+}
+
+// setSharedLimit changes the limit of all databases, unless ctx ends first.
+func setSharedLimit(ctx context.Context, n *node.Node, limit placement.DatabaseLimit) error {
+	for ctx.Err() == nil && n.Topology().Map.Settings.Limits[placement.AllDatabases] != limit {
+		change := placement.Combine(limit.Changes(placement.AllDatabases)...)
+		if _, err := n.Topology().Map.Apply(change); err != nil && !errors.Is(err, placement.ErrNoChange) {
+			return fmt.Errorf("apply maxmemory: %w", err)
+		}
+		// Other errors are temporary, such as a timeout while the node replays a long log.
+		err := n.Changes.Change(ctx, change)
+		if coded, ok := errors.AsType[*katakv.Error](err); ok && coded.Code == katakv.CodeInvalid {
+			return fmt.Errorf("apply maxmemory: %w", err)
+		}
+		select {
+		case err := <-n.Failed():
+			return err
+		case <-clock.After(leaderPollInterval):
+		}
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/quota"
+)
+
+// maxUsageBytes is more than any disk holds, and so small that the sum over all shards cannot overflow.
+const maxUsageBytes = 1 << 48
+
+// A list of quota.Usage is
+//
+//	count, then for each: first-slot last-slot count (uvarints), then for each database: number bytes pinned(1 B)
+func appendUsages(dst []byte, usages []quota.Usage) []byte {
+	dst = appendUvarints(dst, uint64(len(usages)))
+	for _, u := range usages {
+		dst = appendUvarints(dst, uint64(u.Slots.First), uint64(u.Slots.Last), uint64(len(u.Databases)))
+		for _, d := range u.Databases {
+			dst = appendBool(appendUvarints(dst, uint64(d.Number), uint64(d.Bytes)), d.Pinned)
+		}
+	}
+	return dst
+}
+
+func (d *decoder) usages() []quota.Usage {
+	return decodeList(d, katakv.MaxShards, func() (u quota.Usage) {
+		u.Slots.First = katakv.Slot(min(d.uvarint(), katakv.SlotCount-1))
+		u.Slots.Last = max(katakv.Slot(min(d.uvarint(), katakv.SlotCount-1)), u.Slots.First)
+		u.Databases = decodeList(d, slot.Single+1, func() quota.Database {
+			number, bytes := min(d.uvarint(), slot.Single), min(d.uvarint(), maxUsageBytes)
+			return quota.Database{Number: uint8(number), Bytes: int64(bytes), Pinned: d.bool()}
+		})
+		return u
+	})
+}

@@ -1,0 +1,155 @@
+package kv
+
+import (
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/quota"
+)
+
+// All databases may share one limit. Package quota decides how much each shard evicts. Within a shard, the keys of all
+// databases compete by the eviction policy, as in Redis.
+
+// elsewhere is what the other shards hold.
+type elsewhere struct {
+	usages    []quota.Usage
+	bytes     int64
+	evictable bool
+}
+
+// SetUsages sets what the shards of the cluster hold. It ignores reports on the slots of this shard.
+func (e *Evaluator) SetUsages(all []quota.Usage) {
+	others := elsewhere{usages: e.elsewhere.usages[:0]}
+	for _, u := range all {
+		if slots := e.shard.meta.Slots; slots != nil && !u.Overlaps(*slots) {
+			others = elsewhere{append(others.usages, u), others.bytes + u.Bytes(), others.evictable || u.Evictable()}
+		}
+	}
+	e.elsewhere = others
+}
+
+// Usage returns what the shard holds after all proposed entries. It is empty unless all databases share a limit and
+// are counted.
+func (e *Evaluator) Usage() quota.Usage {
+	l := e.limited
+	if l == nil || l.shared().MaxBytes == 0 || !l.held.known {
+		return quota.Usage{}
+	}
+	return e.usage(l.heldSize, func(h *hand) bool { return h.barren })
+}
+
+func (e *Evaluator) usage(size func(int) int64, pinned func(*hand) bool) quota.Usage {
+	var databases []quota.Database
+	for database := range layout.Databases {
+		if bytes := size(database); bytes > 0 {
+			databases = append(databases,
+				quota.Database{Number: uint8(database), Bytes: bytes, Pinned: pinned(&e.limited.hands[database])})
+		}
+	}
+	return quota.Usage{Slots: *e.shard.meta.Slots, Databases: databases}
+}
+
+func (l *limited) shared() *placement.DatabaseLimit { return &l.limits[placement.AllDatabases] }
+
+// heldSize is like size, before the entry that is being made.
+func (l *limited) heldSize(database int) (size int64) {
+	if database != placement.AllDatabases {
+		return l.held.bytes[database]
+	}
+	for _, bytes := range &l.held.bytes {
+		size += bytes
+	}
+	return size
+}
+
+// overSharedLimit returns by how many bytes all shards exceed the shared limit, if this one has the given sizes.
+func (e *Evaluator) overSharedLimit(size func(int) int64) int64 {
+	l := e.limited
+	if l.shared().MaxBytes == 0 || !l.held.known {
+		return 0
+	}
+	return size(placement.AllDatabases) + e.elsewhere.bytes - l.shared().MaxBytes
+}
+
+// sharedLimitFull reports whether the shared limit is exceeded and no shard can evict.
+func (e *Evaluator) sharedLimitFull() bool {
+	l := e.limited
+	if e.overSharedLimit(l.heldSize) <= 0 {
+		return false
+	}
+	return l.shared().Eviction == placement.NoEviction || !e.Usage().Evictable() && !e.elsewhere.evictable
+}
+
+// sharedExcess returns how many bytes this shard must evict for the shared limit, if it has the given sizes.
+func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
+	limit, over := e.limited.shared(), e.overSharedLimit(size)
+	if over <= 0 || limit.Eviction == placement.NoEviction {
+		return 0
+	}
+	own := e.usage(size, func(h *hand) bool { return h.rests(now) })
+	return quota.Excess(own, e.elsewhere.usages, over+limit.MaxBytes/evictionSlack)
+}
+
+// rests reports whether the hand has recently found nothing to evict.
+func (h *hand) rests(now int64) bool { return h.barren && h.rest > now }
+
+// evictShared adds to the entry the deletion of this shard's excess.
+func (e *Evaluator) evictShared(steps *int) {
+	l, d := e.limited, &e.draft
+	if l.shared().MaxBytes == 0 {
+		return
+	}
+	if e.overSharedLimit(l.size) <= 0 {
+		for database, grown := range &l.growth.bytes {
+			l.hands[database].barren = l.hands[database].barren && grown <= 0 // the new keys may be evictable
+		}
+		return
+	}
+	goal := l.size(placement.AllDatabases) - e.sharedExcess(l.size, d.state.Time)
+	for *steps > 0 && l.size(placement.AllDatabases) > goal && d.bytes < maxSweptBytes && e.tx.failure == nil {
+		databases := e.evictableDatabases()
+		if len(databases) == 0 {
+			return
+		}
+		group := e.nextMixedGroup(databases, steps)
+		if len(e.evictableDatabases()) < len(databases) {
+			// The excess may be that of a database without evictable keys. Then other shards must take their part.
+			goal = l.size(placement.AllDatabases) - e.sharedExcess(l.size, d.state.Time)
+		}
+		e.evictWorst(placement.AllDatabases, e.spareReserved(group), goal)
+	}
+}
+
+// evictableDatabases returns the databases that may have keys to evict.
+func (e *Evaluator) evictableDatabases() (databases []uint8) {
+	l := e.limited
+	for database := range layout.Databases {
+		if l.size(database) > 0 && !l.hands[database].rests(e.draft.state.Time) {
+			databases = append(databases, uint8(database))
+		}
+	}
+	return databases
+}
+
+// nextMixedGroup returns a sample of several databases, each in proportion to its number of keys.
+func (e *Evaluator) nextMixedGroup(databases []uint8, steps *int) []candidate {
+	l, group := e.limited, make([]candidate, 0, groupKeys+len(databases))
+	if len(databases) == 1 {
+		return e.nextGroup(group, databases[0], groupKeys, steps)
+	}
+	total := int64(1)
+	for _, database := range databases {
+		total += l.held.keys[database]
+	}
+	// A group that lacks the keys of one database would expose those of the others, however recently they were used.
+	// So the group is completed even if the steps run out, or a hand reaches the end of its database.
+	for _, database := range databases {
+		count := int(min(l.held.keys[database]*groupKeys/total+1, l.held.keys[database]))
+		before, left := len(group), evictionSteps
+		group = e.nextGroup(group, database, count, &left)
+		if missing := before + count - len(group); missing > 0 && !l.hands[database].barren {
+			group = e.nextGroup(group, database, missing, &left)
+		}
+		*steps -= max(evictionSteps-left, 1)
+	}
+	return group
+}
