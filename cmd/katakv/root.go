@@ -3,14 +3,12 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/store/command"
 )
 
 // newRootCommand builds the tree of commands. *began becomes true once cobra has accepted a command line and runs its
@@ -65,24 +63,6 @@ func showArguments(cmd *cobra.Command) {
 	}
 }
 
-// redisHint returns advice for a user who has typed a Redis command, as in 'katakv hgetall cart', and "" otherwise.
-func redisHint(cmd *cobra.Command, args []string) string {
-	if cmd.HasParent() || len(args) == 0 {
-		return ""
-	}
-	if slices.Contains([]string{"redis-server", "valkey-server", "--requirepass", "--appendonly", "--save"}, args[0]) {
-		return "These are arguments for Redis: run 'katakv serve --single', or remove the container's command. " +
-			"Set the password in $KATAKV_PASSWORD. Writes are always durable.\n"
-	}
-	spec, known := command.Lookup([]byte(args[0]))
-	if !known {
-		return ""
-	}
-	return fmt.Sprintf("%s is a Redis command: send it with redis-cli to a plain port (7300 by default). "+
-		"'katakv get KEY' shows keys of any type.\n",
-		strings.ToUpper(spec.Name))
-}
-
 // addGroup adds commands that the help lists under the heading title.
 func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: id, Title: title})
@@ -115,7 +95,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	if near := config.Nearest(unknown.GetSpecifiedName(), names); near != "" {
+	if advice := redisFlagAdvice(cmd, unknown.GetSpecifiedName()); advice != "" {
+		err = fmt.Errorf("%w: %s", err, advice)
+	} else if near := config.Nearest(unknown.GetSpecifiedName(), names); near != "" {
 		err = fmt.Errorf("%w: did you mean --%s?", err, near)
 	} else if cmd.GroupID == "data" {
 		err = fmt.Errorf("%w: put a key or value that begins with a dash last, after --, as in 'katakv incr "+

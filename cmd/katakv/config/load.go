@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/base/textfile"
 )
 
@@ -111,6 +112,9 @@ func readFile(path string) (map[string]string, error) {
 		return nil, fmt.Errorf("configuration %s is larger than %s", path, FormatBytes(maxFileBytes))
 	}
 	parsed, err := parse(textfile.Decode(data))
+	if err != nil && redisconf.IsConfiguration(data) {
+		return nil, fmt.Errorf("%s is a Redis configuration: run 'katakv redis-server %[1]s'", path)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("configuration %s: %w", path, err)
 	}
@@ -143,6 +147,9 @@ func parse(data []byte) (map[string]string, error) {
 }
 
 func unknownSetting(name string) error {
+	if redisconf.IsDirective(name) {
+		return fmt.Errorf("unknown setting %q: it is a Redis directive, which 'katakv redis-server' accepts", name)
+	}
 	if near := Nearest(name, Names()); near != "" {
 		return fmt.Errorf("unknown setting %q: did you mean %s?", name, near)
 	}

@@ -131,7 +131,11 @@ func (c *Config) peerPortOpen() bool {
 
 // Exposed reports whether a client port listens beyond loopback.
 func (c *Config) Exposed() bool {
-	return slices.ContainsFunc([]string{c.Listen.Plain, c.Listen.Cluster, c.Listen.HTTP}, func(address string) bool {
+	plain, _, _ := splitPlain(c.Listen.Plain) // validateAddresses reports errors
+	if c.Redis != nil {
+		plain = "" // protected-mode decides for that port, not Protected
+	}
+	return slices.ContainsFunc([]string{plain, c.Listen.Cluster, c.Listen.HTTP}, func(address string) bool {
 		host, _, err := splitAddress(address)
 		return err == nil && !isLoopback(host)
 	})

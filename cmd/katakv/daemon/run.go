@@ -241,7 +241,7 @@ func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *Config) {
 		where += ", sentinel " + ports.advertisedSentinel
 	}
 	if m := n.Topology().Map; cfg.Single && m != nil && len(m.Nodes) == 1 {
-		announceSingle(w, n, where, cfg)
+		announceSingle(w, n, ports, where, cfg)
 		return
 	}
 	if t := n.Topology(); t.Map != nil {

@@ -74,7 +74,7 @@ func setPassword(ctx context.Context, n *node.Node, password string, logger *slo
 }
 
 // announceSingle writes the addresses of a single node, and who may connect.
-func announceSingle(w io.Writer, n *node.Node, where string, cfg *Config) {
+func announceSingle(w io.Writer, n *node.Node, ports *openPorts, where string, cfg *Config) {
 	user := n.Topology().Map.User(katakv.DefaultUser)
 	clients := "No password is set."
 	switch {
@@ -87,5 +87,5 @@ func announceSingle(w io.Writer, n *node.Node, where string, cfg *Config) {
 			"trusted network."
 	}
 	_, _ = fmt.Fprintf(w, "katakv: single node with data in %s listens: %s\n"+
-		"katakv: Ready to accept connections on %s. %s\n", cfg.Data, where, cfg.Listen.Plain, clients)
+		"katakv: Ready to accept connections on %s. %s\n", cfg.Data, where, ports.describePlain(), clients)
 }

@@ -143,7 +143,10 @@ func forEachRawLine(in io.Reader, name string, use func(line []byte) error) erro
 	number := 0
 	for line := range bytes.Lines(textfile.Decode(data)) {
 		number++
-		if line = bytes.Trim(line, " \t\n\v\f\r"); len(line) == 0 || line[0] == '#' {
+		if line = bytes.Trim(line, " \t\n\v\f\r"); bytes.ContainsRune(line, '\r') {
+			return fmt.Errorf("%s, line %d: lines must end with LF or CRLF, not with CR alone", name, number)
+		}
+		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
 		if err := use(line); err != nil {
@@ -151,6 +154,15 @@ func forEachRawLine(in io.Reader, name string, use func(line []byte) error) erro
 		}
 	}
 	return nil
+}
+
+// IsConfiguration reports whether the first line of a file that is no comment begins with a directive.
+func IsConfiguration(data []byte) (is bool) {
+	_ = forEachLine(bytes.NewReader(data), "", func(words []string) error {
+		is = IsDirective(words[0])
+		return io.EOF // ends the loop
+	})
+	return is
 }
 
 // splitWords splits a line by the quoting rules of Redis. ok is false if a quote is not closed.

@@ -140,11 +140,34 @@ var table = []directive{
 			"slowlog-entry-max-argc slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize",
 	},
 	{
-		class: irrelevant, note: "They apply only to Redis replication or Redis Cluster.",
-		names: "repl-* replica-* slave-* cluster-* masterauth masteruser primaryauth primaryuser " +
-			"min-replicas-max-lag min-slaves-max-lag dual-channel-replication-enabled propagation-error-behavior " +
-			"slot-migration-max-failover-repl-bytes availability-zone bind-source-addr socket-mark-id " +
-			"tls-replication tls-cluster tls-client-cert-file tls-client-key-file tls-client-key-file-pass",
+		class: irrelevant, note: "They apply only to Redis replication.",
+		names: "bind-source-addr dual-channel-replication-enabled masterauth masteruser min-replicas-max-lag " +
+			"min-slaves-max-lag primaryauth primaryuser propagation-error-behavior repl-backlog-size " +
+			"repl-backlog-ttl repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync " +
+			"repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period " +
+			"repl-ping-slave-period repl-rdb-channel repl-timeout replica-announce-ip replica-announce-port " +
+			"replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors " +
+			"replica-ignore-maxmemory replica-lazy-flush replica-priority replica-read-only " +
+			"replica-serve-stale-data slave-announce-ip slave-announce-port slave-ignore-maxmemory " +
+			"slave-lazy-flush slave-priority slave-read-only slave-serve-stale-data socket-mark-id " +
+			"tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-replication",
+	},
+	{
+		class: irrelevant, note: "They apply only to Redis Cluster.",
+		names: "availability-zone cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down " +
+			"cluster-allow-replica-migration cluster-announce-bus-port cluster-announce-client-ipv4 " +
+			"cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port " +
+			"cluster-announce-hostname cluster-announce-human-nodename cluster-announce-ip " +
+			"cluster-announce-port cluster-announce-tls-port cluster-blacklist-ttl " +
+			"cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior " +
+			"cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout " +
+			"cluster-message-gossip-perc cluster-migration-barrier cluster-node-timeout cluster-ping-interval " +
+			"cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover " +
+			"cluster-replica-validity-factor cluster-require-full-coverage cluster-slave-no-failover " +
+			"cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes " +
+			"cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks " +
+			"cluster-slot-migration-sync-buffer-drain-timeout cluster-slot-migration-write-pause-timeout " +
+			"cluster-slot-stats-enabled slot-migration-max-failover-repl-bytes tls-cluster",
 	},
 	{
 		class: irrelevant, note: "They tune OpenSSL. Changed certificate files are always reloaded.",

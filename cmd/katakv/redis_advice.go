@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/store/command"
+)
+
+// takesServerOptions reports whether a user may mistake the command for redis-server.
+func takesServerOptions(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"katakv", "katakv serve", "katakv up", "katakv cluster create"}, cmd.CommandPath())
+}
+
+// nativeEquivalents say how `katakv serve` does what the most common directives do.
+var nativeEquivalents = map[string]string{
+	"port":                   "--plain-listen HOST:PORT",
+	"bind":                   "--plain-listen HOST:PORT",
+	"unixsocket":             "--plain-listen unix://PATH",
+	"dir":                    "--data",
+	"loglevel":               "--log-level",
+	"requirepass":            "$KATAKV_PASSWORD with --single",
+	"protected-mode":         "--insecure-listen",
+	"tls-cert-file":          "--tls-cert",
+	"tls-key-file":           "--tls-key",
+	"tls-ca-cert-file":       "--tls-ca",
+	"maxmemory":              "CONFIG SET maxmemory",
+	"maxmemory-policy":       "CONFIG SET maxmemory-policy",
+	"notify-keyspace-events": "CONFIG SET notify-keyspace-events",
+}
+
+// redisFlagAdvice returns advice for an unknown flag that redis-server or redis-cli has, and otherwise "".
+func redisFlagAdvice(cmd *cobra.Command, name string) string {
+	if takesServerOptions(cmd) && redisconf.IsDirective(name) {
+		advice := "it is a Redis directive, which 'katakv redis-server' accepts"
+		if equivalent := nativeEquivalents[name]; equivalent != "" {
+			advice += "; with 'katakv serve', use " + equivalent
+		}
+		return advice
+	}
+	switch {
+	case cmd.Flags().Lookup("addr") == nil:
+	case name == "p" || name == "port" || name == "host":
+		return "name the node with --addr HOST:PORT"
+	case name == "a" || name == "pass":
+		return "set $KATAKV_PASSWORD, or use --password-file"
+	}
+	return ""
+}
+
+// redisHint returns a line of advice for a refused command line that has a Redis command or one of Redis's files, as in
+// 'katakv hgetall cart' or 'katakv serve redis.conf'. Otherwise it returns "".
+func redisHint(cmd *cobra.Command, args []string) string {
+	if !takesServerOptions(cmd) || len(args) == 0 {
+		return ""
+	}
+	for _, arg := range args {
+		switch {
+		case strings.HasSuffix(arg, ".conf"):
+			return fmt.Sprintf("To start from a Redis configuration, run 'katakv redis-server %s'.\n", arg)
+		case strings.HasSuffix(arg, ".rdb") || strings.HasSuffix(arg, ".aof"):
+			return "To start from Redis's data, run 'katakv redis-server' in its directory. " +
+				"'katakv import' copies it into a running cluster.\n"
+		}
+	}
+	spec, known := command.Lookup([]byte(args[0]))
+	if !known || cmd.HasParent() {
+		return ""
+	}
+	return fmt.Sprintf("%s is a Redis command: send it with redis-cli to a plain port (7300 by default). "+
+		"'katakv get KEY' shows keys of any type.\n", strings.ToUpper(spec.Name))
+}
