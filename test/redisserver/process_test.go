@@ -1,0 +1,102 @@
+package redisserver
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/test/harness"
+)
+
+func clientWith(password string) client.Options { return client.Options{Password: password} }
+
+// TestStockConfigurations overrides only the paths that lie outside the test's directory.
+func TestStockConfigurations(t *testing.T) {
+	for name, path := range map[string]string{
+		"debian": "/etc/redis/redis.conf", "redis 8": "../../.bin/servers/redis/etc/redis.conf",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServer(t)
+			s.network = harness.NewNetwork(t, 1)
+			stock, err := os.ReadFile(path)
+			require.Available(t, err)
+			s.write("stock.conf", string(stock))
+			s.startProgram("log", s.path("redis-server"), "stock.conf", "--dir", s.dir, "--logfile", "log", "--pidfile", "pid")
+			s.killDaemonAtEnd()
+			s.want("SET k v => OK", "-p", "6379")
+			harness.WantTold(t, "the log", s.read("log"), "are ignored", " appendfsync ", " hz ")
+			if log := s.read("log"); strings.Contains(log, "level=WARN") {
+				t.Errorf("a stock configuration causes warnings:\n%s", log)
+			}
+		})
+	}
+}
+
+// killDaemonAtEnd kills the process in the file pid, if that still exists when the test ends.
+func (s *server) killDaemonAtEnd() {
+	s.t.Cleanup(func() {
+		if pid, err := strconv.Atoi(strings.TrimSpace(s.read("pid"))); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+			harness.Eventually(s.t, func() error {
+				if stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat"); err == nil && !strings.Contains(string(stat), ") Z ") {
+					return errors.New("the daemon still runs")
+				}
+				return nil
+			})
+		}
+	})
+}
+
+func TestDaemon(t *testing.T) {
+	s := newServer(t)
+	s.killDaemonAtEnd()
+	directives := "bind 127.0.0.1\nport " + s.port + "\ndaemonize yes\npidfile pid\nlogfile log\nlog-format json"
+	if output, code := s.run(directives, harness.Executable, "redis-server", "-"); code != 0 {
+		t.Fatalf("got the exit code %d: %s", code, output)
+	}
+	s.want("SET k v => OK") // without waiting
+	if output, code := s.run(directives, s.path("redis-server"), "-"); code != 1 || !strings.Contains(output, "in use") {
+		t.Errorf("a second daemon ended with %d and %q", code, output)
+	}
+
+	must(t, os.Rename(s.path("log"), s.path("log.1")))
+	harness.RedisCLI(t, s.address(), "SHUTDOWN", "NOSAVE")
+	s.await("log", `"msg":"stopped"`)
+	harness.Eventually(t, func() error {
+		if s.read("pid") != "" {
+			return errors.New("the PID file still exists")
+		}
+		return nil
+	})
+}
+
+func TestAdvice(t *testing.T) {
+	s := newServer(t)
+	s.write("redis.conf", "# A comment\nport 6379\nsave 60 1\n")
+	s.write("katakv.yaml", "maxmemory: 1gb\n")
+	for line, want := range map[string]string{
+		"serve --single --maxmemory 1gb":      "Redis directive, which 'katakv redis-server' accepts",
+		"up --requirepass x":                  "KATAKV_PASSWORD",
+		"--appendonly yes":                    "katakv redis-server",
+		"redis.conf":                          "katakv redis-server redis.conf",
+		"serve redis.conf":                    "katakv redis-server redis.conf",
+		"serve --config redis.conf":           "katakv redis-server redis.conf",
+		"serve --config katakv.yaml":          "katakv redis-server",
+		"serve dump.rdb":                      "katakv import",
+		"get k -p 6379":                       "--addr",
+		"hgetall cart":                        "HGETALL is a Redis command",
+		"redis-server --http-listen :1":       "KATAKV_HTTP_LISTEN",
+		"redis-server --maxmemroy 1":          "did you mean maxmemory?",
+		"valkey-server --replicaof primary 1": "katakv import",
+		"redis-server --port 0":               "opens no listener",
+	} {
+		if output, code := s.run("", harness.Executable, strings.Fields(line)...); code == 0 || !strings.Contains(output, want) {
+			t.Errorf("katakv %s: got %d and %q, want a failure with %q", line, code, output, want)
+		}
+	}
+}
