@@ -50,6 +50,7 @@ is set.`,
 					server.RedisVersion, versionString())
 				return err
 			}
+			daemon.RelaxTimers() // first: it executes the program again, and a pipe can be read only once
 			launcher := inheritedLauncher()
 			err := runRedisServer(cmd, args, launcher)
 			launcher.report(err)
@@ -88,10 +89,6 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 
 // loadRedisSettings combines Redis's directives with the KATAKV_* variables.
 func loadRedisSettings(args []string, stdin io.Reader) (config.Config, error) {
-	if os.Getenv(config.EnvName(config.ImageVariable)) == "true" {
-		// The image of `katakv serve` has no working directory, and names its volume in this variable.
-		_ = os.Chdir(os.Getenv(config.EnvName("data"))) // after a failure, the data directory reports the cause
-	}
 	redis, err := redisconf.Load(args, stdin)
 	if unknown, ok := errors.AsType[*redisconf.UnknownError](err); ok {
 		err = fmt.Errorf("%w%s", err, directiveHint(unknown.Name))

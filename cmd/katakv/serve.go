@@ -45,6 +45,7 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
     --plain-listen 127.0.0.1:7301 --http-listen 127.0.0.1:7401`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			daemon.RelaxTimers()
 			if file == "" {
 				file = os.Getenv(config.EnvName(configVariable))
 			}
@@ -84,7 +85,6 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
 	room := config.FindRoom(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
 	cfg.FitMemory(room, datadir.Sized(cfg.Data))
-	daemon.RelaxTimers()
 	if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
 		out.Logger.Warn(problem)
 	}

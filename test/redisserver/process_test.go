@@ -55,12 +55,13 @@ func (s *server) killDaemonAtEnd() {
 func TestDaemon(t *testing.T) {
 	s := newServer(t)
 	s.killDaemonAtEnd()
-	directives := "bind 127.0.0.1\nport " + s.port + "\ndaemonize yes\npidfile pid\nlogfile log\nlog-format json"
-	if output, code := s.run(directives, harness.Executable, "redis-server", "-"); code != 0 {
+	const directives = "daemonize yes\nlogfile log\nlog-format json"
+	args := []string{"-", "--bind", "127.0.0.1", "--port", s.port, "--pidfile", "pid"}
+	if output, code := s.run(directives, s.path("redis-server"), args...); code != 0 {
 		t.Fatalf("got the exit code %d: %s", code, output)
 	}
 	s.want("SET k v => OK") // without waiting
-	if output, code := s.run(directives, s.path("redis-server"), "-"); code != 1 || !strings.Contains(output, "in use") {
+	if output, code := s.run(directives, s.path("redis-server"), args...); code != 1 || !strings.Contains(output, "in use") {
 		t.Errorf("a second daemon ended with %d and %q", code, output)
 	}
 

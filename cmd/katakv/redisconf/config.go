@@ -121,6 +121,10 @@ func (c *Config) Given(name string) bool { return c.given[name] }
 
 // finish checks what depends on several directives.
 func (c *Config) finish() error {
+	// Creating the directory would hide a misspelled path or a missing mount, and start without the data.
+	if info, err := os.Stat(c.Dir); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return fmt.Errorf("dir: %s is not an existing directory", c.Dir)
+	}
 	if c.Daemonize && !c.Given("pidfile") {
 		c.PIDFile = defaultPIDFile
 	}

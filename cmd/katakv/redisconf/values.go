@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -152,11 +151,10 @@ func setBind(c *Config, _ string, args []string) error {
 }
 
 func setDir(c *Config, value string) error {
-	dir := filepath.Clean(c.resolve(value))
-	if info, err := os.Stat(dir); value == "" || err != nil || !info.IsDir() {
-		return fmt.Errorf("%q is not an existing directory", value)
+	if value == "" {
+		return errors.New("it is empty")
 	}
-	c.Dir = dir
+	c.Dir = filepath.Clean(c.resolve(value))
 	return nil
 }
 
