@@ -23,7 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// redisServer is what `katakv redis-server` adds to the start of a single node.
+// redisServer is the [mode] of `katakv redis-server`.
 type redisServer struct {
 	cfg    *Config
 	logger *slog.Logger
@@ -41,7 +41,8 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	if err != nil {
 		return nil, err
 	}
-	r := &redisServer{cfg: cfg, logger: logger, users: users, maxClients: min(redis.MaxClients, server.MostConnections())}
+	r := &redisServer{cfg: cfg, logger: logger, users: users}
+	r.maxClients = min(redis.MaxClients, server.MostConnections())
 	r.directives = server.Directives{
 		ProtectedMode: redis.ProtectedMode, Renames: &redis.Renames, Databases: redis.Databases,
 		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
@@ -67,24 +68,15 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	return r, nil
 }
 
-// adjustPort applies the directives to a Redis port. r may be nil.
+// adjustPort applies the directives to a Redis port.
 func (r *redisServer) adjustPort(port *server.Config) {
-	if r == nil {
-		return
-	}
 	port.Directives, port.MaxConnections = &r.directives, r.maxClients
 	if port.Mode == router.Forward {
 		port.Protected = false // on the plain port, only protected-mode decides
 	}
 }
 
-// renames returns the renamed commands. r may be nil.
-func (r *redisServer) renames() *access.Renames {
-	if r == nil {
-		return nil
-	}
-	return r.directives.Renames
-}
+func (r *redisServer) renames() *access.Renames { return r.directives.Renames }
 
 func (r *redisServer) needsPassword() bool {
 	return !slices.ContainsFunc(r.users,
@@ -150,7 +142,7 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 }
 
 // announce writes the line that tools wait for, and warns if anybody can connect.
-func (r *redisServer) announce(w io.Writer, ports *openPorts) {
+func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 	clients := "Clients must authenticate."
 	switch {
 	case r.needsPassword():

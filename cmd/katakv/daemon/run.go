@@ -1,10 +1,7 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -59,7 +56,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 		return err
 	}
 	if cfg.Redis == nil {
-		return serve(ctx, cfg, ports, nil, out)
+		return serve(ctx, cfg, ports, native{cfg, out.Logger}, out)
 	}
 	ctx, shutdown := context.WithCancel(ctx)
 	defer shutdown()
@@ -76,8 +73,8 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	return serve(ctx, cfg, ports, redis, out)
 }
 
-// serve opens the node and serves the ports. redisMode is nil except under `katakv redis-server`.
-func serve(ctx context.Context, cfg *Config, ports *openPorts, redisMode *redisServer, out *Output) error {
+// serve opens the node and serves the ports.
+func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
 	password, err := secure.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {
@@ -90,14 +87,14 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, redisMode *redisS
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
 	search := ft.New(n, n.Search, n.Activity, cfg.MemoryBytes)
-	redis := func(l net.Listener, mode router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
+	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
-			Listener: l, Mode: mode, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
+			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 			DropIndexes: n.Search.DropAll,
 		}
-		redisMode.adjustPort(&port)
+		mode.adjustPort(&port)
 		return server.New(port)
 	}
 	shared := redisBackend{n, n.Changes, n.PubSub, n.Invalidations}
@@ -120,23 +117,16 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, redisMode *redisS
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
-		Exposed: cfg.Exposed(), Renames: redisMode.renames(),
+		Exposed: cfg.Exposed(), Renames: mode.renames(),
 	})
 
-	configure := func() error { return setPassword(ctx, n, cfg.Password, logger) }
-	if redisMode != nil {
-		configure = func() error { return redisMode.configure(ctx, n, plainServer, clusterServer) }
-	}
+	configure := func() error { return mode.configure(ctx, n, plainServer, clusterServer) }
 	if err = startNode(ctx, n, cfg, configure, logger); err != nil || ctx.Err() != nil {
 		ports.closeClientPorts()
 		return stopNode(n, err, n.Stop)
 	}
 	startAll(cfg, clusterServer, plainServer, sentinelServer, httpServer)
-	if redisMode != nil {
-		redisMode.announce(out.Stdout, ports)
-	} else {
-		announce(out.Stdout, n, ports, cfg)
-	}
+	mode.announce(out.Stdout, n, ports)
 	cfg.reportAnswering()
 	notify(notifyReady, logger)
 	var group sync.WaitGroup
@@ -230,34 +220,4 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
 		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: cfg.MemoryBytes,
 	})
-}
-
-// announce writes the addresses of the node, and what it waits for.
-func announce(w io.Writer, n *node.Node, ports *openPorts, cfg *Config) {
-	a := ports.advertised
-	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster,
-		cmp.Or(a.Plain, ports.describePlain()), a.HTTP)
-	if ports.sentinel != nil {
-		where += ", sentinel " + ports.advertisedSentinel
-	}
-	if m := n.Topology().Map; cfg.Single && m != nil && len(m.Nodes) == 1 {
-		announceSingle(w, n, ports, where, cfg)
-		return
-	}
-	if t := n.Topology(); t.Map != nil {
-		_, _ = fmt.Fprintf(w, "katakv: node %v of cluster %v listens: %s; waiting for leaders\n",
-			t.Self, t.Map.Cluster, where)
-		return
-	}
-	if peers := cfg.Formation.Peers; peers != "" {
-		_, _ = fmt.Fprintf(w, "katakv: listens: %s; forming or joining the cluster of %s\n", where, peers)
-		return
-	}
-	if cfg.Join != "" {
-		_, _ = fmt.Fprintf(w, "katakv: listens: %s; joining the cluster of %s\n", where, cfg.Join)
-		return
-	}
-	_, _ = fmt.Fprintf(w, "katakv: listens: %s; in no cluster yet: run "+
-		"katakv cluster create --peers %s[,...], or start it again with --join HOST:PORT, "+
-		"the peer address of a member\n", where, a.Peer)
 }

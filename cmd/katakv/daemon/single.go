@@ -61,18 +61,6 @@ func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, configure fun
 	}
 }
 
-// setPassword replaces the default user's passwords, unless password is empty.
-func setPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) error {
-	if password == "" {
-		return nil
-	}
-	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte(">" + password)})
-	if err := auth.New(logger).Change(ctx, resettingNode{n, logger}, plan, "by", "--single"); err != nil {
-		return fmt.Errorf("set the password: %w", err)
-	}
-	return nil
-}
-
 // announceSingle writes the addresses of a single node, and who may connect.
 func announceSingle(w io.Writer, n *node.Node, ports *openPorts, where string, cfg *Config) {
 	user := n.Topology().Map.User(katakv.DefaultUser)

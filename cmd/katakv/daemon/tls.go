@@ -88,7 +88,8 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 // openRedisTLS returns the options of Redis's tls-port.
 func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*secure.Port, error) {
 	keeper, err := secure.OpenServer(secure.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, secure.ServerOptions{
-		CADir: t.CADir, ClientAuth: t.ClientAuth, MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
+		CADir: t.CADir, ClientAuth: t.ClientAuth,
+		MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
 	}, logger)
 	if err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func splitOptions(args []string) (options [][]string, _ error) {
 			options = append(options, words)
 			needsValue = len(words) == 1 && !strings.EqualFold(text, "save") && !strings.EqualFold(text, "sentinel")
 		case len(options) == 0:
-			return nil, fmt.Errorf("command line: unexpected argument %.40q: pass one file, then --directive value", arg)
+			return nil, fmt.Errorf("unexpected argument %.40q: pass one file, then --directive value", arg)
 		default:
 			last := &options[len(options)-1]
 			*last, needsValue = append(*last, arg), false

@@ -34,7 +34,10 @@ var table = []directive{
 		set:   toggle(func(c *Config) *bool { return &c.Accounts.AllChannels }, "allchannels", "resetchannels"),
 	},
 	{names: "rename-command", set: renameCommand},
-	{names: "enable-debug-command", set: choice(func(c *Config) *string { return &c.DebugCommand }, "no", "local", "yes")},
+	{
+		names: "enable-debug-command",
+		set:   choice(func(c *Config) *string { return &c.DebugCommand }, "no", "local", "yes"),
+	},
 	{
 		names: "enable-module-command enable-protected-configs",
 		set:   choice(func(*Config) *string { return new(string) }, "no", "local", "yes"),
@@ -47,7 +50,10 @@ var table = []directive{
 	{names: "tls-key-file", set: text(func(c *Config) *string { return &c.TLS.KeyFile })},
 	{names: "tls-ca-cert-file", set: text(func(c *Config) *string { return &c.TLS.CAFile })},
 	{names: "tls-ca-cert-dir", set: text(func(c *Config) *string { return &c.TLS.CADir })},
-	{names: "tls-auth-clients", set: choice(func(c *Config) *string { return &c.TLS.authClients }, "yes", "no", "optional")},
+	{
+		names: "tls-auth-clients",
+		set:   choice(func(c *Config) *string { return &c.TLS.authClients }, "yes", "no", "optional"),
+	},
 	{names: "tls-protocols", set: text(func(c *Config) *string { return &c.TLS.protocols }), note: "TLS 1.2 and 1.3."},
 	{
 		names: "tls-ciphers", set: text(func(c *Config) *string { return &c.TLS.ciphers }),

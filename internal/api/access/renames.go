@@ -117,7 +117,8 @@ func (r *Renames) Restrict(user *User) *User {
 }
 
 func (r *Renames) sortedHidden() []*command.Spec {
-	return slices.SortedFunc(maps.Keys(r.hidden), func(a, b *command.Spec) int { return strings.Compare(a.Name, b.Name) })
+	byName := func(a, b *command.Spec) int { return strings.Compare(a.Name, b.Name) }
+	return slices.SortedFunc(maps.Keys(r.hidden), byName)
 }
 
 // renameMark begins a line of script rules that renames a command: "\x00NAME NEW", with NEW in hexadecimal digits. No

@@ -92,6 +92,10 @@ func (r Resolver) resolve(ctx context.Context, given string, a answer, want Port
 		return given, nil
 	}
 	tried := candidates(given, a.Addresses[want])
+	if len(tried) == 0 {
+		return given, fmt.Errorf("%s is the %s port of a node whose %s port is closed: restart the node with "+
+			"KATAKV_%s_LISTEN=HOST:PORT", given, a.Port, want, strings.ToUpper(string(want)))
+	}
 	for _, address := range tried {
 		if b := r.probe(ctx, address); b.announced && b.Port == want && r.same(a.Announcement, b.Announcement) {
 			return address, nil

@@ -81,7 +81,7 @@ func TestUsers(t *testing.T) {
 		ACL GETUSER alice => nil
 		ACL SETUSER a|b%c => +OK
 		ACL GENPASS 0 => -ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096
-		ACL SAVE => -ERR ACL SAVE is not supported: only `+"`katakv redis-server`"+` with an aclfile *
+		ACL SAVE => -ERR ACL SAVE is not supported: the cluster stores the users; only redis-server with an aclfile has a file
 	`)
 	c := connect(t, n.address())
 	if got := c.value("ACL", "GENPASS", "5"); len(got.Bytes) != 2 {

@@ -4,7 +4,7 @@ import "github.com/katakv/katakv/internal/store/command"
 
 // aclSpecs are the subcommands of ACL.
 func aclSpecs() []*command.Spec {
-	const file = "only `katakv redis-server` with an aclfile has a file of users; otherwise the cluster stores them"
+	const file = "the cluster stores the users; only redis-server with an aclfile has a file"
 	return []*command.Spec{
 		command.ServerSpec("setuser", -3, observing, "username [rule [rule ...]]", "6.0.0", "O(N) for N rules",
 			"Adds a user, or changes what one may do, for the whole cluster"),

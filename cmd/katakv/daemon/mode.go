@@ -1,0 +1,80 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/api/access"
+	"github.com/katakv/katakv/internal/api/auth"
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/node"
+)
+
+// mode has the steps of a start in which `katakv serve` and `katakv redis-server` differ.
+type mode interface {
+	// adjustPort completes the configuration of a Redis port.
+	adjustPort(port *server.Config)
+	// renames returns the renamed commands, or nil.
+	renames() *access.Renames
+	// configure sets the users and parameters of a single node, before its ports start. It may be called again after
+	// an error.
+	configure(ctx context.Context, n *node.Node, ports ...*server.Server) error
+	// announce reports that the ports have started.
+	announce(w io.Writer, n *node.Node, ports *openPorts)
+}
+
+// native is the mode of `katakv serve`.
+type native struct {
+	cfg    *Config
+	logger *slog.Logger
+}
+
+func (native) adjustPort(*server.Config) {}
+
+func (native) renames() *access.Renames { return nil }
+
+// configure replaces the default user's passwords with the configured one, if there is one.
+func (s native) configure(ctx context.Context, n *node.Node, _ ...*server.Server) error {
+	if s.cfg.Password == "" {
+		return nil
+	}
+	plan := auth.SetUser(katakv.DefaultUser, [][]byte{[]byte("resetpass"), []byte(">" + s.cfg.Password)})
+	if err := auth.New(s.logger).Change(ctx, resettingNode{n, s.logger}, plan, "by", "--single"); err != nil {
+		return fmt.Errorf("set the password: %w", err)
+	}
+	return nil
+}
+
+// announce writes the addresses of the node, and what it waits for.
+func (s native) announce(w io.Writer, n *node.Node, ports *openPorts) {
+	cfg, a := s.cfg, ports.advertised
+	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster,
+		cmp.Or(a.Plain, ports.describePlain()), a.HTTP)
+	if ports.sentinel != nil {
+		where += ", sentinel " + ports.advertisedSentinel
+	}
+	if m := n.Topology().Map; cfg.Single && m != nil && len(m.Nodes) == 1 {
+		announceSingle(w, n, ports, where, cfg)
+		return
+	}
+	if t := n.Topology(); t.Map != nil {
+		_, _ = fmt.Fprintf(w, "katakv: node %v of cluster %v listens: %s; waiting for leaders\n",
+			t.Self, t.Map.Cluster, where)
+		return
+	}
+	if peers := cfg.Formation.Peers; peers != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; forming or joining the cluster of %s\n", where, peers)
+		return
+	}
+	if cfg.Join != "" {
+		_, _ = fmt.Fprintf(w, "katakv: listens: %s; joining the cluster of %s\n", where, cfg.Join)
+		return
+	}
+	_, _ = fmt.Fprintf(w, "katakv: listens: %s; in no cluster yet: run "+
+		"katakv cluster create --peers %s[,...], or start it again with --join HOST:PORT, "+
+		"the peer address of a member\n", where, a.Peer)
+}
