@@ -21,6 +21,9 @@ import (
 // serveAddresses are the default ports of 'katakv serve'.
 var serveAddresses = placement.Addresses{Cluster: "127.0.0.1:7200", Plain: "127.0.0.1:7300", HTTP: "127.0.0.1:7400"}
 
+// redisImageAddress is the default port of the katakv-redis image, in which it cannot belong to a Redis.
+const redisImageAddress = "127.0.0.1:6379"
+
 // localDialTimeout bounds the check whether a port of this machine is open.
 const localDialTimeout = time.Second
 
@@ -92,6 +95,9 @@ func defaultAddress(
 	}
 	if address := configuredHTTPAddress(); address != "" && isOpen(ctx, address) {
 		return address
+	}
+	if config.IsRedisImage(os.LookupEnv) && isOpen(ctx, redisImageAddress) {
+		return redisImageAddress
 	}
 	for _, node := range up {
 		if isOpen(ctx, port.In(node)) {

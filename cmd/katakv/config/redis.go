@@ -17,6 +17,12 @@ const (
 	redisSubdirectory = "katakv"
 )
 
+// IsRedisImage reports whether the environment is that of the image that replaces Redis's.
+func IsRedisImage(lookup func(string) (string, bool)) bool {
+	image, _ := lookup(EnvName(ImageVariable))
+	return image == redisImage
+}
+
 // LoadRedis is [Values.Load] for `katakv redis-server`. It also reads the password file. Variables and the file take
 // precedence over the directives, so it may change redis.
 func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(string) (string, bool)) (Config, error) {
@@ -32,8 +38,7 @@ func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(st
 // applyRedis derives the settings that were not given from the directives.
 func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (string, bool)) error {
 	redis := c.Redis
-	image, _ := lookup(EnvName(ImageVariable))
-	c.Single, c.InRedisImage = true, image == redisImage
+	c.Single, c.InRedisImage = true, IsRedisImage(lookup)
 	c.Password, _ = lookup(EnvName(PasswordVariable))
 	c.Data = dataDirectory(c.Data, redis.Dir)
 	if (c.InRedisImage || c.InsecureListen) && !redis.Given("protected-mode") {

@@ -139,7 +139,8 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 			return nil, err
 		}
 		return nil, fmt.Errorf(
-			"%w: is this the HTTP port of a running node, such as 127.0.0.1:7401 of 'katakv up'?", err)
+			"%w: is this the HTTP port of a running node, such as 127.0.0.1:7401 of 'katakv up'? "+
+				"'katakv redis-server' opens one only if KATAKV_HTTP_LISTEN is set", err)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
