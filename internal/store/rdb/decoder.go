@@ -25,6 +25,8 @@ type decoder struct {
 	// templates are those of a file, by their number: see templates.go.
 	templates     map[uint64][][]byte
 	templateBytes int
+	// items is the position in the current collection: see parts.go.
+	items items
 }
 
 func (d *decoder) take(n uint64) []byte {

@@ -67,7 +67,14 @@ type Record struct {
 	Library string
 	// Indexes are the search indexes of database 0, likewise.
 	Indexes []SearchIndex
+	// More is set if the next record has further elements of this key, and LongStream if the stream in Value lacks its
+	// entries. Only [NewPartReader] makes such records.
+	More       bool
+	LongStream *LongStream
 }
+
+// SkippedEmpty is the [Record.Skipped] of a key that Redis skips, too.
+const SkippedEmpty = "a collection without elements"
 
 // Reader reads the keys of an RDB file, in their order there. It holds one value in memory at a time.
 type Reader struct {
@@ -78,6 +85,8 @@ type Reader struct {
 	// lost says what of the latest value is not kept, until it is returned as a record of its own.
 	lost string
 	err  error
+	// parts is nil unless the reader divides large values.
+	parts *partReader
 }
 
 // NewReader reads the head of a file from in. Values with a string of more than maxBytes are skipped.
@@ -129,6 +138,11 @@ func (r *Reader) next() (*Record, error) {
 	if r.lost != "" {
 		r.lost = ""
 		return record, nil
+	}
+	if d.items.left > 0 {
+		d.tooLong, d.unpacked = false, 0
+		*record = r.parts.key
+		return r.value(r.parts.form, record)
 	}
 	for {
 		d.tooLong, d.unpacked = false, 0
@@ -218,6 +232,13 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	if err := r.damage("a key"); err != nil {
 		return nil, err
 	}
+	return r.value(form, record)
+}
+
+// value takes the value of a key, or its next part.
+func (r *Reader) value(form byte, record *Record) (*Record, error) {
+	d := &r.d
+	r.beginPart(form, record)
 	if form == formArray && r.version < valkeyVersion {
 		d.skipArray()
 		record.Skipped = d.unsupported(unreadForms[form]).Message
@@ -226,6 +247,7 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	value, err := d.value(form, r.version)
 	switch {
 	case err == nil:
+		r.endPart(record, &value)
 		if record.Value = value; value.Lost != "" {
 			r.lost = fmt.Sprintf("%s: key %.100q of database %d is kept without them",
 				d.unsupported("stream with "+value.Lost).Message, record.Key, record.Database)
@@ -235,7 +257,7 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	case d.tooLong, form == formModule:
 		record.Skipped = err.Message
 	case value.Type != String && len(value.Elements) == 0:
-		record.Skipped = "a collection without elements"
+		record.Skipped = SkippedEmpty
 	default:
 		return nil, fmt.Errorf("key %.100q before byte %d of the RDB file: %s", record.Key, d.position(), err.Message)
 	}
@@ -265,13 +287,13 @@ func (r *Reader) end() error {
 		if err := r.damage("its checksum"); err != nil {
 			return err
 		}
-		if got != 0 && got != want {
+		if got != 0 && got != want && (r.parts == nil || !r.parts.IgnoreChecksum) {
 			return fmt.Errorf("the RDB file is damaged: its checksum is %x, that of its content %x", got, want)
 		}
 	}
-	if d.fill(1) {
-		return fmt.Errorf("the RDB file goes on after its end, at byte %d: it is an AOF file, whose "+
-			"commands Redis can save as an RDB file", d.position())
+	if r.parts == nil && d.fill(1) {
+		return fmt.Errorf("the RDB file goes on after its end, at byte %d: if it is an AOF, "+
+			"give it a name that ends in .aof", d.position())
 	}
 	return io.EOF
 }

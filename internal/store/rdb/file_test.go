@@ -109,7 +109,7 @@ EOF`,
 		{"a record of later versions", file("REDIS0014", "\xf6\x01k\x01"), `byte 10 of the RDB file: the file holds a record of kind 246 of RDB version 14, which is not supported`},
 		{"a wrong length", file("REDIS0011", "\x00\x01k\xc4"), `the RDB file is damaged: the value of key "k" before byte 13 is malformed`},
 		{"half of it", file("REDIS0011", "\x00\x01k\x05value")[:15], `the RDB file ends within the value of key "k": copy it again`},
-		{"commands behind it", append(file("REDIS0011"), "*1\r\n"...), "the RDB file goes on after its end, at byte 18: it is an AOF file, whose commands Redis can save as an RDB file"},
+		{"commands behind it", append(file("REDIS0011"), "*1\r\n"...), "the RDB file goes on after its end, at byte 18: if it is an AOF, give it a name that ends in .aof"},
 	} {
 		if got := show(bytes.NewReader(tt.file)); got != tt.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)

@@ -147,11 +147,10 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 // texts reads a number, and so many times n strings.
 func texts(n uint64) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
-		for range d.countOf(n) * n {
-			if d.failed {
-				break
+		for d.beginItems(n); d.nextItem(); {
+			for range n {
+				elements = append(elements, d.text())
 			}
-			elements = append(elements, d.text())
 		}
 		return elements
 	}
@@ -159,10 +158,7 @@ func texts(n uint64) func(d *decoder) [][]byte {
 
 func scored(score func(d *decoder) []byte) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
-		for range d.countOf(2) {
-			if d.failed {
-				break
-			}
+		for d.beginItems(2); d.nextItem(); {
 			member := d.text()
 			d.countElements(1)
 			elements = append(elements, member, score(d))
@@ -206,7 +202,7 @@ func packed(read func(d *packedDecoder) [][]byte) func(d *decoder) [][]byte {
 // nodes reads the pieces of a list, of which some may be a single element.
 func nodes(marked bool) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
-		for range d.count() {
+		for d.beginItems(1); d.nextItem(); {
 			read := (*packedDecoder).ziplist
 			if marked {
 				switch kind, _ := d.length(); kind {
@@ -230,11 +226,13 @@ func nodes(marked bool) func(d *decoder) [][]byte {
 
 // expiringFields reads fields with when they expire, as dumpHash writes them.
 func expiringFields(d *decoder) (elements [][]byte) {
-	first := d.number(8, binary.LittleEndian)
-	for range d.countOf(2) {
+	if d.items.left == 0 {
+		d.items.firstExpiry = d.number(8, binary.LittleEndian)
+	}
+	for d.beginItems(2); d.nextItem(); {
 		at, special := d.length()
 		if at != 0 {
-			at += first - 1
+			at += d.items.firstExpiry - 1
 		}
 		field, value := d.text(), d.text()
 		if d.failed = d.failed || special != 0; d.failed {
@@ -253,7 +251,7 @@ func expiringListpack(d *decoder) [][]byte {
 
 // fieldsOfValkey reads fields and values, each with when it expires behind it, -1: never.
 func fieldsOfValkey(d *decoder) (elements [][]byte) {
-	for range d.countOf(2) {
+	for d.beginItems(2); d.nextItem(); {
 		field, value := d.text(), d.text()
 		at := int64(d.number(8, binary.LittleEndian))
 		if d.failed {

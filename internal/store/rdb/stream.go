@@ -119,19 +119,12 @@ func (d *decoder) time() int64 { return int64(d.number(8, binary.LittleEndian)) 
 func (d *decoder) stream(version int) (s *Stream, lost string) {
 	s = &Stream{}
 	for range d.count() {
-		master := decoder{data: d.textUpTo(idBytes)}
-		counted, known := d.elements, len(s.Entries)
-		id, elements := master.rawID(), packed((*packedDecoder).listpack)(d)
-		d.tooLong = d.tooLong || slices.ContainsFunc(elements, d.isLong)
-		if !d.tooLong && (master.failed || len(master.data) > 0 || !s.takeEntries(id, elements)) {
-			d.failed = true
-		}
-		if d.failed {
+		if d.streamNode(s); d.failed {
 			break
 		}
-		d.elements = counted // without the numbers around the fields, which are in memory no longer
-		for _, e := range s.Entries[known:] {
-			d.countElements(uint64(len(e.Fields)))
+		if n := len(s.Entries); n > 2 && d.partIsFull() { // the checks below need only the first and the last
+			d.items.dropped += uint64(n - 2)
+			s.Entries = []Entry{s.Entries[0], s.Entries[n-1]}
 		}
 	}
 	entries := d.integer()
@@ -146,7 +139,7 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 	for range d.count() {
 		group, without := d.group(version)
 		if version < 2 {
-			group.Read = s.read(group.LastID)
+			group.Read = s.read(group.LastID, entries)
 		}
 		if d.failed = d.failed || names[string(group.Name)]; d.failed {
 			break
@@ -159,10 +152,29 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 		s.Idempotency = d.idempotency()
 	}
 	if n := len(s.Entries); !d.tooLong {
-		d.failed = d.failed || entries != uint64(n) || n > 0 && s.Entries[n-1].ID.Compare(s.LastID) > 0
+		d.failed = d.failed || entries != uint64(n)+d.items.dropped ||
+			n > 0 && s.Entries[n-1].ID.Compare(s.LastID) > 0
 	}
 	slices.Sort(losses)
 	return s, strings.Join(slices.Compact(losses), " and ")
+}
+
+// streamNode takes an id and a listpack, and appends its entries to s.
+func (d *decoder) streamNode(s *Stream) {
+	master := decoder{data: d.textUpTo(idBytes)}
+	counted, known := d.elements, len(s.Entries)
+	id, elements := master.rawID(), packed((*packedDecoder).listpack)(d)
+	d.tooLong = d.tooLong || slices.ContainsFunc(elements, d.isLong)
+	if !d.tooLong && (master.failed || len(master.data) > 0 || !s.takeEntries(id, elements)) {
+		d.failed = true
+	}
+	if d.failed {
+		return
+	}
+	d.elements = counted // without the numbers around the fields, which are in memory no longer
+	for _, e := range s.Entries[known:] {
+		d.countElements(uint64(len(e.Fields)))
+	}
 }
 
 // takeEntries takes the entries of a listpack with an id. It reports false if they are not those of a stream.
@@ -271,13 +283,12 @@ func (d *decoder) takePending(pending map[ID]Pending) (taken []Pending) {
 
 // read returns how many entries a group has read whose last one has this id, as Redis works it out where that was not
 // written: of a stream from which nothing was ever deleted.
-func (s *Stream) read(id ID) int64 {
-	n := len(s.Entries)
+func (s *Stream) read(id ID, entries uint64) int64 {
 	switch {
-	case n == 0 || id.Compare(s.Entries[0].ID) < 0:
+	case len(s.Entries) == 0 || id.Compare(s.Entries[0].ID) < 0:
 		return 0
 	case id == s.LastID:
-		return int64(n)
+		return int64(entries)
 	case id == s.Entries[0].ID:
 		return 1
 	}

@@ -2,6 +2,7 @@ package dump
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 
 	"github.com/katakv/katakv/internal/store/rdb"
@@ -16,16 +17,16 @@ const (
 // writers are the commands that add elements to a collection, by the order in which they take a name and its value.
 var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
 
-// pieces yields the commands that build a collection under a key that does not exist yet. Those of a piece are to be
+// Pieces yields the commands that build a collection under a key that does not exist yet. Those of a piece are to be
 // executed together, and the pieces in their order.
-func pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+func Pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	if v.Type == rdb.StreamType {
-		return streamPieces(key, v.Stream)
+		return StreamPieces(key, v.Stream, uint64(len(v.Stream.Entries)), slices.Values(v.Stream.Entries))
 	}
 	return collectionPieces(key, v)
 }
 
-// collectionPieces is [pieces] for a hash, list, set or sorted set.
+// collectionPieces is [Pieces] for a hash, list, set or sorted set.
 func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	together := 2
 	if v.Type == rdb.List || v.Type == rdb.Set {

@@ -88,7 +88,7 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 	defer fail(nil)
 	room := make(chan struct{}, p.Parallel)
 	var guard [][]any
-	for piece := range pieces(name, p.Value) {
+	for piece := range Pieces(name, p.Value) {
 		repeatable := unordered[piece[0][0]]
 		commands := append(append(guard, piece...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
 		room <- struct{}{}

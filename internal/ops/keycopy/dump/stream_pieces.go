@@ -8,12 +8,14 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// streamPieces is [pieces] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
+// StreamPieces is [Pieces] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
 // pending, if they are many. Pending ones that the stream has no longer are left to RESTORE: XCLAIM would drop them.
-func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
+//
+// The stream has count entries, which are read once. s.Entries needs only the ids of those that are in [Referenced].
+func StreamPieces(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.Entry]) iter.Seq[[][]any] {
 	begin := *s
 	begin.Entries, begin.LastID = nil, rdb.ID{}
-	begin.Added -= min(begin.Added, uint64(len(s.Entries))) // XADD counts them
+	begin.Added -= min(begin.Added, count) // XADD counts them
 	var later [][]any                                       // commands that need the entries
 	if countPending(s) > MaxPieceWords {
 		begin.Groups, later = withoutPending(s), slices.AppendSeq(releasesOf(key, s), claimsOf(key, s))
@@ -26,7 +28,7 @@ func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
 			return
 		}
 		inPieces(func(yield func([]any) bool) {
-			for _, e := range s.Entries {
+			for e := range entries {
 				if !yield(AppendWords([]any{"XADD", key, FormatID(e.ID)}, e.Fields)) {
 					return
 				}
@@ -36,6 +38,26 @@ func streamPieces(key string, s *rdb.Stream) iter.Seq[[][]any] {
 			}
 		})(yield)
 	}
+}
+
+// Referenced returns the ids of the entries that are pending or have an idempotency id.
+func Referenced(s *rdb.Stream) map[rdb.ID]bool {
+	ids := map[rdb.ID]bool{}
+	for _, g := range s.Groups {
+		for _, c := range g.Owners() {
+			for _, p := range c.Pending {
+				ids[p.ID] = true
+			}
+		}
+	}
+	if s.Idempotency != nil {
+		for _, p := range s.Idempotency.Producers {
+			for _, m := range p.Messages {
+				ids[m.Entry] = true
+			}
+		}
+	}
+	return ids
 }
 
 // inPieces divides commands into pieces.

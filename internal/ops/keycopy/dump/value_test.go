@@ -118,7 +118,7 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 		if refused != nil {
 			t.Fatal(refused)
 		}
-		for piece := range pieces("k", &v) {
+		for piece := range Pieces("k", &v) {
 			commands = append(commands, piece...)
 		}
 		return commands

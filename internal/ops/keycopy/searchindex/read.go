@@ -62,6 +62,22 @@ func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
 	return all, nil
 }
 
+// List returns the indexes of one database of KataKV.
+func List(ctx context.Context, do remote.Executor) (all []rdb.SearchIndex, err error) {
+	names, err := do(ctx, "FT._LIST")
+	if err != nil {
+		return nil, fmt.Errorf("list the search indexes: %w", err)
+	}
+	for _, name := range texts(names) {
+		ix, err := describe(ctx, do, name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, ix)
+	}
+	return all, nil
+}
+
 // describe reads one definition. Not all servers can list aliases and synonyms.
 func describe(ctx context.Context, do remote.Executor, name string) (rdb.SearchIndex, error) {
 	var replies [3]client.Value

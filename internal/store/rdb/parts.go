@@ -1,0 +1,128 @@
+package rdb
+
+import (
+	"errors"
+	"io"
+	"math"
+)
+
+// PartOptions configure [NewPartReader].
+type PartOptions struct {
+	// MaxBytes is as for [NewReader].
+	MaxBytes int
+	// PartBytes is about how much of the file one record covers, counting compressed strings by their full size.
+	PartBytes int64
+	// IgnoreChecksum is Redis's "rdbchecksum no".
+	IgnoreChecksum bool
+}
+
+// NewPartReader is [NewReader] with memory that does not grow with the size of a collection: see [Record.More]. Like
+// Redis, it ignores what follows the end of the RDB data, such as the commands of an AOF.
+func NewPartReader(file *io.SectionReader, options PartOptions) (*Reader, error) {
+	r, err := NewReader(file, options.MaxBytes)
+	if err == nil {
+		r.parts, r.d.maxUnpacked = &partReader{PartOptions: options, file: file}, math.MaxInt64
+	}
+	return r, err
+}
+
+// Offset returns how many bytes of the file the records so far have covered.
+func (r *Reader) Offset() int64 { return r.d.position() }
+
+// partReader is the state of a [Reader] that divides large values.
+type partReader struct {
+	PartOptions
+	file io.ReaderAt
+	// key is the record of the current key without its value, and start the offset of its current part.
+	key   Record
+	form  byte
+	start int64
+}
+
+// items is a decoder's position in the counted items of a collection: elements, pairs or listpacks.
+type items struct {
+	// left is how many have not been read. Between two records it is zero, unless the collection continues.
+	left uint64
+	// limit is the offset in the file at which the current part ends; zero: values are read whole.
+	limit int64
+	// firstExpiry is the time from which the expiries of a hash's fields are counted.
+	firstExpiry uint64
+	// dropped counts the entries of a long stream that were checked and not kept.
+	dropped uint64
+}
+
+// beginItems reads the number of items, of so many elements each, unless a collection continues.
+func (d *decoder) beginItems(elements uint64) {
+	if d.items.left == 0 {
+		d.items.left = d.countOf(elements)
+	}
+}
+
+// nextItem reports whether another item belongs to the current part.
+func (d *decoder) nextItem() bool {
+	if d.failed || d.items.left == 0 || d.partIsFull() && !d.tooLong { // a value that is skipped is skipped to its end
+		return false
+	}
+	d.items.left--
+	return true
+}
+
+func (d *decoder) partIsFull() bool {
+	return d.items.limit > 0 && d.position()+int64(min(d.unpacked, math.MaxInt32)) >= d.items.limit
+}
+
+// countBytes is more than the counts take that precede the first item. Every part has at least one item.
+const countBytes = 32
+
+func (r *Reader) beginPart(form byte, record *Record) {
+	p, d := r.parts, &r.d
+	if p == nil {
+		return
+	}
+	p.key, p.form, p.start = *record, form, d.position()
+	d.unpacked, d.items.dropped, d.items.limit = 0, 0, p.start+max(p.PartBytes, countBytes)
+	if form == formInlineTemplateListpack || form == formInlineTemplateValues { // their items are only the names
+		d.items.limit = 0
+	}
+}
+
+func (r *Reader) endPart(record *Record, v *Value) {
+	record.More = r.d.items.left > 0
+	if dropped := r.d.items.dropped; dropped > 0 {
+		nodes := io.NewSectionReader(r.parts.file, r.parts.start, r.d.position()-r.parts.start)
+		record.LongStream = &LongStream{Len: dropped + uint64(len(v.Stream.Entries)), nodes: nodes}
+		v.Stream.Entries = nil
+	}
+}
+
+// LongStream has the entries of a stream that are read from the file when they are needed. They precede the groups
+// there, but a stream must get its groups first.
+type LongStream struct {
+	// Len is the number of entries.
+	Len   uint64
+	nodes *io.SectionReader
+}
+
+var errStreamChanged = errors.New("the entries of a stream could not be read a second time")
+
+// Each calls visit for the entries in order, until it returns false. It may be called repeatedly.
+func (l *LongStream) Each(visit func(Entry) bool) error {
+	in := &source{in: io.NewSectionReader(l.nodes, 0, l.nodes.Size())}
+	d := decoder{source: in, maxBytes: math.MaxInt32, maxUnpacked: maxUnpackedBytes}
+	var node Stream
+	for range d.count() {
+		node.Entries, d.unpacked = node.Entries[:0], 0
+		if d.streamNode(&node); d.failed {
+			break
+		}
+		for _, e := range node.Entries {
+			if !visit(e) {
+				return nil
+			}
+		}
+	}
+	if d.failed {
+		return errors.Join(errStreamChanged, in.err)
+	}
+	return nil
+}
