@@ -82,6 +82,7 @@ var Packages = map[string]Rule{
 	"internal/placement":         {Pure: true},
 	"internal/placement/compare": {Pure: true},
 
+	"internal/store/aof":                       {Pure: true},
 	"internal/store/collection":                {Pure: true},
 	"internal/store/collection/collectiontest": {TestHelp: true},
 	"internal/store/command":                   {Pure: true},
@@ -171,6 +172,7 @@ var Packages = map[string]Rule{
 	"internal/ops/keycopy":    {Goroutines: true},
 	"internal/ops/load":       {Goroutines: true},
 	"internal/ops/recovery":   {Pure: true},
+	"internal/ops/replay":     {Goroutines: true},
 	"internal/ops/slowness":   {Pure: true},
 	"internal/ops/standby":    {Pure: true},
 	"internal/ops/survivor":   {Goroutines: true},
@@ -276,6 +278,7 @@ var osOwners = []string{
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
+	"internal/ops/redisfiles",
 	"cmd/katakv/privileges",
 	"cmd/katakv/redisconf",
 }

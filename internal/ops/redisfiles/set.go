@@ -1,0 +1,226 @@
+package redisfiles
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/katakv/katakv/internal/store/aof"
+)
+
+const (
+	manifestSuffix = ".manifest"
+	// maxManifestBytes is room for ten thousand files. Redis adds one for each rewrite that fails.
+	maxManifestBytes = 1 << 20
+)
+
+// Redis's default names.
+const (
+	defaultDBFilename     = "dump.rdb"
+	defaultAppendFilename = "appendonly.aof"
+	defaultAppendDirname  = "appendonlydir"
+)
+
+// Settings are the directives by which Redis chooses its files.
+type Settings struct {
+	Dir, DBFilename, AppendFilename, AppendDirname string
+	AppendOnly                                     bool
+}
+
+// Set has the files that Redis would load, in that order. Close it after use.
+type Set struct {
+	Files []*File
+	// AOF is set unless the only file is a snapshot, such as dump.rdb.
+	AOF bool
+	// Missing are the paths of files that the manifest lists and that do not exist.
+	Missing []string
+	// Ignored are other files with data, which Redis would not load.
+	Ignored []Ignored
+}
+
+// Ignored is a file or directory that Redis would not load.
+type Ignored struct{ Path, Reason string }
+
+// Choose opens the files that a Redis with these settings would load. There may be none.
+func Choose(s Settings) (*Set, error) {
+	set := &Set{AOF: s.AppendOnly}
+	snapshot, single := filepath.Join(s.Dir, s.DBFilename), filepath.Join(s.Dir, s.AppendFilename)
+	dir := filepath.Join(s.Dir, s.AppendDirname)
+	var err error
+	if s.AppendOnly {
+		set.ignore("appendonly is yes", snapshot)
+		err = set.addAOF(filepath.Join(dir, s.AppendFilename+manifestSuffix), single)
+	} else {
+		set.ignore("appendonly is no", single, dir)
+		if err = set.add(snapshot); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	}
+	for _, name := range [][2]string{
+		{s.DBFilename, defaultDBFilename}, {s.AppendFilename, defaultAppendFilename},
+		{s.AppendDirname, defaultAppendDirname},
+	} {
+		if name[0] != name[1] {
+			set.ignore("the configured name is "+name[0], filepath.Join(s.Dir, name[1]))
+		}
+	}
+	return set.unless(err)
+}
+
+// addAOF adds the files of a manifest, or else the single file of a Redis before 7.0.
+func (s *Set) addAOF(manifestPath, single string) error {
+	dir := filepath.Dir(manifestPath)
+	m, err := readManifest(manifestPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		s.ignore("it has no "+filepath.Base(manifestPath), dir)
+	} else if err != nil {
+		return err
+	}
+	// Redis 7 upgrades a single file in two steps: it writes a manifest that names it, and moves it there.
+	upgrading := m.Base == filepath.Base(single) && len(m.Increments) == 0 && !exists(filepath.Join(dir, m.Base))
+	if len(m.Names()) == 0 || upgrading && exists(single) {
+		if err := s.add(single); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	s.ignore(manifestPath+" does not list it", single)
+	return s.addListed(dir, m)
+}
+
+func (s *Set) addListed(dir string, m aof.Manifest) error {
+	for _, name := range m.Names() {
+		path := filepath.Join(dir, name)
+		if err := s.add(path); errors.Is(err, fs.ErrNotExist) {
+			s.Missing = append(s.Missing, path)
+		} else if err != nil {
+			return err
+		} else {
+			s.Files[len(s.Files)-1].OnlyRDB = name == m.Base && strings.HasSuffix(name, ".base.rdb")
+		}
+	}
+	return nil
+}
+
+// OpenAOF opens the AOF at a path: a manifest, a single file, or a directory with either. That may also be Redis's
+// dir, with the AOF in a subdirectory.
+func OpenAOF(path string) (*Set, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if info.IsDir() {
+		switch found := findAOFs(path); len(found) {
+		case 0:
+			return nil, fmt.Errorf("directory %s has no valid AOF manifest and no %s: name the file to import",
+				path, defaultAppendFilename)
+		case 1:
+			path = found[0]
+		default:
+			return nil, fmt.Errorf("directory %s has several AOFs: name one of %s", path, strings.Join(found, ", "))
+		}
+	}
+	set := &Set{AOF: true}
+	if !strings.HasSuffix(path, manifestSuffix) {
+		return set.unless(set.add(path))
+	}
+	m, err := readManifest(path)
+	if err == nil {
+		err = set.addListed(filepath.Dir(path), m)
+	}
+	return set.unless(err)
+}
+
+// findAOFs returns the manifests in a directory, or else those in its subdirectories, or else its single file.
+func findAOFs(dir string) (found []string) {
+	for _, pattern := range []string{"*" + manifestSuffix, "*/*" + manifestSuffix, defaultAppendFilename} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, name := range names {
+			path := filepath.Join(dir, name)
+			// Redis writes a new manifest under a temporary name.
+			if !strings.HasPrefix(filepath.Base(name), "temp-") && Identify(path) == AOF {
+				found = append(found, path)
+			}
+		}
+		if found != nil {
+			break
+		}
+	}
+	return found
+}
+
+func readManifest(path string) (aof.Manifest, error) {
+	f, err := open(path)
+	if err != nil {
+		return aof.Manifest{}, err
+	}
+	defer f.close()
+	if f.Size > maxManifestBytes {
+		return aof.Manifest{}, fmt.Errorf("%s is too large for an AOF manifest", path)
+	}
+	text, err := io.ReadAll(f.Reader())
+	if err != nil {
+		return aof.Manifest{}, err
+	}
+	m, err := aof.ParseManifest(text)
+	if err != nil {
+		return m, fmt.Errorf("the AOF manifest %s is damaged: %w", path, err)
+	}
+	return m, nil
+}
+
+func (s *Set) add(path string) error {
+	f, err := open(path)
+	if err == nil {
+		s.Files = append(s.Files, f)
+	}
+	return err
+}
+
+// ignore lists the paths that exist, except for empty directories.
+func (s *Set) ignore(reason string, paths ...string) {
+	for _, path := range paths {
+		if entries, err := os.ReadDir(path); exists(path) && (err != nil || len(entries) > 0) {
+			s.Ignored = append(s.Ignored, Ignored{path, reason})
+		}
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// unless returns the set, or closes it if there is an error.
+func (s *Set) unless(err error) (*Set, error) {
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Size returns the total size of the files in bytes.
+func (s *Set) Size() (bytes int64) {
+	for _, f := range s.Files {
+		bytes += f.Size
+	}
+	return bytes
+}
+
+// Paths returns the paths of the files.
+func (s *Set) Paths() (paths []string) {
+	for _, f := range s.Files {
+		paths = append(paths, f.Path)
+	}
+	return paths
+}
+
+// Close closes all files.
+func (s *Set) Close() {
+	for _, f := range s.Files {
+		f.close()
+	}
+}

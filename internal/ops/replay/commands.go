@@ -1,0 +1,245 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/aof"
+	"github.com/katakv/katakv/internal/store/command"
+	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+const (
+	// maxNameBytes is above the length of any command's name, also of a secret one from rename-command.
+	maxNameBytes = 1 << 10
+	// pieceArgs and pieceBytes bound the pieces of a variadic command, which a shard applies within milliseconds.
+	pieceArgs, pieceBytes = 4000, 128 << 10
+)
+
+// ignored are the commands that change no data. Transactions are complete: see [replay.scan].
+var ignored = map[string]bool{
+	"multi": true, "exec": true, "ping": true, "publish": true, "spublish": true, "replconf": true, "pfdebug": true,
+}
+
+// variadic has the commands that can be divided: after the key they repeat a group of so many arguments.
+var variadic = map[string]int{
+	"lpush": 1, "rpush": 1, "lpushx": 1, "rpushx": 1, "sadd": 1, "srem": 1, "hdel": 1, "zrem": 1, "pfadd": 1,
+	"hset": 2, "hmset": 2, "zadd": 2,
+}
+
+// perKey has the commands that become one command for each key, with so many arguments.
+var perKey = map[string]struct {
+	name string
+	args int
+}{"del": {"del", 1}, "unlink": {"unlink", 1}, "mset": {"set", 2}}
+
+// loadCommands executes the commands of a file.
+func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
+	in := aof.NewReader(io.NewSectionReader(p.file.Reader(), 0, p.commandsTo), p.commandsFrom)
+	r.out.at.logged = true
+	for selected := int64(0); ; r.progress.Commands++ {
+		name, err := r.readName(in)
+		r.out.at.offset = in.Start()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil, ignored[string(name)]:
+		case string(name) == "select", string(name) == "swapdb":
+			selected, err = r.switchDatabase(in, selected)
+		default:
+			err = r.loadCommand(ctx, in, name, selected)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// readName begins the next command, and returns its original name in lower case. That is also r.args[0].
+func (r *replay) readName(in *aof.Reader) (name []byte, err error) {
+	if _, err = in.Next(); err != nil {
+		return nil, err
+	}
+	if name, err = in.AppendArg(r.argBytes[:0], maxNameBytes); err != nil {
+		return nil, err
+	}
+	name = syntax.Lower(name[:0], name)
+	if r.argBytes, r.args = name, append(r.args[:0], name); r.Unrename != nil {
+		r.Unrename(r.args)
+	}
+	return r.args[0], nil
+}
+
+// readArgs adds count arguments to r.args, and returns all.
+func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) {
+	for range count {
+		start := len(r.argBytes)
+		r.argBytes, err = in.AppendArg(r.argBytes, katakv.MaxValueBytes+rdb.MaxOverhead)
+		if tooLarge, ok := errors.AsType[*aof.TooLargeError](err); ok {
+			err = fmt.Errorf("%s: %w, and a value may have %d MiB", describe(r.args), tooLarge, katakv.MaxValueBytes>>20)
+		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+pieceBytes {
+			err = fmt.Errorf("%s is too large: %s", describe(r.args), rewriteAdvice)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.args = append(r.args, r.argBytes[start:]) // if argBytes moves, earlier arguments keep the old memory
+	}
+	return r.args, nil
+}
+
+// rewriteAdvice is for commands that cannot be replayed.
+const rewriteAdvice = "run BGREWRITEAOF in Redis, which replaces the commands by their results"
+
+// describe names a command and its first argument, usually the key.
+func describe(args [][]byte) string {
+	name := strings.ToUpper(syntax.Printable(args[0]))
+	if len(args) == 1 {
+		return name
+	}
+	return fmt.Sprintf("%s %.100q", name, args[1])
+}
+
+// switchDatabase executes SELECT or SWAPDB, and returns the selected database.
+func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
+	args, err := r.readArgs(in, in.Left())
+	if err != nil {
+		return 0, err
+	}
+	if string(args[0]) == "swapdb" {
+		if a, b, ok := parseSwap(args); ok {
+			r.databases = r.databases.swapped(a, b)
+		}
+		return selected, nil
+	}
+	if number, ok := syntax.ParseInt(args[len(args)-1]); ok && len(args) == 2 && number >= 0 {
+		return number, nil
+	}
+	return 0, fmt.Errorf("the AOF is damaged: %s names no database", describe(args))
+}
+
+// loadCommand executes the command whose name was read.
+func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, selected int64) error {
+	database, err := r.databases.find(selected)
+	switch string(name) {
+	case "flushall", "function", "script": // they do not use the selected database
+		database, err = 0, nil
+	}
+	if err != nil {
+		return err
+	}
+	if each, ok := perKey[string(name)]; ok && in.Left() > each.args && in.Left()%each.args == 0 {
+		r.args[0] = []byte(each.name)
+		return r.sendInPieces(in, database, each.args, each.args)
+	}
+	if group := variadic[string(name)]; group > 0 && in.Left() > group {
+		return r.sendVariadic(in, database, group)
+	}
+	args, err := r.readArgs(in, in.Left())
+	if err != nil {
+		return err
+	}
+	if strings.HasPrefix(string(name), "ft.") && !strings.HasPrefix(string(name), "ft.sug") {
+		return r.changeIndex(ctx, database, args)
+	}
+	if err := r.prepare(args); err != nil {
+		return fmt.Errorf("%s: %w", describe(args), err)
+	}
+	switch string(name) {
+	case "xadd", "xtrim":
+		return r.sendStreamWrite(database, args)
+	case "restore", "restore-asking":
+		return r.sendRestore(ctx, database, args)
+	case "flushall", "flushdb": // they also drop indexes
+		r.forgetIndexProblems(database, string(name) == "flushall")
+	}
+	return r.out.send(database, args)
+}
+
+// sendVariadic sends a command whose key and options are followed by groups of arguments.
+func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
+	if _, err := r.readArgs(in, 1); err != nil {
+		return err
+	}
+	if string(r.args[0]) != "zadd" {
+		return r.sendInPieces(in, database, group, pieceArgs)
+	}
+	for in.Left() > 0 { // ZADD has options before its first score
+		args, err := r.readArgs(in, 1)
+		if err != nil {
+			return err
+		}
+		if !isAny(args[len(args)-1], "nx", "xx", "gt", "lt", "ch", "incr") {
+			break
+		}
+	}
+	return r.sendPiecesAfter(in, database, len(r.args)-1, group, pieceArgs)
+}
+
+// sendInPieces is sendPiecesAfter for a prefix that consists of all arguments so far.
+func (r *replay) sendInPieces(in *aof.Reader, database int64, group, maxArgs int) error {
+	return r.sendPiecesAfter(in, database, len(r.args), group, maxArgs)
+}
+
+// sendPiecesAfter sends the rest of a command as several, which repeat the first prefix arguments, and have whole
+// groups of up to maxArgs further ones.
+func (r *replay) sendPiecesAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
+	prefixBytes := len(r.argBytes)
+	for {
+		count := len(r.args) - prefix
+		full := count > 0 && count%group == 0 && (count >= maxArgs || len(r.argBytes)-prefixBytes >= pieceBytes)
+		if !full && in.Left() > 0 {
+			if _, err := r.readArgs(in, 1); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := r.out.send(database, r.args); err != nil || in.Left() == 0 {
+			return err
+		}
+		r.args, r.argBytes = r.args[:prefix], r.argBytes[:prefixBytes]
+	}
+}
+
+var errNotLogged = errors.New("this is no command that Redis writes to an AOF, so it is not executed")
+
+// prepare refuses a command that does more than read or change data, and maps the database that it names.
+func (r *replay) prepare(args [][]byte) error {
+	spec, refusal := command.Resolve(args)
+	if refusal != nil {
+		return refusal
+	}
+	onData := spec.Flags.Has(command.SpecWrite) || spec.Flags.Has(command.SpecReadOnly) ||
+		spec.Group == command.GroupScripting
+	if !onData || spec.Group == command.GroupKata || spec.Name == "migrate" || spec.TimeoutAt != 0 ||
+		spec.StreamsAt > 0 {
+		return errNotLogged
+	}
+	for i := 2; i < len(args) && (spec.Name == "move" || spec.Name == "copy"); i++ {
+		number, ok := syntax.ParseInt(args[i])
+		if ok && (spec.Name == "move" || i > 3) { // the only number among the options of COPY
+			database, err := r.databases.find(number)
+			if err != nil {
+				return err
+			}
+			args[i] = strconv.AppendInt(nil, database, 10)
+		}
+	}
+	return nil
+}
+
+func isAny(word []byte, lowerCase ...string) bool {
+	for _, other := range lowerCase {
+		if syntax.EqualFold(word, other) {
+			return true
+		}
+	}
+	return false
+}

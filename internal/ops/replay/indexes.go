@@ -1,0 +1,128 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
+	"github.com/katakv/katakv/internal/store/rdb"
+)
+
+// IndexError lists the search indexes, or parts of them, that cannot be recreated, each with the reason.
+type IndexError []string
+
+// Error implements error.
+func (e IndexError) Error() string { return "cannot recreate " + strings.Join(e, "; ") }
+
+// indexProblem is kept until the end, because a later command may drop the index.
+type indexProblem struct {
+	database    int64
+	index, text string
+}
+
+// createIndexes creates the indexes of RDB data, which belong to database 0.
+func (r *replay) createIndexes(ctx context.Context, all []rdb.SearchIndex) error {
+	database, err := r.databases.find(0)
+	if err != nil {
+		return err
+	}
+	for _, ix := range all {
+		index := searchindex.Index{SearchIndex: ix, Database: int(database)}
+		problems, err := searchindex.Create(ctx, r.out.executor(database), index, false)
+		if err != nil {
+			return err
+		}
+		for _, text := range problems {
+			r.indexProblems = append(r.indexProblems, indexProblem{database, ix.Name, text})
+		}
+	}
+	if r.aof || r.SkipIndexes {
+		return nil
+	}
+	return r.checkIndexes() // no command follows, so there is no reason to load the keys first
+}
+
+// publicForms are the commands for the internal ones that RediSearch logs. Those do not fail if their work is done.
+var publicForms = map[string]string{
+	"ft._createifnx": "ft.create", "ft._alterifnx": "ft.alter", "ft._dropindexifx": "ft.dropindex",
+	"ft._dropifx": "ft.drop", "ft._aliasaddifnx": "ft.aliasupdate", "ft._aliasdelifx": "ft.aliasdel",
+}
+
+// changeIndex executes a search command of an AOF.
+func (r *replay) changeIndex(ctx context.Context, database int64, args [][]byte) error {
+	name := string(args[0])
+	if public, internal := publicForms[name]; internal {
+		name = public
+	}
+	if name == "ft.config" || len(args) < 2 {
+		return nil
+	}
+	index, drops := string(args[1]), name == "ft.drop" || name == "ft.dropindex"
+	if name == "ft.aliasadd" || name == "ft.aliasupdate" {
+		index = string(args[len(args)-1])
+	}
+	if drops && isAny(args[len(args)-1], "_forcekeepdocs") { // the deletions are logged separately
+		name, args = "ft.dropindex", args[:2]
+	}
+	words := []any{name}
+	for _, arg := range args[1:] {
+		words = append(words, arg)
+	}
+	_, err := r.out.executor(database)(ctx, words...)
+	switch {
+	case err != nil && (!remote.IsReply(err) || remote.HasPrefix(err, "TRYAGAIN", "UNKNOWN", "CLUSTERDOWN")):
+		return err
+	case drops:
+		r.indexProblems = slices.DeleteFunc(r.indexProblems,
+			func(p indexProblem) bool { return p.database == database && p.index == index })
+	case err != nil && name != "ft.aliasdel" && !isRepetition(err, name != string(args[0])):
+		text := fmt.Sprintf("search index %.60q in database %d: %s: %v", index, database, strings.ToUpper(name), err)
+		if p := (indexProblem{database, index, text}); !slices.Contains(r.indexProblems, p) {
+			r.indexProblems = append(r.indexProblems, p)
+		}
+	}
+	return nil
+}
+
+// isRepetition reports whether an internal command has failed only because its index or field exists.
+func isRepetition(err error, internal bool) bool {
+	text := strings.ToLower(err.Error())
+	return internal && (strings.Contains(text, "already exists") || strings.Contains(text, "duplicate field"))
+}
+
+func (r *replay) forgetIndexProblems(database int64, all bool) {
+	r.indexProblems = slices.DeleteFunc(r.indexProblems, func(p indexProblem) bool { return all || p.database == database })
+}
+
+func (r *replay) checkIndexes() error {
+	var problems IndexError
+	for _, p := range r.indexProblems {
+		if problems = append(problems, p.text); r.SkipIndexes {
+			r.OnWarning("LEFT OUT: " + p.text)
+		}
+	}
+	if problems == nil || r.SkipIndexes {
+		return nil
+	}
+	return problems
+}
+
+// Indexes returns the search indexes of a node.
+func Indexes(ctx context.Context, dial Dial) (all []searchindex.Index, err error) {
+	out := newSender(ctx, dial, nil, nil)
+	defer out.close()
+	for database := range slot.Single {
+		indexes, err := searchindex.List(ctx, out.executor(int64(database)))
+		if err != nil {
+			return nil, err
+		}
+		for _, ix := range indexes {
+			all = append(all, searchindex.Index{SearchIndex: ix, Database: database})
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,101 @@
+package replay
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/store/aof"
+)
+
+// filePlan says what to load of a file.
+type filePlan struct {
+	file *redisfiles.File
+	// hasRDB is set if the file begins with RDB data.
+	hasRDB bool
+	// commandsFrom and commandsTo are the offsets between which it has complete commands and transactions.
+	commandsFrom, commandsTo int64
+}
+
+// plan checks the commands of all files, and sets the numbers under which databases are loaded.
+func (r *replay) plan(ctx context.Context, files *redisfiles.Set) ([]filePlan, error) {
+	var plans []filePlan
+	for i, file := range files.Files {
+		p := filePlan{file: file, hasRDB: !files.AOF || beginsWithRDB(file)}
+		if files.AOF && (!p.hasRDB || !file.OnlyRDB) {
+			if err := r.scan(ctx, &p); err != nil {
+				return nil, err
+			}
+			if err := r.checkEnd(p, i == len(files.Files)-1); err != nil {
+				return nil, position{path: file.Path, offset: p.commandsTo}.wrap(err)
+			}
+		}
+		plans = append(plans, p)
+	}
+	r.databases = r.databases.inverse()
+	return plans, nil
+}
+
+func beginsWithRDB(file *redisfiles.File) bool {
+	head := make([]byte, len("VALKEY"))
+	n, _ := file.Reader().ReadAt(head, 0) // the next read reports an error
+	return bytes.HasPrefix(head[:n], []byte("REDIS")) || string(head) == "VALKEY"
+}
+
+// scan finds the commands of a file, and applies their SWAPDBs.
+func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
+	if p.hasRDB {
+		if p.commandsFrom, err = r.skipRDB(ctx, p.file); err != nil {
+			return position{path: p.file.Path, offset: p.commandsFrom}.wrap(err)
+		}
+	}
+	in := aof.NewReader(p.file.Reader(), p.commandsFrom)
+	swapped, inTransaction := r.databases, false
+	for {
+		name, err := r.readName(in)
+		if !inTransaction { // all before this command is complete
+			p.commandsTo, r.databases = in.Start(), swapped
+		}
+		if string(name) == "swapdb" {
+			var args [][]byte
+			args, err = r.readArgs(in, in.Left())
+			if a, b, ok := parseSwap(args); ok && err == nil {
+				swapped = swapped.swapped(a, b)
+			}
+		}
+		if err == nil {
+			err = in.Skip()
+		}
+		switch {
+		case errors.Is(err, io.EOF), errors.Is(err, aof.ErrTruncated):
+			return nil
+		case err != nil:
+			return position{path: p.file.Path, offset: in.Start()}.wrap(
+				fmt.Errorf("the AOF is damaged: %w. Restore it from a backup, or %s", err, repairAdvice))
+		case ctx.Err() != nil:
+			return ctx.Err()
+		}
+		inTransaction = string(name) == "multi" || inTransaction && string(name) != "exec"
+	}
+}
+
+const repairAdvice = "copy it and run 'redis-check-aof --fix', which discards everything from there on"
+
+// checkEnd returns an error if Redis would not load a file because of an incomplete end.
+func (r *replay) checkEnd(p filePlan, last bool) error {
+	const truncated = "the file ends within a command or transaction"
+	switch {
+	case p.commandsTo == p.file.Size:
+	case !last:
+		return errors.New(truncated + ", and is not the last one of the AOF: restore it from a backup")
+	case !r.LoadTruncated:
+		return errors.New(truncated + ": set aof-load-truncated yes to load everything before it")
+	default:
+		r.OnWarning(fmt.Sprintf("%s, offset %d: %s, so its last %d bytes are not loaded",
+			p.file.Path, p.commandsTo, truncated, p.file.Size-p.commandsTo))
+	}
+	return nil
+}

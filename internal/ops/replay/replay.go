@@ -1,0 +1,109 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+)
+
+// Dial opens a connection to the plain port of an empty node, whose max-value-bytes is the highest possible.
+type Dial func() io.ReadWriteCloser
+
+// Options configure [Run].
+type Options struct {
+	// LoadTruncated and IgnoreChecksum are Redis's "aof-load-truncated yes" and "rdbchecksum no".
+	LoadTruncated, IgnoreChecksum bool
+	// Unrename, unless nil, replaces a name from rename-command in args[0] by the command's own, in lower case.
+	Unrename func(args [][]byte)
+	// SkipIndexes turns an [IndexError] into warnings.
+	SkipIndexes bool
+	// Now is the present, in milliseconds since 1970. Keys of a snapshot that have expired by then are not loaded.
+	Now int64
+	// OnProgress is called after each batch of commands. OnWarning may be called from any goroutine.
+	OnProgress func(Progress)
+	OnWarning  func(string)
+}
+
+// Progress counts what has been read.
+type Progress struct {
+	// Bytes are those of all files.
+	Bytes int64
+	// Keys are those of RDB data, and Commands those of an AOF.
+	Keys, Commands int64
+}
+
+// Run loads the files. An error names the file, the offset and the cause.
+func Run(ctx context.Context, files *redisfiles.Set, dial Dial, options Options) (Progress, error) {
+	if len(files.Missing) > 0 {
+		return Progress{}, fmt.Errorf("the AOF manifest lists files that do not exist: %s",
+			strings.Join(files.Missing, ", "))
+	}
+	r := &replay{Options: options, aof: files.AOF}
+	plans, err := r.plan(ctx, files)
+	if err != nil {
+		return Progress{}, err
+	}
+	r.out = newSender(ctx, dial, options.OnWarning, r.report)
+	defer r.out.close()
+	for _, p := range plans {
+		if err := r.load(ctx, p); err != nil {
+			return r.progress, err
+		}
+		r.finishedBytes += p.file.Size
+	}
+	r.progress.Bytes = r.finishedBytes
+	return r.progress, r.checkIndexes()
+}
+
+// replay is the state of one [Run].
+type replay struct {
+	Options
+	aof bool
+	out *sender
+
+	databases     databases
+	indexProblems []indexProblem
+	// args and argBytes are memory for the current command of an AOF.
+	args     [][]byte
+	argBytes []byte
+
+	progress      Progress
+	finishedBytes int64
+}
+
+func (r *replay) load(ctx context.Context, p filePlan) (err error) {
+	r.out.at = position{path: p.file.Path}
+	if p.hasRDB {
+		err = r.loadRDB(ctx, p.file)
+	}
+	if err == nil && p.commandsFrom < p.commandsTo {
+		err = r.loadCommands(ctx, p)
+	}
+	if failure := r.out.wait(); failure != nil { // it is about an earlier position
+		return failure
+	}
+	if err != nil {
+		return r.out.at.wrap(err)
+	}
+	return nil
+}
+
+func (r *replay) report() {
+	r.progress.Bytes = r.finishedBytes + r.out.at.offset
+	r.OnProgress(r.progress)
+}
+
+// position is a place in a file.
+type position struct {
+	path   string
+	offset int64
+	// logged is set for a command of an AOF, as opposed to one that writes a key of RDB data.
+	logged bool
+}
+
+func (p position) wrap(err error) error {
+	return fmt.Errorf("%s, offset %d: %w", p.path, p.offset, err)
+}

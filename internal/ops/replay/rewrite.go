@@ -1,0 +1,66 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/katakv/katakv/internal/ops/keycopy/dump"
+	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/store/syntax"
+)
+
+// sendStreamWrite sends XADD or XTRIM, of which Redis logs forms that clients must not use.
+func (r *replay) sendStreamWrite(database int64, args [][]byte) error {
+	for _, plain := range stream.Replayed(withoutLimit(args)) {
+		if err := r.out.send(database, plain); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutLimit removes LIMIT from XADD or XTRIM. Redis logs an approximate trim as an exact one with the threshold that
+// it has reached, and ignores the limit when it loads that.
+func withoutLimit(args [][]byte) [][]byte {
+	for i := 2; i+1 < len(args); i++ {
+		switch {
+		case isAny(args[i], "limit"):
+			return slices.Delete(args, i, i+2)
+		case isAny(args[i], "maxlen", "minid"):
+			if i++; isAny(args[i], "=", "~") {
+				i++
+			}
+		case isAny(args[i], "idmp"):
+			i += 2
+		case isAny(args[i], "idmpauto"):
+			i++
+		case !isAny(args[i], "nomkstream", "keepref", "delref", "acked"): // the id, which the fields follow
+			return args
+		}
+	}
+	return args
+}
+
+// sendRestore sends RESTORE. It writes a large collection in pieces, as one of RDB data. Redis has logged the command
+// because it succeeded, so the key is absent or is replaced.
+func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
+	key, payload := args[1], args[3]
+	ttl, ok := syntax.ParseInt(args[2])
+	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= partBytes || t == rdb.ModuleType {
+		return r.out.send(database, args)
+	}
+	if ttl != 0 && !slices.ContainsFunc(args[4:], func(option []byte) bool { return isAny(option, "absttl") }) {
+		ttl += r.Now
+	}
+	value, refusal := dump.Parse(payload)
+	if refusal != nil {
+		return fmt.Errorf("%s: %w", describe(args), refusal)
+	}
+	r.argBytes = nil // key and value refer to it
+	if err := r.sendAny(database, "DEL", key); err != nil {
+		return err
+	}
+	return r.write(ctx, database, &rdb.Record{Key: key, Value: value, ExpireAt: ttl})
+}
