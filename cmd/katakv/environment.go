@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/daemon"
 )
 
 // Variables that commands read in addition to the settings of a node. config.EnvName returns their full names.
@@ -30,7 +31,7 @@ const (
 func strays() []config.Stray {
 	return config.Strays(os.Environ(), configVariable, addrVariable, localNodesVariable, config.ImageVariable,
 		userVariable, passwordVariable, passwordFileVariable, redisPasswordVariable, redisPasswordFileVariable,
-		sentinelPasswordVariable, daemonVariable)
+		sentinelPasswordVariable, daemonVariable, daemon.AdoptVariable, daemon.SkipIndexesVariable)
 }
 
 // describeStray says what is wrong with a variable, and what to do.

@@ -1,12 +1,180 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
+	"github.com/katakv/katakv/internal/ops/replay"
+	"github.com/katakv/katakv/internal/store/datadir"
 )
 
-type adoption struct{}
+// progressInterval is how often an adoption logs its progress.
+const progressInterval = 5 * time.Second
 
-func inspectRedisData(*Config, *slog.Logger) (*adoption, error) { return nil, nil }
+// adoption compares Redis's files with the data directory, and loads them if that is new.
+type adoption struct {
+	files *redisfiles.Set
+	// dataPath is for messages: the process may change its working directory when it drops its privileges.
+	dataPath string
+}
 
-func (*adoption) run(context.Context, *Config, *slog.Logger) error { return nil }
+// inspectRedisData opens the files that Redis would load. It writes nothing.
+func inspectRedisData(cfg *Config, logger *slog.Logger) (*adoption, error) {
+	redis := cfg.Redis
+	files, err := redisfiles.Choose(redisfiles.Settings{
+		Dir: redis.Dir, DBFilename: redis.DBFilename, AppendOnly: redis.AppendOnly,
+		AppendFilename: redis.AppendFilename, AppendDirname: redis.AppendDirname,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open Redis's data: %w", err)
+	}
+	for _, ignored := range files.Ignored {
+		logger.Warn("Redis would not load this file, so KataKV ignores it too", "path", ignored.Path,
+			"reason", ignored.Reason)
+	}
+	return &adoption{files: files, dataPath: cfg.Data}, nil
+}
+
+// run leaves the data directory ready for the node, or returns why the node must not start. It closes the files.
+func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
+	defer a.files.Close()
+	facts, err := a.gather(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	step, err := facts.step()
+	if err != nil || step == leaveData && !facts.state.Loading && !facts.state.Committed {
+		return err
+	}
+	dir, err := datadir.OpenAdoption(cfg.Data, facts.state)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Close()) }()
+	switch step {
+	case loadFiles:
+		return a.adopt(ctx, dir, cfg, logger)
+	case declineFiles:
+		record := facts.record
+		if declined := unknownFiles(facts.files, record.all()); len(declined) > 0 {
+			record.Declined = append(record.Declined, declined...)
+			logger.Warn("keeping KataKV's data as chosen: Redis's changed files are not loaded")
+		}
+		if err := dir.SetRecord(record.String()); err != nil {
+			return err
+		}
+	case leaveData:
+	}
+	return dir.Discard()
+}
+
+func (a *adoption) gather(ctx context.Context, cfg *Config) (*adoptionFacts, error) {
+	f := &adoptionFacts{
+		files: make([]redisfiles.Fingerprint, len(a.files.Files)), incomplete: a.files.Missing != nil,
+		choice: os.Getenv(config.EnvName(AdoptVariable)), dir: cfg.Redis.Dir, data: a.dataPath,
+	}
+	var err error
+	if f.state, err = datadir.PeekAdoption(cfg.Data); err != nil {
+		return nil, err
+	}
+	if f.record, err = parseAdoptionRecord(f.state.Record); err != nil {
+		return nil, fmt.Errorf("the file ADOPTED in %s is damaged (%w): delete it", a.dataPath, err)
+	}
+	if _, m, _ := datadir.Peek(cfg.Data); m != nil { // the node reports errors
+		f.clustered = len(m.Nodes) > 1
+	}
+	if f.needsHashes() {
+		f.files, err = a.files.Fingerprints(ctx, f.record.all())
+	}
+	return f, err
+}
+
+// adopt replaces the data by that of the files.
+func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config, logger *slog.Logger) error {
+	began := clock.Monotonic()
+	path, err := dir.Begin()
+	if err != nil {
+		return err
+	}
+	logger.Info("adopting Redis's data", "files", strings.Join(a.files.Paths(), " "), "bytes", a.files.Size())
+	var record adoptionRecord
+	var hashing sync.WaitGroup
+	var hashErr error
+	hashCtx, stopHashing := context.WithCancel(ctx)
+	defer stopHashing()
+	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, nil) })
+	loaded, err := a.build(ctx, path, cfg, logger)
+	if err != nil {
+		stopHashing()
+	}
+	hashing.Wait()
+	switch err = cmp.Or(err, hashErr, a.checkUnchanged()); {
+	case ctx.Err() != nil: // the subdirectory stays, and marks the interruption
+		logger.Warn("the adoption was interrupted: the next start begins again")
+		return ctx.Err()
+	case err != nil:
+		if _, ok := errors.AsType[replay.IndexError](err); ok {
+			err = fmt.Errorf("%w. To start without them, set %s=true", err, config.EnvName(SkipIndexesVariable))
+		}
+		return errors.Join(fmt.Errorf("cannot adopt Redis's data: %w", err), dir.Discard())
+	}
+	if err := dir.Commit(record.String()); err != nil {
+		return err
+	}
+	debug.FreeOSMemory() // the node is about to allocate its own caches
+	logger.Info("adopted Redis's data: its files are unchanged, and get no further writes", "rdbKeys", loaded.Keys,
+		"aofCommands", loaded.Commands, "took", (clock.Monotonic() - began).Round(time.Millisecond))
+	return nil
+}
+
+// build makes an empty directory the data directory of a single node with the data of the files.
+func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *slog.Logger) (replay.Progress, error) {
+	if cfg.NewCluster == nil {
+		return replay.Progress{}, errors.New("this node joins a cluster: use 'katakv import'")
+	}
+	l, err := startLoader(ctx, dir, &cfg.Config, *cfg.NewCluster, logger)
+	if err != nil {
+		return replay.Progress{}, err
+	}
+	skipIndexes, _ := strconv.ParseBool(os.Getenv(config.EnvName(SkipIndexesVariable))) // anything else is false
+	nextLog := clock.Monotonic() + progressInterval
+	loaded, err := l.load(a.files, replay.Options{
+		LoadTruncated: cfg.Redis.AOFLoadTruncated, IgnoreChecksum: !cfg.Redis.RDBChecksum, SkipIndexes: skipIndexes,
+		Unrename:  func(args [][]byte) { cfg.Redis.Renames.Translate(args) },
+		OnWarning: func(text string) { logger.Warn(text) },
+		OnProgress: func(p replay.Progress) {
+			if now := clock.Monotonic(); now >= nextLog {
+				nextLog = now + progressInterval
+				logger.Info("adopting Redis's data", "percent", 100*p.Bytes/a.files.Size(), "rdbKeys", p.Keys,
+					"aofCommands", p.Commands)
+			}
+		},
+	})
+	if err == nil {
+		err = l.split(cmp.Or(cfg.NewCluster.Shards, cfg.Cores, node.DefaultCores(runtime.GOMAXPROCS(0))))
+	}
+	return loaded, cmp.Or(l.stop(), err)
+}
+
+// checkUnchanged returns an error if a Redis is still appending to the files.
+func (a *adoption) checkUnchanged() error {
+	if at := slices.IndexFunc(a.files.Files, (*redisfiles.File).Grown); at >= 0 {
+		return fmt.Errorf("%s has changed meanwhile: stop the Redis that writes to it", a.files.Files[at].Path)
+	}
+	return nil
+}

@@ -46,11 +46,8 @@ func Open(path string) (*Dir, error) { return open(path, (*os.File).Sync) }
 
 func open(path string, sync func(*os.File) error) (*Dir, error) {
 	d := &Dir{path: path, sync: sync}
-	created, err := d.create()
+	created, err := d.createAndLock()
 	if err != nil {
-		return nil, fmt.Errorf("create data directory: %w%s", err, d.permissionAdvice(err))
-	}
-	if err := d.lockOrFail(); err != nil {
 		return nil, err
 	}
 	err = d.check()
@@ -64,6 +61,13 @@ func open(path string, sync func(*os.File) error) (*Dir, error) {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+func (d *Dir) createAndLock() (created bool, err error) {
+	if created, err = d.create(); err != nil {
+		return false, fmt.Errorf("create data directory: %w%s", err, d.permissionAdvice(err))
+	}
+	return created, d.lockOrFail()
 }
 
 // create creates the directory and its missing parents, and makes their names durable: if a power failure removed the
@@ -135,6 +139,9 @@ func (d *Dir) permissionAdvice(err error) string {
 
 // check returns an error if the directory must not be used, and reads its identity.
 func (d *Dir) check() error {
+	if err := d.checkAdoption(); err != nil {
+		return err
+	}
 	err := d.readIdentity()
 	if err == nil && d.identity.Stage == recovering { // before the marker, which the recovery may not have moved yet
 		return fmt.Errorf("recovery of data directory %s was interrupted: run 'katakv recover apply' again", d.path)
@@ -270,6 +277,7 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		switch name := e.Name(); {
 		case name == lockName, name == fsckName, name == identityName, name == identityName+temporarySuffix:
 		case name == joinName, name == joinName+temporarySuffix:
+		case name == adoptedName, name == adoptedName+temporarySuffix, name == loadingName:
 		case bootstrapStarted && slices.Contains(initialNames, name):
 		case name == "dump.rdb", name == "appendonlydir":
 			return fmt.Errorf("data directory %s contains %q, so it belongs to Redis: choose an empty one, then copy "+

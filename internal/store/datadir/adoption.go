@@ -1,0 +1,210 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// An adoption builds a data directory from Redis's files in a subdirectory, because the parent may not be writable.
+// The name of the subdirectory says how far it is:
+//
+//	adoption-loading/      incomplete: it is discarded
+//	adoption-loaded/       complete: the data that it replaces is being deleted
+//	adoption-installing/   its files are being moved up
+//
+// The first rename commits the adoption. Each later step can be repeated after a crash.
+const (
+	loadingName    = "adoption-loading"
+	loadedName     = "adoption-loaded"
+	installingName = "adoption-installing"
+	// adoptedName is the record of Redis's files, which this package does not interpret.
+	adoptedName = "ADOPTED"
+)
+
+// LimitRecordName is the file in which `katakv redis-server` records how it has applied maxmemory to the data.
+const LimitRecordName = "MAXMEMORY"
+
+// AdoptionState is what a data directory says about adoptions.
+type AdoptionState struct {
+	// HasData is set if the directory belongs to a cluster, or does so once a committed adoption is finished.
+	HasData bool
+	// Loading is set if an adoption has begun and was not committed, and Committed if one has to be finished.
+	Loading, Committed bool
+	// Record is that of the latest committed adoption; empty if there is none.
+	Record string
+}
+
+// PeekAdoption reads the state of a directory, which need not exist, without locking or changing it.
+func PeekAdoption(path string) (AdoptionState, error) {
+	d := &Dir{path: path}
+	s := AdoptionState{Loading: d.has(loadingName), Committed: d.has(loadedName) || d.has(installingName)}
+	if !s.Committed {
+		id, _, err := Peek(path)
+		if err != nil {
+			return s, err
+		}
+		s.HasData = !id.Empty()
+	}
+	s.HasData = s.HasData || s.Committed
+	for _, dir := range []string{loadedName, installingName, "."} {
+		record, err := os.ReadFile(filepath.Join(path, dir, adoptedName))
+		if !errors.Is(err, fs.ErrNotExist) {
+			s.Record = string(record)
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+func (d *Dir) has(name string) bool {
+	_, err := os.Lstat(d.file(name))
+	return err == nil
+}
+
+// checkAdoption refuses a directory whose adoption has left it without complete data.
+func (d *Dir) checkAdoption() error {
+	if d.has(loadedName) || d.has(installingName) || d.has(loadingName) && !d.has(identityName) {
+		return fmt.Errorf("the adoption of Redis's data in data directory %s was interrupted: run "+
+			"'katakv redis-server' again to finish it", d.path)
+	}
+	return nil
+}
+
+// Adoption is a locked data directory that adopts Redis's data.
+type Adoption struct{ dir *Dir }
+
+// OpenAdoption creates and locks a directory whose state the caller has seen, and finishes a committed adoption.
+func OpenAdoption(path string, seen AdoptionState) (*Adoption, error) {
+	return openAdoption(path, seen, (*os.File).Sync)
+}
+
+func openAdoption(path string, seen AdoptionState, sync func(*os.File) error) (*Adoption, error) {
+	a := &Adoption{&Dir{path: path, sync: sync}}
+	if _, err := a.dir.createAndLock(); err != nil {
+		return nil, err
+	}
+	now, err := PeekAdoption(path)
+	switch {
+	case err != nil:
+	case now != seen:
+		err = fmt.Errorf("another process has just changed data directory %s: start again", path)
+	case now.Committed:
+		err = a.install()
+	case !now.HasData:
+		err = a.dir.checkEmpty(a.dir.has(identityName))
+	}
+	if err != nil {
+		return nil, errors.Join(err, a.Close())
+	}
+	return a, nil
+}
+
+// Begin returns the path of an empty directory in which to build the new data. From now on a directory without older
+// data does not open until Commit or Discard.
+func (a *Adoption) Begin() (string, error) {
+	d := a.dir
+	if err := os.Mkdir(d.file(loadingName), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	// The subdirectory itself stays, because it marks the interruption.
+	if err := removeEntries(d.file(loadingName), func(string) bool { return true }); err != nil {
+		return "", err
+	}
+	return d.file(loadingName), errors.Join(d.syncDir(d.file(loadingName)), d.syncDir(d.path), d.syncParent())
+}
+
+// Discard removes what an uncommitted adoption has built.
+func (a *Adoption) Discard() error {
+	if err := os.RemoveAll(a.dir.file(loadingName)); err != nil {
+		return err
+	}
+	return a.dir.syncDir(a.dir.path)
+}
+
+// Commit replaces the directory's data by that of the stopped node in the directory of Begin.
+func (a *Adoption) Commit(record string) error {
+	built := &Dir{path: a.dir.file(loadingName), sync: a.dir.sync}
+	if err := built.replaceFile(adoptedName, []byte(record)); err != nil {
+		return err
+	}
+	if err := a.advance(loadingName, loadedName); err != nil {
+		return err
+	}
+	return a.install()
+}
+
+// SetRecord replaces the record, and leaves the data as it is.
+func (a *Adoption) SetRecord(record string) error {
+	return a.dir.replaceFile(adoptedName, []byte(record))
+}
+
+// Close releases the directory.
+func (a *Adoption) Close() error { return a.dir.Close() }
+
+// advance renames the subdirectory durably.
+func (a *Adoption) advance(from, to string) error {
+	if err := os.Rename(a.dir.file(from), a.dir.file(to)); err != nil {
+		return err
+	}
+	return a.dir.syncDir(a.dir.path)
+}
+
+// install does the remaining steps of a committed adoption.
+func (a *Adoption) install() error {
+	d := a.dir
+	if d.has(loadedName) {
+		err := removeEntries(d.path, isReplaced)
+		if err == nil {
+			err = d.syncDir(d.path)
+		}
+		if err == nil {
+			err = a.advance(loadedName, installingName)
+		}
+		if err != nil {
+			return fmt.Errorf("replace the data in %s: %w", d.path, err)
+		}
+	}
+	from := d.file(installingName)
+	entries, err := os.ReadDir(from)
+	for _, e := range entries {
+		if name := e.Name(); err == nil && name != lockName && name != identityName {
+			err = os.Rename(filepath.Join(from, name), d.file(name))
+		}
+	}
+	// Earlier releases know no adoption, but refuse data without an identity. So that comes last.
+	if err == nil && d.has(filepath.Join(installingName, identityName)) {
+		if err = d.syncDir(d.path); err == nil {
+			err = a.advance(filepath.Join(installingName, identityName), identityName)
+		}
+	}
+	if err == nil {
+		err = errors.Join(os.RemoveAll(from), d.syncDir(d.path))
+	}
+	if err != nil {
+		return fmt.Errorf("move the adopted data into %s: %w", d.path, err)
+	}
+	return nil
+}
+
+// isReplaced reports whether an adoption deletes a file. It keeps those that no node has made, and recovery's backups.
+func isReplaced(name string) bool {
+	name = strings.TrimSuffix(name, temporarySuffix)
+	return isDataFile(name) && !strings.HasPrefix(name, backupPrefix) ||
+		slices.Contains([]string{identityName, failedName, joinName, adoptedName, LimitRecordName}, name)
+}
+
+// removeEntries removes the matching entries of a directory, in the order of their names: IDENTITY precedes the data.
+func removeEntries(dir string, matches func(name string) bool) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if err == nil && matches(e.Name()) {
+			err = os.RemoveAll(filepath.Join(dir, e.Name()))
+		}
+	}
+	return err
+}
