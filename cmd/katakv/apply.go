@@ -38,6 +38,9 @@ The plan is rejected if the cluster has changed since it was made.`,
 
 func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 	if path != "-" {
+		if err := refuseRedisPath(path); err != nil {
+			return nil, err
+		}
 		f, err := os.Open(path)
 		if err != nil {
 			return nil, fmt.Errorf("read the plan: %w", err)

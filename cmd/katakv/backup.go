@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,7 +127,7 @@ code is 1 if a file is damaged.`,
 				func(c backup.Counts) { display.show(c.Records, c.Bytes) })
 			display.end()
 			if err != nil {
-				return fmt.Errorf("verify: %w", err)
+				return fmt.Errorf("verify: %w", cmp.Or(refuseRedisPath(args[0]), err))
 			}
 			if err := writeVerified(cmd.OutOrStdout(), m, damaged, asJSON); err != nil {
 				return err

@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"github.com/katakv/katakv/internal/ops/importer"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
-	"github.com/katakv/katakv/internal/store/rdb"
 )
 
 // defaultImportRate lets a Redis serve its clients beside the import.
@@ -35,8 +32,8 @@ type importFlags struct {
 func newImportCommand() *cobra.Command {
 	f := importFlags{}
 	cmd := &cobra.Command{
-		Use:   "import redis://HOST:PORT | FILE",
-		Short: "Migrate data from Redis, Valkey or an RDB file",
+		Use:   "import redis://HOST:PORT | FILE | DIR",
+		Short: "Migrate data from Redis, Valkey, an RDB file or an AOF",
 		Long: `Copy and verify all keys of a running Redis or Valkey, then replicate its changes until Ctrl-C. The
 source is not modified before the cutover. Sources:
 
@@ -44,6 +41,7 @@ source is not modified before the cutover. Sources:
   redis+sentinel://[USER@]HOST[:PORT],HOST[:PORT]/NAME[/DATABASE]
   unix:///PATH
   FILE                                      an RDB file; its keys replace existing keys of the same name
+  FILE, DIR                                 an AOF, likewise: its directory, its manifest, or a single file
 
 Without DATABASE, all databases are imported under their own numbers. Pass the source's password in
 $KATAKV_REDIS_PASSWORD or --redis-password-file.
@@ -59,7 +57,8 @@ writable again.`,
   katakv import redis://old:6379 --addr 127.0.0.1:7201,127.0.0.1:7202 --switch
   katakv import redis+sentinel://s1:26379,s2:26379/mymaster --addr 127.0.0.1:7201
   katakv import rediss://old:6380/3 --database 0 --addr 127.0.0.1:7201
-  katakv import dump.rdb --addr 127.0.0.1:7201`,
+  katakv import dump.rdb --addr 127.0.0.1:7201
+  katakv import appendonlydir --addr 127.0.0.1:7201`,
 		Args: cobra.ExactArgs(1),
 		RunE: f.runE(f.run),
 	}
@@ -183,41 +182,4 @@ func (f *importFlags) maxValueBytes(ctx context.Context) int64 {
 		return katakv.DefaultMaxValueBytes
 	}
 	return limit
-}
-
-// completeRDBAdvice follows the refusal of other files from a Redis data directory.
-const completeRDBAdvice = "Get a complete RDB file from the running server with 'redis-cli --rdb dump.rdb', " +
-	"or import from its redis:// URL"
-
-// runFile imports an RDB file.
-func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
-	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
-		return usagef("--look, --switch, --events and --database require a server URL, not a file")
-	}
-	info, err := os.Stat(name)
-	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
-	if info.IsDir() {
-		return fmt.Errorf("import: %s is a directory. %s", name, completeRDBAdvice)
-	}
-	target, err := openTarget(ctx, f.addrs)
-	if err != nil {
-		return err
-	}
-	defer target.Close()
-	c.Target = importer.ToCluster(target)
-	file := importer.File{
-		Size: info.Size(), AllowAOFBase: f.aofBase, Open: func() (io.ReadCloser, error) { return os.Open(name) },
-	}
-	progress, err := importer.LoadFile(ctx, file, c)
-	switch {
-	case interrupted(ctx):
-		err = errors.New("interrupted; run the command again to start over")
-	case errors.Is(err, importer.ErrAOFBase):
-		err = fmt.Errorf("%w. %s. To import this file anyway, add --aof-base", err, completeRDBAdvice)
-	case errors.Is(err, rdb.ErrAOF):
-		err = fmt.Errorf("%w. %s", err, completeRDBAdvice)
-	}
-	return f.report(nil, progress, err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/discovery"
 	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/ops/redisfiles"
 )
 
 type loadFlags struct {
@@ -107,6 +108,9 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	}
 	f.config.Access = clientOptions(ctx, 0)
 	in, size := stdin, int64(-1)
+	if err := refuseRedisPath(name); err != nil && name != "-" {
+		return fmt.Errorf("load: %w", err)
+	}
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -121,7 +125,13 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 			f.statePath = name + ".load-state"
 		}
 	}
-	in, converted, err := load.Text(in, f.config.Encoding)
+	buffered := bufio.NewReader(in)
+	_, _ = buffered.Peek(1) // fills the buffer with one read; load.Text reports an error
+	head, _ := buffered.Peek(min(buffered.Buffered(), redisfiles.HeadBytes))
+	if err := refuseRedisData("-", redisfiles.FormatOf(head)); err != nil { // a pipe
+		return fmt.Errorf("load: %w", err)
+	}
+	in, converted, err := load.Text(buffered, f.config.Encoding)
 	if err != nil {
 		return fmt.Errorf("load: %w", err)
 	}

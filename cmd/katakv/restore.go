@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +101,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	ctx, began := cmd.Context(), time.Now()
 	m, err := backup.ReadManifest(dir)
 	if err != nil {
-		return fmt.Errorf("restore: %w", err)
+		return fmt.Errorf("restore: %w", cmp.Or(refuseRedisPath(dir), err))
 	}
 	cluster := adminapi.BackupClient{Address: f.node.address(), Timeout: f.node.timeout}
 	into, err := cluster.Look(ctx)

@@ -19,6 +19,8 @@ type File struct {
 	Size int64
 	// AllowAOFBase imports the base of an append-only file instead of returning [ErrAOFBase].
 	AllowAOFBase bool
+	// Indexes are created in database 0, besides those of the file.
+	Indexes []rdb.SearchIndex
 }
 
 // ErrAOFBase refuses a file that is valid but probably incomplete.
@@ -39,6 +41,11 @@ func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) erro
 	records, err := rdb.NewReader(&counter{in, advance}, math.MaxInt32)
 	if err != nil {
 		return err
+	}
+	if f.Indexes != nil {
+		if err := add(&rdb.Record{Indexes: f.Indexes, Skipped: "search indexes"}); err != nil {
+			return err
+		}
 	}
 	for last := "its beginning"; ; {
 		record, err := records.Next()
