@@ -1,0 +1,203 @@
+package containers
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// redisFiles describes a directory and all below it, except for KataKV's subdirectory.
+func redisFiles(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	must(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil || path == dir+"/katakv" {
+			return cmp.Or(err, filepath.SkipDir)
+		}
+		stat := info.Sys().(*syscall.Stat_t)
+		files[path] = fmt.Sprint(stat.Uid, stat.Gid, info.Mode())
+		if info.Mode().IsRegular() {
+			files[path] += fmt.Sprintf(" %v %x", info.ModTime(), sha256.Sum256([]byte(readFile(t, path))))
+		}
+		return nil
+	}))
+	return files
+}
+
+func wantUntouched(t *testing.T, dir string, before map[string]string) {
+	t.Helper()
+	if after := redisFiles(t, dir); !maps.Equal(after, before) {
+		t.Errorf("the volume has changed:\ngot  %v\nwant %v", after, before)
+	}
+}
+
+// wantUser checks that process 1 is the server, and that all its threads run as this user, without capabilities.
+func (c *container) wantUser(id int) {
+	c.t.Helper()
+	threads, err := filepath.Glob("/proc/" + c.inspect(".State.Pid") + "/task/*/status")
+	if err != nil || len(threads) < 2 {
+		c.t.Fatalf("process 1 is not the server: it has the threads %q (%v)", threads, err)
+	}
+	want := regexp.MustCompile(fmt.Sprintf(`(?s)Uid:(\t%d){4}\nGid:(\t%[1]d){4}\n.*Groups:\s*(%[1]d)?\s*\n`+
+		`.*CapInh:\t0+\nCapPrm:\t0+\nCapEff:\t0+\n`, id))
+	for _, path := range threads {
+		if status, err := os.ReadFile(path); err == nil && !want.Match(status) { // a thread may have ended
+			c.t.Fatalf("want user %d without capabilities, got:\n%s", id, status)
+		}
+	}
+}
+
+// TestOwnersAndModes adopts a dump from volumes with various owners, and restarts on them.
+func TestOwnersAndModes(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		owner int
+		mode  os.FileMode
+		flags []string
+		user  int
+	}{
+		"root, private":        {0, 0o700, nil, 999},
+		"Redis's, read-only":   {999, 0o700, []string{"--read-only", "--group-add", "42"}, 999},
+		"Redis's, no override": {999, 0o700, capabilities("CHOWN,SETGID,SETUID"), 999},
+		"another user's":       {1000, 0o750, nil, 999},
+		"with --user":          {1000, 0o700, []string{"--user", "1000:1000", "--cap-drop", "ALL"}, 1000},
+		"no capabilities":      {0, 0o700, []string{"--cap-drop", "ALL"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, dir := newMachine(t), newDirectory(t, test.owner, test.mode)
+			// Version 9, the key "old" with the value "value", and no checksum.
+			must(t, os.WriteFile(dir+"/dump.rdb", []byte("REDIS0009\x00\x03old\x05value\xff"+strings.Repeat("\x00", 8)), 0o600))
+			must(t, os.Chown(dir+"/dump.rdb", test.owner, test.owner))
+			before := redisFiles(t, dir)
+			c := m.run(redisImage, append(test.flags, "--volume", dir+":/data"))
+			wantReply(t, m.dial(client.Options{}), "6", "APPEND", "old", "!")
+			c.wantUser(test.user)
+			c.kill()
+			c.start()
+			wantReply(t, m.dial(client.Options{}), "value!", "GET", "old")
+			c.stop()
+			wantUntouched(t, dir, before)
+		})
+	}
+}
+
+// TestOwnerChanges starts as root on a data directory that another user has created, and that links to other files.
+func TestOwnerChanges(t *testing.T) {
+	m, dir := newMachine(t), newDirectory(t, 1000, 0o755)
+	volume := []string{"--volume", dir + ":/data"}
+	c := m.run(redisImage, append(volume, "--user", "1000"))
+	wantReply(t, m.dial(client.Options{}), "OK", "SET", "key", "value")
+	c.stop()
+	must(t, os.Mkdir(dir+"/other", 0o755))
+	must(t, os.WriteFile(dir+"/other/file", nil, 0o644))
+	must(t, os.Symlink("../other", dir+"/katakv/link"))
+	before := redisFiles(t, dir)
+
+	m.run(redisImage, volume)
+	wantReply(t, m.dial(client.Options{}), "6", "APPEND", "key", "!")
+	wantUntouched(t, dir, before)
+}
+
+// TestUnwritableVolume follows the advice of the error message.
+func TestUnwritableVolume(t *testing.T) {
+	t.Parallel()
+	for user, flags := range map[int][]string{1000: {"--user", "1000:1000"}, 999: capabilities("SETGID,SETUID")} {
+		t.Run(fmt.Sprint(user), func(t *testing.T) {
+			m, dir := newMachine(t), newDirectory(t, 0, 0o755)
+			c := m.run(redisImage, append(flags, "--volume", dir+":/data"))
+			c.wantExit(1)
+			advice := regexp.MustCompile(`'([^']*chown [^']*)'`).FindStringSubmatch(c.log())
+			if advice == nil {
+				t.Fatal("the log names no chown")
+			}
+			_, err := execute("sh", "-ec", strings.ReplaceAll(advice[1], " /data", " "+dir))
+			must(t, err)
+			c.start()
+			wantReply(t, m.dial(client.Options{}), "OK", "SET", "key", "value")
+			c.wantUser(user)
+		})
+	}
+}
+
+// TestEntrypoint covers the conventions that no application in the table uses.
+func TestEntrypoint(t *testing.T) {
+	machines := newMachines(t, 2)
+	server := machines[0].run(redisImage, []string{
+		"--volume", newFile(t, "unixsocket /data/redis.sock\nunixsocketperm 700\nlogfile redis.log\n") + ":/etc/my.conf",
+		"--env", "VALKEY_EXTRA_FLAGS=--requirepass *",
+	}, "/etc/my.conf")
+	wantReply(t, server.dial(client.Options{Password: "*"}), "OK", "SET", "key", "value")
+	overSocket := server.podman("exec", "--user", "redis", "--env", "VALKEYCLI_AUTH=*", server.name,
+		"sh", "-c", "echo get key | valkey-cli -s redis.sock")
+	if overSocket != "value\n" {
+		t.Errorf("over the socket: got %q", overSocket)
+	}
+
+	cli := machines[1].run(redisImage, []string{"--tty"}, "redis-cli", "-u", "redis://*@"+server.address(6379), "get", "key")
+	cli.wantExit(0)
+	harness.WantTold(t, "redis-cli on a terminal", cli.log(), `"value"`)
+	server.stop()
+}
+
+// TestExplicitRestrictionsWin checks that the image's open default yields to the configuration.
+func TestExplicitRestrictionsWin(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{"--protected-mode yes": "protected mode", "--bind 127.0.0.1": "refused"} {
+		t.Run(command, func(t *testing.T) {
+			c := newMachine(t).run(redisImage, []string{"--user", "4242"}, strings.Fields(command)...)
+			c.await("redis-cli", "-e", "set", "key", "value")
+			out, _ := execute("redis-cli", "-u", "redis://"+c.address(6379), "get", "key")
+			harness.WantTold(t, "a remote client", out, want)
+		})
+	}
+}
+
+// TestStop sends SIGTERM to process 1 as soon as its port is open, and then with clients connected.
+func TestStop(t *testing.T) {
+	m := newMachine(t)
+	c := m.run(redisImage, nil)
+	for round := 1; round <= harness.Sized(3, 50); round++ {
+		harness.Eventually(t, func() error {
+			conn, err := net.Dial("tcp", c.address(6379))
+			if err == nil {
+				err = conn.Close()
+			}
+			return err
+		})
+		c.stop()
+		c.start()
+		wantReply(t, m.dial(client.Options{}), fmt.Sprint(round), "INCR", "rounds")
+		harness.Do(t, m.dial(client.Options{}), "SUBSCRIBE", "channel")
+		c.stop()
+		c.start()
+	}
+}
+
+// TestMemoryLimit writes more than the container's memory, to a cache and to a store.
+func TestMemoryLimit(t *testing.T) {
+	t.Parallel()
+	for name, command := range map[string]string{"cache": "--maxmemory 64mb --maxmemory-policy allkeys-lru", "store": ""} {
+		t.Run(name, func(t *testing.T) {
+			c := newMachine(t).run(redisImage, []string{"--memory", "256m", "--memory-swap", "256m"}, strings.Fields(command)...)
+			conn := c.dial(client.Options{})
+			_, err := execute(require.Tool(t, "redis-benchmark"), "-u", "redis://"+c.address(6379), "-q", "-t", "set,get",
+				"-d", "8192", "-r", "1000000", "-n", fmt.Sprint(harness.Sized(40_000, 400_000)), "-c", "20", "-P", "8")
+			must(t, err)
+			wantReply(t, conn, "OK", "SET", "key", "value")
+			c.stop()
+		})
+	}
+}
