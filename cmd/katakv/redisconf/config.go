@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -88,6 +89,9 @@ const (
 
 func defaults() (*Config, error) {
 	dir, err := os.Getwd()
+	if os.IsPermission(err) { // root in a container may be able to enter its volume only after it has switched users
+		dir, err = syscall.Getwd()
+	}
 	return &Config{
 		Port: defaultPort, Bind: []BindAddress{{Host: "0.0.0.0"}, {Host: "::", Optional: true}},
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
