@@ -193,6 +193,8 @@ func TestMemoryLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newMachine(t).run(redisImage, []string{"--memory", "256m", "--memory-swap", "256m"}, strings.Fields(command)...)
 			conn := c.dial(client.Options{})
+			// Podman only warns if it cannot set the limit. The files are those of both versions of control groups.
+			c.exec("grep", "-qs", fmt.Sprint(256<<20), "/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
 			_, err := execute(require.Tool(t, "redis-benchmark"), "-u", "redis://"+c.address(6379), "-q", "-t", "set,get",
 				"-d", "8192", "-r", "1000000", "-n", fmt.Sprint(harness.Sized(40_000, 400_000)), "-c", "20", "-P", "8")
 			must(t, err)

@@ -89,7 +89,7 @@ func assembleImage(t *testing.T, bundle string) string {
 	return root
 }
 
-// TestMakeImageBuildsForLinux runs `make image` with the Go defaults of a Mac. An empty program takes the place of
+// TestMakeImageBuildsForLinux builds both images with the Go defaults of a Mac. An empty program takes the place of
 // katakv, which needs minutes to cross-compile, and echo that of the container engine.
 func TestMakeImageBuildsForLinux(t *testing.T) {
 	t.Parallel()
@@ -98,8 +98,9 @@ func TestMakeImageBuildsForLinux(t *testing.T) {
 	wantRun(t, "sh", "-ec", `cp -R ../../Makefile ../../deploy "$0"; cd "$0"; mkdir -p cmd/katakv
 		echo 'module empty' >go.mod; echo 'package main; func main() {}' >cmd/katakv/main.go
 		GOOS=darwin GOARCH=arm64 make -s image IMAGE=echo >engine
-		GOOS=darwin GOARCH=arm64 make -s image IMAGE=echo PLATFORM=linux/amd64,linux/arm64 >>engine`, dir)
-	harness.WantTold(t, "make image", readText(t, filepath.Join(dir, "engine")), "--platform linux/arm64 ", "--platform linux/amd64,linux/arm64 ")
+		GOOS=darwin GOARCH=arm64 make -s redis-image BASE_IMAGE=other IMAGE=echo PLATFORM=linux/amd64,linux/arm64 >>engine`, dir)
+	harness.WantTold(t, "make image", readText(t, filepath.Join(dir, "engine")), "--platform linux/arm64 ", "--platform linux/amd64,linux/arm64 ",
+		"--tag katakv-redis ", "--build-arg BASE_IMAGE=other ")
 	for arch, want := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		program, err := elf.NewFile(strings.NewReader(readText(t, filepath.Join(dir, "bin/image/linux-"+arch, "katakv"))))
 		if err != nil || program.Machine != want {
