@@ -124,8 +124,9 @@ func configuredHTTPAddress() string {
 	if err != nil {
 		return ""
 	}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = "127.0.0.1" // Go's wildcard listeners accept IPv4, also for [::]
+	// All of these accept IPv4, even [::]. Certificates that pass the default health check name this address.
+	if host == "" || host == "localhost" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port)
 }

@@ -27,3 +27,15 @@ func TestDefaultAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestConfiguredHTTPAddress(t *testing.T) {
+	for listen, want := range map[string]string{
+		"": "", "no port": "", "10.0.0.1:8400": "10.0.0.1:8400", "[::1]:8400": "[::1]:8400",
+		":8400": "127.0.0.1:8400", "0.0.0.0:8400": "127.0.0.1:8400", "[::]:8400": "127.0.0.1:8400", "localhost:8400": "127.0.0.1:8400",
+	} {
+		t.Setenv("KATAKV_HTTP_LISTEN", listen)
+		if got := configuredHTTPAddress(); got != want {
+			t.Errorf("%q: got %q, want %q", listen, got, want)
+		}
+	}
+}

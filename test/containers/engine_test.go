@@ -85,7 +85,7 @@ func realServer(name string) string {
 }
 
 var buildImages = sync.OnceValue(func() (err error) {
-	if engineDir, err = os.MkdirTemp("", "katakv-podman-"); err != nil { //nolint:usetesting // shared by all tests
+	if engineDir, err = os.MkdirTemp("", "katakv-podman-"); err != nil {
 		return err
 	}
 	staged, base, official := engineDir+"/staged", engineDir+"/base", engineDir+"/official"
