@@ -73,6 +73,7 @@ type Config struct {
 
 	// LoadTime is set for a new node that only loads Redis's files: it is the present, in milliseconds since 1970.
 	// As in a Redis that loads, nothing expires. The clocks of the shards start when the directory is opened again.
+	// The log is not synced: the caller syncs the directory after Stop, and discards it after a crash.
 	LoadTime int64
 
 	// Follow is for another cluster, if the own one follows it.

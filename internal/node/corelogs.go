@@ -68,6 +68,7 @@ func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err er
 	// On a small disk, the next segments of all logs together take at most one step.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
+	options.Unsynced = n.cfg.LoadTime != 0
 	for i := range n.dir.Identity().Cores {
 		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {

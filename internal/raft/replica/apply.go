@@ -63,7 +63,7 @@ func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
 		r.Lease.withdrawTicket()
-		w.ExpectReads(r.raft.leads)
+		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)
 	}
 	for _, m := range messages {
 		for _, e := range m.GetEntries() {

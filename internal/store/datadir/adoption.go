@@ -46,7 +46,7 @@ func PeekAdoption(path string) (AdoptionState, error) {
 	if !s.Committed {
 		id, _, err := Peek(path)
 		if err != nil {
-			return s, err
+			return s, fmt.Errorf("%w%s", err, d.permissionAdvice(err))
 		}
 		s.HasData = !id.Empty()
 	}
@@ -126,10 +126,19 @@ func (a *Adoption) Discard() error {
 	return a.dir.syncDir(a.dir.path)
 }
 
-// Commit replaces the directory's data by that of the stopped node in the directory of Begin.
+// Commit syncs the files of the stopped node in the directory of Begin, and replaces the data by them.
 func (a *Adoption) Commit(record string) error {
 	built := &Dir{path: a.dir.file(loadingName), sync: a.dir.sync}
 	if err := built.replaceFile(adoptedName, []byte(record)); err != nil {
+		return err
+	}
+	err := filepath.WalkDir(built.path, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return built.syncDir(path) // it also syncs files
+	})
+	if err != nil {
 		return err
 	}
 	if err := a.advance(loadingName, loadedName); err != nil {

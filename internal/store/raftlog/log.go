@@ -75,6 +75,8 @@ type Options struct {
 	MaxRecordBytes int64
 	// Logger reports cut tails and created and removed segments; nil discards them.
 	Logger *slog.Logger
+	// Unsynced makes no write durable. The caller syncs the files after Close, and discards them after a crash.
+	Unsynced bool
 
 	direct bool // write past the page cache, see [disk.SyncedWriter]
 }
@@ -82,6 +84,9 @@ type Options struct {
 func (o Options) withDefaults() (Options, error) {
 	if o.FS == nil {
 		o.FS, o.direct = vfs.Default, true
+	}
+	if o.Unsynced {
+		o.FS, o.direct = disk.Unsynced(o.FS), false
 	}
 	o.FS = disk.New(o.FS)
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, DefaultSegmentBytes)

@@ -53,10 +53,10 @@ func (d *decoder) number(bytes uint64, order binary.ByteOrder) uint64 {
 	var room [8]byte
 	if order == binary.ByteOrder(binary.BigEndian) {
 		copy(room[8-bytes:], d.take(bytes))
-	} else {
-		copy(room[:], d.take(bytes))
+		return binary.BigEndian.Uint64(room[:]) // order.Uint64 would move room to the heap
 	}
-	return order.Uint64(room[:])
+	copy(room[:], d.take(bytes))
+	return binary.LittleEndian.Uint64(room[:])
 }
 
 func (d *decoder) byte() byte { return byte(d.number(1, binary.LittleEndian)) }
