@@ -280,8 +280,8 @@ func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 		case name == adoptedName, name == adoptedName+temporarySuffix, name == loadingName:
 		case bootstrapStarted && slices.Contains(initialNames, name):
 		case name == "dump.rdb", name == "appendonlydir":
-			return fmt.Errorf("data directory %s contains %q, so it belongs to Redis: choose an empty one, then copy "+
-				"the keys with 'katakv import'", d.path, name)
+			return fmt.Errorf("data directory %s contains %q, so it belongs to Redis: adopt its data with "+
+				"'katakv redis-server --dir %[1]s', or choose an empty one and run 'katakv import'", d.path, name)
 		case isDataFile(name):
 			return fmt.Errorf("data directory %s contains %q but no valid %s, so the node's identity is unknown: "+
 				"restore that file, or %s", d.path, name, identityName, katakv.RejoinAdvice)

@@ -9,6 +9,8 @@
 //	FAILED          why the node no longer trusts its disk, or that the directory is an old copy. If the file
 //	                exists, even empty, the node does not start
 //	rebuild/        what a recovery is building; before-recovery-ID/ has the files from before (see Rebuild)
+//	ADOPTED         which files of Redis the data was loaded from
+//	adoption-*/     what an adoption of those files is building (see adoption.go)
 //	log-N/          the Raft log (raftlog)
 //	state/          the state engine (engine/pebble)
 //	state/search/   the search indexes, which are derived from it (node/indexes)
