@@ -74,7 +74,7 @@ func (r *replay) changeIndex(ctx context.Context, database int64, args [][]byte)
 	}
 	_, err := r.out.executor(database)(ctx, words...)
 	switch {
-	case err != nil && (!remote.IsReply(err) || remote.HasPrefix(err, "TRYAGAIN", "UNKNOWN", "CLUSTERDOWN")):
+	case err != nil && (!remote.IsReply(err) || remote.HasPrefix(err, nodeErrors...)):
 		return err
 	case drops:
 		r.indexProblems = slices.DeleteFunc(r.indexProblems,

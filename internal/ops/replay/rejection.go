@@ -2,6 +2,7 @@ package replay
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -22,12 +23,17 @@ var dataErrors = []string{
 	"ERR The ID specified in X", "ERR The XGROUP subcommand requires the key to exist",
 }
 
+// nodeErrors begin the replies that are about the node, such as its full disk, and not about the command.
+var nodeErrors = []string{"MISCONF", "OOM", "TRYAGAIN", "UNKNOWN", "CLUSTERDOWN"}
+
 // rejected handles the error reply to the i-th command of a batch.
 func (s *sender) rejected(b *batch, i int, reply string) {
 	args, origin := firstArgs(b.data[b.starts[i]:]), b.origins[i]
 	err := fmt.Errorf("%s failed: %s", describe(args), reply)
 	switch {
-	case !origin.logged:
+	case strings.HasPrefix(reply, "MISCONF"): // its advice is for a running cluster
+		err = errors.New("the disk is nearly full: KataKV needs room for its own copy of the data")
+	case !origin.logged, hasPrefix(reply, nodeErrors):
 	case isTolerated(args[0], reply):
 		if s.tolerated.Add(1) <= maxToleratedWarnings {
 			s.warn(origin.wrap(err).Error() + ". Redis skips such a command, too")
@@ -43,7 +49,11 @@ func isTolerated(name []byte, reply string) bool {
 	if isAny(name, "eval", "evalsha", "fcall") { // Redis keeps the writes of a script that fails, and KataKV does not
 		return strings.HasPrefix(reply, "NOSCRIPT")
 	}
-	return slices.ContainsFunc(dataErrors, func(prefix string) bool { return strings.HasPrefix(reply, prefix) })
+	return hasPrefix(reply, dataErrors)
+}
+
+func hasPrefix(reply string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(reply, prefix) })
 }
 
 // firstArgs returns the name and the first argument of the command with which data begins.
