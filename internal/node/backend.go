@@ -125,7 +125,7 @@ func (n *Node) openEngine(m *backend) error {
 	if err != nil {
 		return fmt.Errorf("open the state engine: %w", err)
 	}
-	m.flusher = &flusher{backend: m, wake: make(chan struct{}, 1)}
+	m.flusher = &flusher{backend: m, gate: n.Doze, wake: make(chan struct{}, 1)}
 	return nil
 }
 
@@ -206,18 +206,18 @@ func (n *Node) takePart(m *backend) {
 		l.Wake()
 	}
 	n.group.Start(func() { n.Fail(m.flusher.run(n.group.Stopped())) })
-	reclaimer := &reclaimer{disk: &n.disk, backend: m}
+	reclaimer := &reclaimer{disk: &n.disk, backend: m, gate: n.Doze}
 	n.group.Start(func() { n.Fail(reclaimer.plan(n.ctx)) })
 	n.group.Start(func() { n.Fail(reclaimer.run(n.ctx)) })
 	n.group.Start(func() { m.indexes.Run(n.ctx) })
 	n.group.Start(n.Joiner.Announce)
-	n.group.Start(n.Search.Maintain)
+	n.group.Start(func() { n.Search.Maintain(n.Doze) })
 	n.group.Start(n.control)
 	n.group.Start(n.measure)
-	n.group.Start(func() { n.Archive.Run(n.ctx) })
-	n.group.Start(func() { feeds.Run(n.ctx, n, n.cfg.Logger) })
-	n.group.Start(func() { n.Standby.Replicator().Run(n.ctx) })
-	n.group.Start(func() { n.Invalidations.Maintain(n.ctx) })
+	n.group.Start(func() { n.Archive.Run(n.ctx, n.Doze) })
+	n.group.Start(func() { feeds.Run(n.ctx, n, n.Doze, n.cfg.Logger) })
+	n.group.Start(func() { n.Standby.Replicator().Run(n.ctx, n.Doze) })
+	n.group.Start(func() { n.Invalidations.Maintain(n.ctx, n.Doze) })
 }
 
 // close closes the logs and the engine, after their goroutines have ended. An engine that has failed stays open:

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/archiving"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/placement"
@@ -10,7 +9,7 @@ import (
 
 // control runs the cluster's controller until the node stops. It acts only while this node leads the meta shard.
 func (n *Node) control() {
-	ticks := clock.NewTicker(machine.ControlInterval)
+	ticks := n.Doze.NewTicker(machine.ControlInterval)
 	defer ticks.Stop()
 	c := machine.Controller{Machine: n.machine}
 	moments := machine.Cuts{Machine: n.machine, Wanted: archiving.WantsCuts, Found: n.Archive.FoundCut}
@@ -21,7 +20,7 @@ func (n *Node) control() {
 		case done := <-n.tasks:
 			done()
 		case <-n.newMap:
-		case <-ticks.C:
+		case <-ticks.Next():
 		}
 		c.Look()
 		moments.Look()

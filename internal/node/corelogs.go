@@ -83,6 +83,7 @@ func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err er
 			l := m.loops[core]
 			l.Put(machine.Event{Durable: l.logs.synced(w, seq)})
 		})
+		w.gate = n.Doze
 		m.writers = append(m.writers, w)
 		replicas = append(replicas, recovered.Replicas...)
 	}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/disk"
 	"github.com/katakv/katakv/internal/store/space"
 )
@@ -65,7 +64,7 @@ func (d *diskWatch) fixedStep() int64 {
 
 // watchDisk reports a nearly full disk to the cores and the other nodes, and stops the node before the disk is full.
 func (n *Node) watchDisk() {
-	for interval := time.Duration(0); clock.SleepUnless(n.group.Stopped(), interval); {
+	for interval := time.Duration(0); n.Doze.Sleep(n.group.Stopped(), interval); {
 		if interval = maxDiskInterval; !n.measureDisk() {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
@@ -24,11 +25,12 @@ const (
 // flusher flushes the state engine regularly, and lets the logs delete entries that the engine then has on disk.
 type flusher struct {
 	backend *backend
+	gate    *doze.Gate
 	wake    chan struct{} // has a token when a flush has ended
 }
 
 func (f *flusher) run(stop <-chan struct{}) error {
-	pressure := clock.NewTicker(logPressureInterval)
+	pressure := f.gate.NewTicker(logPressureInterval)
 	defer pressure.Stop()
 	last := clock.Monotonic()
 	for {
@@ -38,7 +40,7 @@ func (f *flusher) run(stop <-chan struct{}) error {
 			return nil
 		case <-f.wake:
 			err = f.release()
-		case <-pressure.C:
+		case <-pressure.Next():
 			if now := clock.Monotonic(); f.pressed() {
 				last, err = now, f.backend.engine.Flush()
 			} else if now-last >= flushInterval {

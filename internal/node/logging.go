@@ -54,7 +54,7 @@ const (
 // logReadiness logs when every shard has a leader, and when some have had none for outageTimeout, until the node stops.
 func (n *Node) logReadiness() {
 	served, warned, since := false, false, clock.Monotonic()
-	for clock.Sleep(n.ctx, readinessInterval) == nil {
+	for n.Doze.Sleep(n.ctx.Done(), readinessInterval) {
 		now := clock.Monotonic()
 		if n.Topology().Map == nil {
 			since = now

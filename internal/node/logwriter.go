@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/store/raftlog"
@@ -38,7 +39,8 @@ type release struct {
 // logWriter makes the batches of all cores durable in one log. It writes and syncs all waiting batches together, while
 // the next ones form.
 type logWriter struct {
-	log *raftlog.Log
+	gate *doze.Gate
+	log  *raftlog.Log
 	// durable is called after each sync for every core that had a batch in it, with the number of its last one.
 	durable func(core int, seq uint64)
 
@@ -133,7 +135,8 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 			}
 			w.publish()
 		}
-		idle.Reset(tidyInterval)
+		pause, _ := w.gate.Delay(tidyInterval)
+		idle.Reset(pause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/group"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
@@ -25,6 +26,8 @@ type Node struct {
 	dir     *datadir.Dir
 	machine *machine.Machine
 	components
+	// Doze paces all periodic work. See [machine.DozeInterval].
+	Doze *doze.Gate
 
 	inflight       *semaphore.Weighted
 	readingScripts chan struct{} // has a token for each running script that only reads
@@ -80,6 +83,7 @@ func Open(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg:       cfg,
 		dir:       dir,
+		Doze:      new(doze.Gate),
 		inflight:  semaphore.NewWeighted(int64(cfg.InflightBytes)),
 		group:     group.New(),
 		failed:    make(chan error, 1),
@@ -141,13 +145,13 @@ func (n *Node) Start() {
 	n.group.Start(n.pulse)
 	n.group.Start(n.monitorLatency)
 	n.group.Start(n.watchDisk)
-	n.group.Start(func() { n.PubSub.Exchange.Run(n.group.Stopped()) })
+	n.group.Start(func() { n.PubSub.Exchange.Run(n.group.Stopped(), n.Doze) })
 	m := n.backend.Load()
 	if m != nil {
 		n.launch(m)
 	}
 	n.group.Start(func() { n.Joiner.Run(m != nil) })
-	n.group.Start(n.Directory.FindMissing)
+	n.group.Start(func() { n.Directory.FindMissing(n.Doze) })
 	n.group.Start(n.logReadiness)
 }
 

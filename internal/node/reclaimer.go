@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 )
 
 // reclaimInterval is how often a node with a nearly full disk flushes what was deleted. longestReclaim is for how
@@ -23,11 +24,12 @@ const planBytesPerSecond, planShare = 512 << 20, 16
 type reclaimer struct {
 	disk      *diskWatch
 	backend   *backend
+	gate      *doze.Gate
 	flushedAt time.Duration
 }
 
 func (r *reclaimer) run(ctx context.Context) error {
-	for clock.SleepUnless(ctx.Done(), reclaimInterval) {
+	for r.gate.Sleep(ctx.Done(), reclaimInterval) {
 		if err := r.round(ctx); err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -39,7 +41,7 @@ func (r *reclaimer) run(ctx context.Context) error {
 // compactions, and from watchDisk, which must not wait for the engine.
 func (r *reclaimer) plan(ctx context.Context) error {
 	d, e := r.disk, r.backend.engine
-	for interval := time.Duration(0); clock.SleepUnless(ctx.Done(), interval); {
+	for interval := time.Duration(0); r.gate.Sleep(ctx.Done(), interval); {
 		d.dataBytes.Store(e.Metrics().DiskBytes)
 		spendable, step := d.spendable(), d.marks().Step()
 		excess, err := e.PlanCompactions(spendable, step)

@@ -5,10 +5,14 @@ import (
 	"runtime"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
+
+// The gate must not stretch timers further than the machine expects.
+const _ = uint64(machine.DozeInterval - doze.Interval)
 
 // runClock calls the machine's timers for the cores, the router and gossip, until the node stops.
 func (n *Node) runClock() {
@@ -17,21 +21,34 @@ func (n *Node) runClock() {
 	routes := clock.NewTimer(machine.RouterInterval)
 	defer routes.Stop()
 	expiry := n.certificateExpiry()
+	tick := func() {
+		n.machine.Tick(n.cfg.TickInterval)
+		n.executor.Tick()
+		if renewed := n.certificateExpiry(); renewed != expiry {
+			expiry = renewed
+			n.machine.GossipSoon()
+		}
+	}
 	for {
 		select {
 		case <-n.group.Stopped():
 			return
 		case <-ticks.C:
-			n.machine.Tick(n.cfg.TickInterval)
-			n.executor.Tick()
-			if renewed := n.certificateExpiry(); renewed != expiry {
-				expiry = renewed
-				n.machine.GossipSoon()
-			}
+			tick()
 		case <-n.announced:
 			routes.Reset(0)
 		case <-routes.C:
 			routes.Reset(n.machine.CheckDeadlines())
+		}
+		if n.Doze.Dozing() {
+			ticks.Stop()
+			routes.Stop()
+			for n.Doze.Dozing() && n.Doze.Sleep(n.group.Stopped(), machine.RouterInterval) {
+				tick()
+				n.machine.CheckDeadlines()
+			}
+			ticks.Reset(n.cfg.TickInterval)
+			routes.Reset(machine.RouterInterval)
 		}
 	}
 }
@@ -42,7 +59,7 @@ func (n *Node) runClock() {
 func (n *Node) pulse() {
 	for {
 		next := n.machine.Pulse()
-		if !clock.SleepUnless(n.group.Stopped(), next-clock.Boot()) {
+		if !n.Doze.Sleep(n.group.Stopped(), next-clock.Boot()) {
 			return
 		}
 	}
@@ -53,8 +70,9 @@ func (n *Node) monitorLatency() {
 	monitor := machine.LatencyMonitor{Machine: n.machine}
 	var before wire.Latency
 	for {
-		due := clock.Monotonic() + slowness.Interval
-		if !clock.SleepUnless(n.group.Stopped(), slowness.Interval) {
+		pause, _ := n.Doze.Delay(slowness.Interval)
+		due := clock.Monotonic() + pause
+		if !clock.SleepUnless(n.group.Stopped(), pause) {
 			return
 		}
 		// A goroutine that a timer wakes runs ahead of others. Yield, to queue like one that has waited for I/O.
@@ -86,3 +104,6 @@ func logSlowness(log *slog.Logger, resource string, before, now wire.Speed) {
 		log.Info("this node is no longer slower than its peers", "resource", resource)
 	}
 }
+
+// SetDozing slows the periodic work of the node down, or resumes it.
+func (h host) SetDozing(dozing bool) { h.Doze.Set(dozing) }

@@ -126,7 +126,7 @@ func (s *survey) completed(completions []replica.Completion) {
 
 // measure measures this node's replicas regularly, and sends gossip if the results have changed.
 func (n *Node) measure() {
-	ticks := clock.NewTicker(copyInterval)
+	ticks := n.Doze.NewTicker(copyInterval)
 	defer ticks.Stop()
 	var meter usage.Meter
 	var load affinity.Meter
@@ -165,7 +165,7 @@ func (n *Node) measure() {
 		select {
 		case <-n.ctx.Done():
 			return
-		case <-ticks.C:
+		case <-ticks.Next():
 		}
 	}
 }

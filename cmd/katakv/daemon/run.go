@@ -115,7 +115,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
 	httpServer := admin.New(admin.Config{
-		Listener: ports.http, Backend: b, KV: kv, Vitals: b.vitalsReader(),
+		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
 		Logger: logger, Protected: cfg.Protected(), Announce: announcer.of(discovery.HTTP),
 		Exposed: cfg.Exposed(), Renames: mode.renames(),
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/api/events"
 	"github.com/katakv/katakv/internal/api/problems"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -30,8 +31,8 @@ type observer struct {
 }
 
 // run observes the cluster until stopping closes, so that times are right although nobody has asked.
-func (o *observer) run(stopping <-chan struct{}) {
-	for pause := observePause; clock.SleepUnless(stopping, pause); {
+func (o *observer) run(stopping <-chan struct{}, gate *doze.Gate) {
+	for pause := observePause; gate.Sleep(stopping, pause); {
 		t := o.backend.Topology()
 		if t.Map != nil {
 			view := o.view(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/discovery"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/disk"
 )
@@ -49,6 +50,8 @@ type Config struct {
 	// Listener is closed by Stop.
 	Listener net.Listener
 	Backend  Backend
+	// Doze paces the periodic work; nil: it never slows down.
+	Doze *doze.Gate
 	// KV serves the requests that httpapi.Owns reports.
 	KV     http.Handler
 	Logger *slog.Logger
@@ -130,7 +133,7 @@ func announcing(announce func() string, next http.Handler) http.Handler {
 // Start serves in the background until [Server.Stop]. Call it once.
 func (s *Server) Start() {
 	if h, vitals := s.handler, s.config.Vitals; vitals != nil {
-		s.group.Go(func() { h.observer.run(s.stopping) })
+		s.group.Go(func() { h.observer.run(s.stopping, s.config.Doze) })
 		s.group.Go(func() { h.recorder.run(func() reading { return h.read(vitals()) }, s.stopping) })
 	}
 	s.group.Go(func() {

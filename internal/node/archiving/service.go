@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archiver"
@@ -81,7 +82,7 @@ func (s *Service) FoundCut(cut cuts.Cut) {
 }
 
 // Run writes to the cluster's archive whenever there is one, until ctx ends.
-func (s *Service) Run(ctx context.Context) {
+func (s *Service) Run(ctx context.Context, gate *doze.Gate) {
 	for url := ""; ctx.Err() == nil; url = s.url() {
 		ctx, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -90,7 +91,7 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		for now, began := url, clock.Wall(); now == url && ctx.Err() == nil; now = s.url() {
 			s.updateLag(url, began)
-			clock.SleepUnless(ctx.Done(), archiveInterval)
+			gate.Sleep(ctx.Done(), archiveInterval)
 		}
 		cancel()
 		running.Wait()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -103,9 +104,9 @@ func (x *Exchange) Receive(from katakv.NodeID, m wire.Message) {
 }
 
 // Run exchanges counts until stop is closed.
-func (x *Exchange) Run(stop <-chan struct{}) {
+func (x *Exchange) Run(stop <-chan struct{}, gate *doze.Gate) {
 	defer close(x.stopped)
-	ticks := clock.NewTicker(tickInterval)
+	ticks := gate.NewTicker(tickInterval)
 	defer ticks.Stop()
 	for {
 		if len(x.peers) == 0 { // the cluster may have formed since the last tick
@@ -115,7 +116,7 @@ func (x *Exchange) Run(stop <-chan struct{}) {
 		select {
 		case <-stop:
 			return
-		case <-ticks.C:
+		case <-ticks.Next():
 			x.tick()
 		case <-x.wake:
 			x.takeChanges()

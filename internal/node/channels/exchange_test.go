@@ -55,7 +55,7 @@ func (m *mesh) restart(id katakv.NodeID) {
 	n.stop = sync.OnceFunc(func() { close(stop); <-x.stopped })
 	m.t.Cleanup(n.stop)
 	m.change(func() { m.nodes[id] = n })
-	go x.Run(stop)
+	go x.Run(stop, nil)
 	synctest.Wait()
 }
 

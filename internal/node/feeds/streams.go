@@ -9,6 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
@@ -46,7 +47,7 @@ func settingsOf(m *placement.Map) feedSettings {
 }
 
 // Run fills the cluster's streams of changes, until ctx ends.
-func Run(ctx context.Context, host Host, log *slog.Logger) {
+func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger) {
 	for ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -55,7 +56,11 @@ func Run(ctx context.Context, host Host, log *slog.Logger) {
 		for i := range streams {
 			running.Go(func() { fill(ctx, host, log, &streams[i], streams) })
 		}
-		clock.Poll(ctx, feedRetry, func() bool { return settingsOf(host.Topology().Map) != settings })
+		for settingsOf(host.Topology().Map) == settings {
+			if !gate.Sleep(ctx.Done(), feedRetry) {
+				break
+			}
+		}
 		cancel()
 		running.Wait()
 	}

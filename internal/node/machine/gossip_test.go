@@ -32,6 +32,7 @@ func (h *host) Publish(t *router.Topology)                    { h.topology = t }
 func (h *host) Topology() *router.Topology                    { return h.topology }
 func (h *host) SetPromises(map[katakv.NodeID]replica.Promise) {}
 func (h *host) Own() wire.Gossip                              { return wire.Gossip{} }
+func (h *host) SetDozing(bool)                                {}
 func (h *host) ClockChanged(machine.ClockChange)              {}
 func (h *host) Judged(liveness.Verdict)                       {}
 

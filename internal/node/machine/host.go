@@ -53,6 +53,9 @@ type Host interface {
 	Judged(v liveness.Verdict)
 	// ClockChanged is called when the node's wall clock steps, and when that step is followed or reverted.
 	ClockChanged(change ClockChange)
+	// SetDozing says whether periodic calls may be as rare as [DozeInterval]. Once they may not, they are due at once.
+	// It is called under the lock of the router.
+	SetDozing(dozing bool)
 
 	// Adopt makes a cluster map durable if it is newer than the current one, and then calls [Machine.SetMap] and
 	// [Machine.Follow].

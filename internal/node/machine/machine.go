@@ -47,6 +47,7 @@ type Machine struct {
 	boot     katakv.BootID
 	use      use
 	usages   usages
+	dozing   dozing
 	// clockStep is the latest step of the wall clock or of a replica's time, for reports. undoable is how far the
 	// replicas have stepped back.
 	clockStep, undoable recentStep
@@ -77,6 +78,9 @@ func (m *Machine) Route(f func(*router.Router)) {
 	}
 	f(m.router)
 	fx := m.router.Effects()
+	if len(fx.Submit) > 0 || fx.Topology != nil {
+		m.rouseLocked()
+	}
 	m.locks.Router.Unlock()
 	m.carryRoutes(&fx)
 }
@@ -167,7 +171,8 @@ func (m *Machine) Tick(interval time.Duration) {
 	m.ticked = now
 	limit := m.ExtendIfDelayed(StallLimit)
 	own := m.host.Own()
-	self, disk, reindexing := m.host.Topology().Self, own.Disk(), own.Reindexing
+	t, disk, reindexing := m.host.Topology(), own.Disk(), own.Reindexing
+	self, alone := t.Self, t.Map != nil && len(t.Map.Nodes) == 1
 	for _, c := range m.host.Cores() {
 		stalled := c.Stalled(limit)
 		c.Put(Event{tick: true, Do: func(state *core.Core) error {
@@ -175,7 +180,9 @@ func (m *Machine) Tick(interval time.Duration) {
 			state.SetDisk(self, disk)
 			state.UpdateShortages()
 			state.SetReindexing(self, reindexing)
-			state.Tick()
+			if state.Tick(); alone {
+				m.checkIdle(state)
+			}
 			return nil
 		}})
 	}
@@ -193,6 +200,7 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 			r.SetBusy(m.host.Topology().Self, busy)
 		}
 		r.Tick(m.host.Monotonic())
+		m.considerDozing(r, m.host.Monotonic())
 		if m.use.note(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
 			next = restInterval
 		}

@@ -86,11 +86,14 @@ const progressLimit = 500 * time.Millisecond
 func (m *Machine) Pulse() (next time.Duration) {
 	next = m.host.Boot() + liveness.ProbeInterval
 	m.locks.Router.Lock()
-	resting := m.use.resting
+	resting, dozed := m.use.resting, m.dozing.sincePulse
+	m.dozing.sincePulse = m.dozing.on
 	m.locks.Router.Unlock()
 	m.Watch(func(w *liveness.Watch) {
 		if m.progresses(w.ExtendIfDelayed(progressLimit)) {
-			w.SetResting(resting)
+			if w.SetResting(resting); dozed {
+				w.ExcuseDelay(m.host.Boot(), DozeInterval)
+			}
 			w.Tick(m.host.Boot())
 			m.updateWalls()
 			next = w.Next()

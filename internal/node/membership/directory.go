@@ -11,7 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/backoff"
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -81,9 +81,9 @@ func (d *Directory) StopIfOutdated(err error) bool {
 }
 
 // FindMissing searches for members that do not answer, until the node stops.
-func (d *Directory) FindMissing() {
+func (d *Directory) FindMissing(gate *doze.Gate) {
 	wait := seekBackoff.First
-	for turn := 0; clock.Sleep(d.ctx, wait) == nil; turn++ {
+	for turn := 0; gate.Sleep(d.ctx.Done(), wait); turn++ {
 		missing, heard := d.Unheard()
 		if len(missing) == 0 {
 			wait = seekBackoff.First

@@ -186,9 +186,12 @@ const (
 	carefulTime = 10 * time.Second
 )
 
+// ExcuseDelay says that the next Tick may be late by up to delay on purpose. That does not count as a standstill.
+func (r *Router) ExcuseDelay(delay time.Duration) { r.excused = delay }
+
 // notePause checks whether the process has stood still until now.
 func (r *Router) notePause(now time.Duration) {
-	if r.ticked != 0 && now-r.ticked > standstill {
+	if r.ticked != 0 && now-r.ticked > standstill+r.excused {
 		r.carefulUntil = now + carefulTime
 	}
 }

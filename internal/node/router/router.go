@@ -142,7 +142,9 @@ type Router struct {
 	// ticked is when Tick was last called. Until carefulUntil, requests may have waited in sockets while the process
 	// stood still, so the router checks that their clients are still connected.
 	ticked, carefulUntil time.Duration
-	out                  Effects
+	// excused is how late the next Tick may be.
+	excused time.Duration
+	out     Effects
 }
 
 // New returns a router without a map. timeout is how long a client waits for an answer; [ProposeTimeout] derives from
@@ -180,7 +182,7 @@ func (r *Router) Effects() Effects {
 // deadline has passed.
 func (r *Router) Tick(now time.Duration) {
 	r.notePause(now)
-	r.now, r.ticked = now, now
+	r.now, r.ticked, r.excused = now, now, 0
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
 	r.abandonSharedParts()

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -70,12 +70,12 @@ func New(ctx context.Context, cfg Config) *Service {
 
 // Maintain keeps the indexer's definitions current until the node stops. It sends nothing while they are: nodes with a
 // replica of the definitions watch their own engine, and the others learn of a change from their gossip.
-func (s *Service) Maintain() {
+func (s *Service) Maintain(gate *doze.Gate) {
 	defer s.cpu.close()
 	key := layout.AppendRecordKey(nil, slot.Indexes, internode.DefinitionsKey)
 	var seen katakv.Revision
 	var m Metrics
-	for turn := 0; clock.SleepUnless(s.ctx.Done(), maintainInterval); turn++ {
+	for turn := 0; gate.Sleep(s.ctx.Done(), maintainInterval); turn++ {
 		var record layout.Record
 		if data, err := s.cfg.Engine().GetShared(key); err == nil {
 			record, _ = layout.DecodeRecord(data) // readers of the definitions report damage

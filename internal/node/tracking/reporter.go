@@ -7,6 +7,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
@@ -57,9 +58,9 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 }
 
 // Maintain keeps the reports coming while there are clients for them, and says that this node still leads.
-func (r *Reporter) Maintain(ctx context.Context) {
+func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
-	for clock.Sleep(ctx, caches.Interval) == nil {
+	for gate.Sleep(ctx.Done(), caches.Interval) {
 		before := level
 		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.Level11 && level > before {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked

@@ -65,6 +65,19 @@ func (c *Core) Tick() {
 	}
 }
 
+// Idle reports whether ticks have nothing to do. It also finds the work that time alone brings to a resting replica,
+// such as an expired key, and leaves that to the next pass.
+func (c *Core) Idle() bool {
+	idle := !c.evacuating && !c.stalled && len(c.reserves) == 0 && len(c.awaiting) == 0
+	for _, m := range c.ordered {
+		if m.HasWork() {
+			c.markDirty(m)
+		}
+		idle = idle && m.Idle() && !m.trouble.any()
+	}
+	return idle && !c.HasWork()
+}
+
 // adjustLeadership starts a campaign or a transfer if another replica should lead the shard, or if it has no leader.
 func (c *Core) adjustLeadership(m *member) {
 	known := m.Leadership()

@@ -74,6 +74,11 @@ func (w *Watch) ExtendIfDelayed(limit time.Duration) time.Duration {
 	return max(limit, min(delayFactor*w.delays.expected(), longestTimeout))
 }
 
+// ExcuseDelay says that the Tick at now may be late by up to delay on purpose. That does not count as a delay.
+func (w *Watch) ExcuseDelay(now, delay time.Duration) {
+	w.delays.due = max(w.delays.due, min(now, w.delays.due+delay))
+}
+
 // Delay returns the longest recent delay of this process, including pauses.
 func (w *Watch) Delay() time.Duration { return w.delays.longest() }
 

@@ -201,6 +201,9 @@ func (n *crowdNode) Promises() map[katakv.NodeID]replica.Promise            { re
 // ClockChanged does nothing.
 func (n *crowdNode) ClockChanged(machine.ClockChange) {}
 
+// SetDozing does nothing: a crowd has many nodes.
+func (n *crowdNode) SetDozing(bool) {}
+
 // Judged does nothing.
 func (n *crowdNode) Judged(liveness.Verdict) {}
 

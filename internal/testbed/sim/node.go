@@ -32,6 +32,10 @@ const (
 
 // Node is a simulated node: the real core and router on simulated storage.
 type Node struct {
+	// slowed are the timers that were set since the node began dozing.
+	dozing bool
+	slowed []*slowedTimer
+
 	cluster *Cluster
 	id      katakv.NodeID
 	disk    *storage
@@ -227,7 +231,7 @@ func (n *Node) after(d time.Duration, k kind, run func()) {
 
 // every calls run at an interval of the node's own clock.
 func (n *Node) every(interval time.Duration, k kind, run func()) {
-	n.after(n.clock.takes(interval), k, func() {
+	n.afterTurn(n.clock.takes(interval), k, func() {
 		run()
 		if n.up {
 			n.every(interval, k, run)
@@ -237,6 +241,7 @@ func (n *Node) every(interval time.Duration, k kind, run func()) {
 
 // startTimers starts the node's periodic work.
 func (n *Node) startTimers() {
+	n.dozing, n.slowed = false, nil
 	n.every(n.cluster.opts.TickInterval, kindTick, func() {
 		n.observeSoon = true
 		n.machine.Tick(n.cluster.opts.TickInterval)
@@ -263,7 +268,7 @@ func (n *Node) startTimers() {
 
 // checkDeadlinesAfter lets the router check its deadlines after a delay, and then whenever the router asks for it.
 func (n *Node) checkDeadlinesAfter(after time.Duration) {
-	n.after(n.clock.takes(after), kindRoutes, func() {
+	n.afterTurn(n.clock.takes(after), kindRoutes, func() {
 		if next := n.machine.CheckDeadlines(); n.up {
 			n.checkDeadlinesAfter(next)
 		}

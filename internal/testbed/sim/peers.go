@@ -23,7 +23,7 @@ func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 // pulse sends probes and checks promises that end, and schedules its next call.
 func (n *Node) pulse() {
 	next := n.machine.Pulse()
-	n.after(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up
+	n.afterTurn(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up
 }
 
 // refused records that a node refuses connections.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -127,8 +128,8 @@ func (r *Replicator) duty() standby.Link {
 }
 
 // Run replicates, and reads the progress, until the context ends.
-func (r *Replicator) Run(ctx context.Context) {
-	ticks := clock.NewTicker(statusInterval)
+func (r *Replicator) Run(ctx context.Context, gate *doze.Gate) {
+	ticks := gate.NewTicker(statusInterval)
 	defer ticks.Stop()
 	for ctx.Err() == nil {
 		replicating, cancel := context.WithCancel(ctx)
@@ -141,7 +142,7 @@ func (r *Replicator) Run(ctx context.Context) {
 			r.refreshStatus(ctx)
 			select {
 			case <-ctx.Done():
-			case <-ticks.C:
+			case <-ticks.Next():
 			}
 		}
 		cancel()

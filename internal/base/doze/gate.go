@@ -1,0 +1,88 @@
+package doze
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+// Interval is the shortest period of a timer while its gate is dozing.
+const Interval = 500 * time.Millisecond
+
+// Gate says whether a process is dozing. The zero value is awake, and a nil Gate is always awake.
+type Gate struct {
+	// ended is closed when the dozing ends; nil: the process is awake.
+	ended atomic.Pointer[chan struct{}]
+}
+
+// Set begins or ends the dozing. It does not block.
+func (g *Gate) Set(dozing bool) {
+	switch ended := g.ended.Load(); {
+	case dozing && ended == nil:
+		g.ended.Store(new(make(chan struct{})))
+	case !dozing && ended != nil:
+		g.ended.Store(nil)
+		close(*ended)
+	}
+}
+
+// Dozing reports whether the process is dozing.
+func (g *Gate) Dozing() bool { return g != nil && g.ended.Load() != nil }
+
+// Delay returns how long to wait for the next turn of work with a period, and a channel that is closed if the wait must
+// end early. While the process is awake, these are the period and nil.
+func (g *Gate) Delay(period time.Duration) (time.Duration, <-chan struct{}) {
+	if g == nil {
+		return period, nil
+	}
+	ended := g.ended.Load()
+	if ended == nil {
+		return period, nil
+	}
+	stretched := max(period.Round(Interval), Interval)
+	delay := stretched - clock.Monotonic()%stretched
+	if period >= Interval {
+		return delay, nil
+	}
+	return delay, *ended
+}
+
+// Sleep waits for the next turn of work with a period. It returns false if stop is closed first.
+func (g *Gate) Sleep(stop <-chan struct{}, period time.Duration) bool {
+	delay, roused := g.Delay(period)
+	select {
+	case <-stop:
+		return false
+	case <-roused:
+	case <-clock.After(delay):
+	}
+	return true
+}
+
+// Ticker is a ticker that follows a gate.
+type Ticker struct {
+	gate      *Gate
+	period    time.Duration
+	ticker    *time.Ticker
+	stretched bool
+}
+
+// NewTicker returns a ticker with a period.
+func (g *Gate) NewTicker(period time.Duration) *Ticker {
+	return &Ticker{gate: g, period: period, ticker: clock.NewTicker(period)}
+}
+
+// Next returns the channel of the next tick. Call it for each wait. After the dozing has ended, that tick may still be
+// one Interval away.
+func (t *Ticker) Next() <-chan time.Time {
+	if dozing := t.gate.Dozing(); dozing || t.stretched {
+		delay, _ := t.gate.Delay(t.period)
+		t.ticker.Reset(delay)
+		t.stretched = dozing
+	}
+	return t.ticker.C
+}
+
+// Stop ends the ticks.
+func (t *Ticker) Stop() { t.ticker.Stop() }

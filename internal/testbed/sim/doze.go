@@ -1,0 +1,41 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/katakv/katakv/internal/node/machine"
+)
+
+// SetDozing slows the node's timers down, or runs those that were slowed.
+func (h host) SetDozing(dozing bool) {
+	h.dozing = dozing
+	for _, timer := range h.slowed {
+		h.after(0, timer.kind, timer.fire)
+	}
+	h.slowed = nil
+}
+
+// slowedTimer is a timer that was set while its node dozed.
+type slowedTimer struct {
+	kind kind
+	run  func() // nil once it has fired
+}
+
+func (t *slowedTimer) fire() {
+	if run := t.run; run != nil {
+		t.run = nil
+		run()
+	}
+}
+
+// afterTurn schedules the next turn of periodic work. While the node dozes that is at the next multiple of
+// [machine.DozeInterval], or when the dozing ends.
+func (n *Node) afterTurn(d time.Duration, k kind, run func()) {
+	if !n.dozing || d >= machine.DozeInterval {
+		n.after(d, k, run)
+		return
+	}
+	timer := &slowedTimer{k, run}
+	n.slowed = append(n.slowed, timer)
+	n.after(n.clock.takes(machine.DozeInterval-n.now()%machine.DozeInterval)+time.Microsecond, k, timer.fire)
+}
