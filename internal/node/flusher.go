@@ -53,6 +53,23 @@ func (f *flusher) run(stop <-chan struct{}) error {
 	}
 }
 
+// EmptyCaches frees the memory of the state engine that an idle node does not need. It returns early if the node stops.
+func (n *Node) EmptyCaches() {
+	m, done := n.backend.Load(), make(chan struct{})
+	started := m != nil && n.takesPart.Load() && n.group.Start(func() {
+		defer close(done)
+		if err := m.engine.EmptyCaches(); err != nil {
+			n.Fail(fmt.Errorf("flush the state engine: %w", err))
+		}
+	})
+	if started {
+		select {
+		case <-done:
+		case <-n.ctx.Done():
+		}
+	}
+}
+
 func (f *flusher) pressed() bool {
 	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
 	return slices.ContainsFunc(f.backend.writers, large)

@@ -20,8 +20,8 @@ const (
 	// 1 GiB of resident memory with room for what the runtime, the kernel's buffers and short peaks take on top.
 	EarlierMemoryBytes = 768 << 20
 
-	// MinMemoryBytes is the least memory in which the largest command, its copies and the fixed parts have room.
-	MinMemoryBytes = 384 << 20
+	// MinMemoryBytes is the least memory in which the program, small caches and ordinary commands have room.
+	MinMemoryBytes = 96 << 20
 
 	// MaxCores limits the cores of a node: there are hardly more shards on one.
 	MaxCores = 64
@@ -75,6 +75,8 @@ type Config struct {
 	Cores int
 	// MemoryBytes is the resident memory that the node aims to stay below; 0 until FitMemory has chosen the default.
 	MemoryBytes int64
+	// SpareBytes is no setting: it is what FitMemory has left of the default because of a small maxmemory.
+	SpareBytes int64
 	// MachineBytes is no setting: FitMemory sets it to the memory of the machine, or of the container if that is less.
 	MachineBytes int64
 	// CopyBytesPerSecond limits what the node sends when replicas are copied.

@@ -18,6 +18,14 @@ const containerNumerator, containerDenominator = 3, 4
 // the rest.
 const machineShare = 2
 
+// smallNodeBytes is the memory below which a node is small: it divides its memory differently, and empties its caches
+// when it is idle. Only a container's limit, maxmemory or the setting itself makes a node that small.
+const smallNodeBytes = 384 << 20
+
+// A node with maxmemory gets one and a half times that, plus cacheBaseBytes for the program and its buffers. Below
+// minCacheNodeBytes, commands would become slower for a saving of a few MiB.
+const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
+
 // Room is the memory that a node finds.
 type Room struct {
 	// MachineBytes is the memory of the machine, ContainerBytes the limit of the container. 0: unknown, or no limit.
@@ -47,10 +55,16 @@ func (c *Config) FitMemory(room Room, sized bool) {
 	if sized && room.MachineBytes > 0 {
 		c.MemoryBytes, nodes = room.MachineBytes/machineShare, int64(max(room.Nodes, 1))
 	}
+	c.MemoryBytes = max(c.MemoryBytes/nodes, smallNodeBytes)
 	if limit := room.ContainerBytes; limit > 0 {
-		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator)
+		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator/nodes)
 	}
-	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, MinMemoryBytes) // whole MiB are easier to read
+	c.MemoryBytes = max(c.MemoryBytes>>20<<20, MinMemoryBytes) // whole MiB are easier to read
+	if c.Redis != nil && c.Redis.MaxMemoryBytes > 0 {
+		data := min(c.Redis.MaxMemoryBytes, c.MemoryBytes)
+		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
+		c.MemoryBytes, c.SpareBytes = derived, c.MemoryBytes-derived
+	}
 }
 
 // MemoryProblem returns a warning if the node may use more memory than its container has, or "".
@@ -72,14 +86,21 @@ func (c *Config) MemoryProblem(limit int64) string {
 type Memory struct {
 	// GoLimitBytes is the soft limit of the Go runtime: near it, the garbage collector works harder.
 	GoLimitBytes int64
+	// GoCeilingBytes is how far that limit may rise if the live data needs it, as for indexes or large commands.
+	GoCeilingBytes int64
+	// SearchBytes is the memory of the node as search indexes and queries see it. They take it only on demand.
+	SearchBytes int64
 	// CacheBytes is the size of the state engine's block cache, and MemTableBytes that of one memtable. Memtables are
 	// not part of the cache.
 	CacheBytes, MemTableBytes int64
 	// InflightBytes limits the operations in progress, and WindowBytes the log entries that are kept for followers.
 	InflightBytes, WindowBytes int
 	// InputBytes limits the unfinished commands at each of the two Redis ports, and the values that the HTTP port
-	// holds.
-	InputBytes int
+	// holds. CommandBytes limits one command or transaction, and UnreadBytes the large replies that wait for clients
+	// (zero: the default).
+	InputBytes, CommandBytes, UnreadBytes int
+	// Small is set for a node that keeps its memory low at some cost in speed.
+	Small bool
 }
 
 // goLimitNumerator and goLimitDenominator leave an eighth for memory that the runtime does not count: the program
@@ -88,6 +109,15 @@ const goLimitNumerator, goLimitDenominator = 7, 8
 
 // minUncountedBytes applies where an eighth is less. The program alone takes about 40 MiB.
 const minUncountedBytes = 64 << 20
+
+// smallUncountedBytes applies to small nodes, whose peaks are lower.
+const smallUncountedBytes = 44 << 20
+
+// A command needs commandCopies times its size, in addition to commandBaseBytes for the rest of a small node.
+const commandCopies, commandBaseBytes = 6, 72 << 20
+
+// minCommandBytes is a value of the default size with its key. Every node accepts that.
+const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.DefaultMaxValueBytes
 
 // copiesInFlight is how many copies of a write exist at a time: in the client's buffer, the entry, the frames to two
 // followers, and the batches of the log and the engine.
@@ -104,18 +134,39 @@ const maxWindowBytes = 64 << 20
 // Memory divides MemoryBytes among the parts. The parts are limits that are seldom reached together. Their sum is less
 // than the runtime's limit, except where the largest command needs more than the share of InputBytes.
 func (c *Config) Memory() Memory {
-	extraCache := max(c.MemoryBytes-usualBytes, 0) / extraCacheShare
-	m := c.MemoryBytes - extraCache
-	shared := Memory{
+	m := divideMemory(c.MemoryBytes)
+	m.SearchBytes = c.MemoryBytes + c.SpareBytes
+	m.GoCeilingBytes = max(divideMemory(m.SearchBytes).GoLimitBytes, m.GoLimitBytes)
+	// A large command may exceed the memory target for a moment, but not what the kernel allows.
+	if m.CommandBytes = katakv.MaxCommandBytes; m.Small && c.MachineBytes > 0 {
+		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
+		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
+	}
+	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)
+	if engineAllocatesInC {
+		blocks := pebble.BlockBytes(m.CacheBytes, m.MemTableBytes)
+		m.GoLimitBytes, m.GoCeilingBytes = m.GoLimitBytes-blocks, m.GoCeilingBytes-blocks
+	}
+	return m
+}
+
+// divideMemory returns the parts that are shares of a node's memory.
+func divideMemory(bytes int64) Memory {
+	if bytes < smallNodeBytes {
+		m := bytes - minUncountedBytes
+		return Memory{
+			GoLimitBytes: bytes - smallUncountedBytes, CacheBytes: m / 8 * 3, MemTableBytes: max(m/40, 1<<20),
+			InflightBytes: int(m / 4 / copiesInFlight), WindowBytes: int(m / 64), UnreadBytes: int(m / 4), Small: true,
+		}
+	}
+	extraCache := max(bytes-usualBytes, 0) / extraCacheShare
+	m := bytes - extraCache
+	return Memory{
+		GoLimitBytes:  min(bytes/goLimitDenominator*goLimitNumerator, bytes-minUncountedBytes),
 		CacheBytes:    m/8*3 + extraCache,
 		MemTableBytes: min(m/48, pebble.DefaultMemTableBytes), // further memtables, in bursts, replace cached blocks
 		InflightBytes: int(m / 4 / copiesInFlight),
 		WindowBytes:   min(int(m/12), maxWindowBytes),
-		InputBytes:    max(int(m/8), 2*katakv.MaxCommandBytes),
+		InputBytes:    int(m / 8),
 	}
-	shared.GoLimitBytes = min(c.MemoryBytes/goLimitDenominator*goLimitNumerator, c.MemoryBytes-minUncountedBytes)
-	if engineAllocatesInC {
-		shared.GoLimitBytes -= pebble.BlockBytes(shared.CacheBytes, shared.MemTableBytes)
-	}
-	return shared
 }

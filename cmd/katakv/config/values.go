@@ -86,7 +86,7 @@ var settings = []setting{
 	},
 	{
 		"memory", "SIZE",
-		"resident memory target; auto: half of the machine's memory, at most 3/4 of a container's limit",
+		"resident memory target; auto: half of the machine's, at most 3/4 of a container's, or by maxmemory",
 		func(c *Config) string {
 			if c.MemoryBytes == 0 {
 				return auto

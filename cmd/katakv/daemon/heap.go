@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
@@ -29,6 +30,9 @@ const (
 	// at most: a node that holds little takes little, however large its machine is. Where much is live, the heap may
 	// grow by one part in roomShare, since each collection takes as long as there is live data.
 	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
+	// On a small node leastRoom is replaced by one part in leastRoomShare of the limit. A limit that may rise stays one
+	// part in growthShare above the live data.
+	leastRoomShare, growthShare = 5, 3
 	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
 	// quarters.
 	smallHeapBytes = 160 << 20
@@ -42,28 +46,48 @@ const (
 )
 
 // limitHeap sets the memory limit of the Go runtime, and adjusts GOGC to the live data after each collection. A GOGC
-// variable in the environment is left as it is. bytes is only Go's part of the node's memory.
-func limitHeap(bytes int64) {
-	growOnHugePages(min(bytes, hugePagesBytes))
-	debug.SetMemoryLimit(bytes)
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(collectPercent)
-		last := clock.Monotonic()
-		afterCollection(func() {
-			live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-			metrics.Read(live)
-			now := clock.Monotonic()
-			debug.SetGCPercent(gcPercent(int64(live[0].Value.Uint64()), bytes, now-last))
-			last = now
-		})
+// variable in the environment is left as it is.
+func limitHeap(memory config.Memory) {
+	if !memory.Small { // a huge page stays resident as long as any part of it is in use
+		growOnHugePages(min(memory.GoLimitBytes, hugePagesBytes))
 	}
+	debug.SetMemoryLimit(memory.GoLimitBytes)
+	adjusts := os.Getenv("GOGC") == ""
+	if adjusts {
+		debug.SetGCPercent(collectPercent)
+	}
+	last := clock.Monotonic()
+	afterCollection(func() {
+		live, now := runtimeBytes("/gc/heap/live:bytes"), clock.Monotonic()
+		limit := heapLimit(live, memory)
+		if memory.GoCeilingBytes > memory.GoLimitBytes {
+			debug.SetMemoryLimit(limit)
+		}
+		if adjusts {
+			debug.SetGCPercent(gcPercent(live, limit, now-last))
+		}
+		last = now
+	})
+}
+
+// runtimeBytes reads a size from the metrics of the Go runtime.
+func runtimeBytes(name string) int64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}
+
+// heapLimit returns the memory limit for a heap with so many live bytes. A limit that is derived from maxmemory rises
+// when the live data nearly fills it, because the garbage collector would otherwise run all the time.
+func heapLimit(live int64, memory config.Memory) int64 {
+	return min(max(live+live/growthShare, memory.GoLimitBytes), memory.GoCeilingBytes)
 }
 
 // gcPercent returns the GOGC value for a heap with so many live bytes in a process with that memory limit. since is the
 // time between the last two collections.
 func gcPercent(live, limit int64, since time.Duration) int {
 	wanted := min(max(smallHeapBytes-live, live/4*3), max(mostRoom, live/roomShare))
-	room := max(min(wanted, limit/100*fullPercent-live), leastRoom)
+	room := max(min(wanted, limit/100*fullPercent-live), min(leastRoom, limit/leastRoomShare))
 	most := int64(collectPercent)
 	if since >= idleTime {
 		most = idlePercent

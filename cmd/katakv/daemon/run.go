@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
@@ -44,7 +45,7 @@ const minDrainDelay = 2 * time.Second
 
 // Run runs a node until ctx ends or the node fails.
 func Run(ctx context.Context, cfg *Config, out *Output) error {
-	limitHeap(cfg.Memory().GoLimitBytes)
+	limitHeap(cfg.Memory())
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
 	defer stopped()
 	ports, err := listen(cfg)
@@ -86,13 +87,13 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	}
 	var open atomic.Int64 // connections of both Redis ports, which share the limit on open files
 	announcer := newAnnouncer(n, ports)
-	search := ft.New(n, n.Search, n.Activity, cfg.MemoryBytes)
+	search := ft.New(n, n.Search, n.Activity, memory.SearchBytes)
 	redis := func(l net.Listener, routing router.Mode, kind discovery.Port, backend server.Backend) *server.Server {
 		port := server.Config{
 			Listener: l, Mode: routing, Backend: backend, Logger: logger, Version: cfg.Version, Search: search,
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
-			DropIndexes: n.Search.DropAll,
+			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)
@@ -111,8 +112,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 		},
 	}
 	kv := httpapi.New(httpapi.Config{
-		Backend: n, MaxMemoryBytes: memory.InputBytes, FollowAge: n.Standby.FollowAge, Activity: n.Activity,
-		DrainedCut: n.Backups.DrainedCut, Search: search,
+		Backend: n, MaxMemoryBytes: max(memory.InputBytes, katakv.MaxValueBytes), FollowAge: n.Standby.FollowAge,
+		Activity: n.Activity, DrainedCut: n.Backups.DrainedCut, Search: search,
 	})
 	httpServer := admin.New(admin.Config{
 		Listener: ports.http, Backend: b, KV: kv, Doze: n.Doze, Vitals: b.vitalsReader(),
@@ -129,6 +130,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	mode.announce(out.Stdout, n, ports)
 	cfg.reportAnswering()
 	notify(notifyReady, logger)
+	go releaseIdleMemory(ctx, n, memory.Small)
 	var group sync.WaitGroup
 	if password != "" {
 		resetting, done := context.WithCancel(ctx)
@@ -218,6 +220,6 @@ func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, e
 		InflightBytes: memory.InflightBytes, CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes,
 		WindowBytes: memory.WindowBytes, SnapshotBytesPerSecond: int(cfg.CopyBytesPerSecond),
 		MachineBytes: cfg.MachineBytes, ArchiveKeyFile: cfg.ArchiveKeyFile, CertificateExpiry: ports.certificateExpiry,
-		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: cfg.MemoryBytes,
+		Formation: formation, Follow: follow, Logger: logger, Version: cfg.Version, MemoryBytes: memory.SearchBytes,
 	})
 }

@@ -392,6 +392,8 @@ func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 		return katakv.Errorf(katakv.CodeTooLarge,
 			"command of %d arguments is over the limit of %d: send fewer keys at a time",
 			err.Args, err.LimitArgs)
+	case err.Arg < 0 && err.Bytes <= katakv.MaxCommandBytes:
+		return tooLargeForMemory("command", err.Bytes, err.LimitBytes)
 	case err.Arg < 0:
 		return katakv.Errorf(katakv.CodeTooLarge,
 			"command of %d bytes is over the limit of %d bytes: send fewer keys at a time",

@@ -128,6 +128,7 @@ type Config struct {
 	// Open counts open connections. Servers that share the limit on open files of one process share one counter, and
 	// MaxConnections then bounds their sum.
 	Open            *atomic.Int64
+	MaxCommandBytes int // Of a command or transaction; at most, and by default, katakv.MaxCommandBytes.
 	MaxInputBytes   int // At least twice the largest value, or that can never be received.
 	InputWait       time.Duration
 	MaxBacklogBytes int
@@ -166,6 +167,7 @@ func (c Config) withDefaults() Config {
 	}
 	c.LogLevel = cmp.Or(c.LogLevel, new(slog.LevelVar))
 	c.MaxConnections = cmp.Or(c.MaxConnections, connectionsFor(disk.MaxOpenFiles()))
+	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, katakv.MaxCommandBytes)
 	c.MaxInputBytes = cmp.Or(c.MaxInputBytes, DefaultMaxInputBytes)
 	c.MaxBacklogBytes = cmp.Or(c.MaxBacklogBytes, DefaultMaxBacklogBytes)
 	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, DefaultMaxUnreadBytes)

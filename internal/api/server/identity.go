@@ -129,6 +129,7 @@ func (c *conn) switchUser(user *access.User) {
 func (c *conn) parserLimits() resp.Limits {
 	l := resp.DefaultLimits()
 	l.MaxBulkBytes = max(c.limits.MaxKeyBytes, c.limits.MaxValueBytes+command.MaxValueOverhead)
+	l.MaxCommandBytes = c.server.config.MaxCommandBytes
 	if c.identity.signedOut() {
 		l.MaxArgs, l.MaxBulkBytes = maxSignedOutArgs, maxSignedOutBytes
 	}

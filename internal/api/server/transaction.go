@@ -124,9 +124,18 @@ func (r *request) enqueue() *katakv.Error {
 	if t.args > maxTransactionArgs || t.bytes > katakv.MaxCommandBytes {
 		return errLargeTransaction
 	}
+	if limit := r.server.config.MaxCommandBytes; t.bytes > limit {
+		return tooLargeForMemory("transaction", t.bytes, limit)
+	}
 	t.writes = t.writes || r.Spec.Flags.Has(command.SpecWrite)
 	t.commands = append(t.commands, queuedCommand{r.Spec, r.Args})
 	return nil
+}
+
+// tooLargeForMemory refuses a command or transaction that a node with more memory would accept.
+func tooLargeForMemory(what string, bytes, limit int) *katakv.Error {
+	return katakv.Errorf(katakv.CodeTooLarge, "%s of %d bytes is over the limit of %d bytes that this node's memory "+
+		"allows: send less at a time, or give its container 512 MiB", what, bytes, limit)
 }
 
 // checkQueued returns an error for a command that cannot be in a transaction. On the cluster port it also redirects

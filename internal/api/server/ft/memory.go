@@ -19,6 +19,8 @@ const (
 	// A large query may use 1/largeShare of the node's memory beyond fixedBytes, up to search.MaxReplyBytes. The
 	// program and its buffers take fixedBytes on a node of any size.
 	largeShare, fixedBytes = 3, 96 << 20
+	// minLargeBytes applies to the smallest nodes.
+	minLargeBytes = 4 * smallBytes
 	// A medium query may use 1/mediumShare of that, and mediumQueries run for each large one.
 	mediumShare, mediumQueries = 8, 4
 	// bytesPerLargeQuery is the node's memory for each large query that runs at a time.
@@ -31,14 +33,14 @@ type sizeClass struct {
 }
 
 func largeBytes(nodeBytes int64) int {
-	return int(min((nodeBytes-fixedBytes)/largeShare, search.MaxReplyBytes))
+	return int(min(max((nodeBytes-fixedBytes)/largeShare, minLargeBytes), search.MaxReplyBytes))
 }
 
 func sizeClasses(nodeBytes int64) []sizeClass {
 	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)
 	return []sizeClass{
 		{search.Memory{Bytes: smallBytes, Provisional: true}, nil},
-		{search.Memory{Bytes: large / mediumShare, Provisional: true}, make(chan struct{}, mediumQueries*queries)},
+		{search.Memory{Bytes: max(large/mediumShare, smallBytes), Provisional: true}, make(chan struct{}, mediumQueries*queries)},
 		{search.Memory{Bytes: large}, make(chan struct{}, queries)},
 	}
 }

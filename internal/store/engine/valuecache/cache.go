@@ -58,6 +58,16 @@ func (c *Cache) Reserve(bytes int64) {
 	}
 }
 
+// Clear removes all values.
+func (c *Cache) Clear() {
+	for i := range c.segments {
+		s := &c.segments[i]
+		s.lock()
+		s.clear()
+		s.mu.Unlock()
+	}
+}
+
 // Place is where the value of a key belongs in the cache, and the segment's version when Get did not find the key.
 type Place struct {
 	segment       *segment

@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/node"
+)
+
+const (
+	// A process is idle during an idleInterval in which it uses less than one part in idleShare of a processor.
+	idleInterval, idleShare = time.Second, 100
+	// Memory is released after startIntervals idle intervals the first time, and after loadIntervals from then on:
+	// emptying the caches in every short pause would only make the next requests slower.
+	startIntervals, loadIntervals = 2, 10
+	// releaseBytes is by how much the resident memory must have grown since the last release.
+	releaseBytes = 3 << 20
+	// unusedHeapBytes is the heap up to which a node of the usual size counts as unused. A larger one keeps its memory
+	// for the next burst, until the runtime returns it.
+	unusedHeapBytes = 48 << 20
+)
+
+// idleWatch decides when an idle process releases memory.
+type idleWatch struct {
+	cpu       time.Duration // used until the last step
+	intervals int           // idle ones in a row
+	released  int64         // resident bytes after the last release; zero: there was none
+}
+
+// step takes the CPU time at the end of an interval, and reports whether memory should be released now.
+func (w *idleWatch) step(cpu time.Duration, resident func() int64) bool {
+	if w.intervals++; cpu-w.cpu > idleInterval/idleShare {
+		w.intervals = 0
+	}
+	w.cpu = cpu
+	if w.released == 0 {
+		return w.intervals >= startIntervals
+	}
+	return w.intervals > 0 && w.intervals%loadIntervals == 0 && resident() > w.released+releaseBytes
+}
+
+// releaseIdleMemory returns memory to the system whenever the node has become idle, until ctx ends. A small node also
+// empties its caches.
+func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
+	w := idleWatch{cpu: clock.CPU()}
+	for n.Doze.Sleep(ctx.Done(), idleInterval) {
+		if !w.step(clock.CPU(), residentBytes) {
+			continue
+		}
+		if small {
+			n.EmptyCaches()
+		}
+		if small || runtimeBytes("/memory/classes/heap/objects:bytes") < unusedHeapBytes {
+			runtime.GC() // pools keep their buffers for one more collection
+			debug.FreeOSMemory()
+			releaseProgramPages()
+		}
+		w = idleWatch{cpu: clock.CPU(), released: max(residentBytes(), 1)}
+	}
+}
