@@ -135,6 +135,9 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 			}
 			w.publish()
 		}
+		if tidy && w.gate.Dozing() {
+			w.log.ReleaseBuffers()
+		}
 		pause, _ := w.gate.Delay(tidyInterval)
 		idle.Reset(pause)
 	}

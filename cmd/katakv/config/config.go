@@ -20,8 +20,11 @@ const (
 	// 1 GiB of resident memory with room for what the runtime, the kernel's buffers and short peaks take on top.
 	EarlierMemoryBytes = 768 << 20
 
-	// MinMemoryBytes is the least memory in which the program, small caches and ordinary commands have room.
-	MinMemoryBytes = 96 << 20
+	// MinMemoryBytes is the least memory in which the largest command, its copies and the fixed parts have room. A
+	// node with less is small: see [Memory].
+	MinMemoryBytes = 384 << 20
+	// MinSmallMemoryBytes is the least memory of a small node: room for the program, and for ordinary commands.
+	MinSmallMemoryBytes = 96 << 20
 
 	// MaxCores limits the cores of a node: there are hardly more shards on one.
 	MaxCores = 64
@@ -145,9 +148,9 @@ func (c *Config) findings() []error {
 	if c.Cores < 0 || c.Cores > MaxCores {
 		finding("cores", "%d is not between 1 and %d", c.Cores, MaxCores)
 	}
-	if c.MemoryBytes != 0 && c.MemoryBytes < MinMemoryBytes {
+	if c.MemoryBytes != 0 && c.MemoryBytes < MinSmallMemoryBytes {
 		finding("memory", "%s is too little: give the node at least %s",
-			FormatBytes(c.MemoryBytes), FormatBytes(MinMemoryBytes))
+			FormatBytes(c.MemoryBytes), FormatBytes(MinSmallMemoryBytes))
 	}
 	if c.CopyBytesPerSecond < minCopyBytesPerSecond {
 		finding("copy-rate", "%s per second is too low: use at least %s",

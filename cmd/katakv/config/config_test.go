@@ -234,7 +234,7 @@ func FuzzParseBytes(f *testing.F) {
 }
 
 func TestMemoryFits(t *testing.T) {
-	for _, bytes := range []int64{config.MinMemoryBytes, config.EarlierMemoryBytes, 8 << 30} {
+	for _, bytes := range []int64{config.MinSmallMemoryBytes, config.MinMemoryBytes - 1<<20, config.MinMemoryBytes, config.EarlierMemoryBytes, 8 << 30} {
 		cfg := config.Default()
 		cfg.MemoryBytes = bytes
 		m := cfg.Memory()

@@ -18,10 +18,6 @@ const containerNumerator, containerDenominator = 3, 4
 // the rest.
 const machineShare = 2
 
-// smallNodeBytes is the memory below which a node is small: it divides its memory differently, and empties its caches
-// when it is idle. Only a container's limit, maxmemory or the setting itself makes a node that small.
-const smallNodeBytes = 384 << 20
-
 // A node with maxmemory gets one and a half times that, plus cacheBaseBytes for the program and its buffers. Below
 // minCacheNodeBytes, commands would become slower for a saving of a few MiB.
 const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
@@ -55,11 +51,14 @@ func (c *Config) FitMemory(room Room, sized bool) {
 	if sized && room.MachineBytes > 0 {
 		c.MemoryBytes, nodes = room.MachineBytes/machineShare, int64(max(room.Nodes, 1))
 	}
-	c.MemoryBytes = max(c.MemoryBytes/nodes, smallNodeBytes)
+	least := int64(MinMemoryBytes)
 	if limit := room.ContainerBytes; limit > 0 {
-		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator/nodes)
+		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator)
+		if limit/nodes < MinMemoryBytes+minUncountedBytes {
+			least = MinSmallMemoryBytes
+		}
 	}
-	c.MemoryBytes = max(c.MemoryBytes>>20<<20, MinMemoryBytes) // whole MiB are easier to read
+	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, least) // whole MiB are easier to read
 	if c.Redis != nil && c.Redis.MaxMemoryBytes > 0 {
 		data := min(c.Redis.MaxMemoryBytes, c.MemoryBytes)
 		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
@@ -74,7 +73,7 @@ func (c *Config) MemoryProblem(limit int64) string {
 	}
 	enough := (c.MemoryBytes/containerNumerator*containerDenominator + 1<<20 - 1) >> 20 << 20
 	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", FormatBytes(enough))
-	if least := int64(MinMemoryBytes / containerNumerator * containerDenominator); limit < least {
+	if least := int64(MinSmallMemoryBytes / containerNumerator * containerDenominator); limit < least {
 		advice = fmt.Sprintf("give the container at least %s", FormatBytes(least))
 	}
 	return fmt.Sprintf("the node may use up to %s of memory, but its container is limited to %s: "+
@@ -99,7 +98,8 @@ type Memory struct {
 	// holds. CommandBytes limits one command or transaction, and UnreadBytes the large replies that wait for clients
 	// (zero: the default).
 	InputBytes, CommandBytes, UnreadBytes int
-	// Small is set for a node that keeps its memory low at some cost in speed.
+	// Small is set below MinMemoryBytes. Such a node keeps its memory low at some cost in speed, and empties its caches
+	// when it is idle. Only maxmemory, a container's limit or the setting itself makes a node small.
 	Small bool
 }
 
@@ -152,10 +152,11 @@ func (c *Config) Memory() Memory {
 
 // divideMemory returns the parts that are shares of a node's memory.
 func divideMemory(bytes int64) Memory {
-	if bytes < smallNodeBytes {
+	if bytes < MinMemoryBytes {
 		m := bytes - minUncountedBytes
 		return Memory{
-			GoLimitBytes: bytes - smallUncountedBytes, CacheBytes: m / 8 * 3, MemTableBytes: max(m/40, 1<<20),
+			GoLimitBytes: min(bytes/goLimitDenominator*goLimitNumerator, bytes-smallUncountedBytes),
+			CacheBytes:   m / 8 * 3, MemTableBytes: max(m/40, 1<<20),
 			InflightBytes: int(m / 4 / copiesInFlight), WindowBytes: int(m / 64), UnreadBytes: int(m / 4), Small: true,
 		}
 	}

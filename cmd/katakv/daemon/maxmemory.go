@@ -17,12 +17,11 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
 const (
-	// limitRecordName is the file in the data directory that holds a limitRecord.
-	limitRecordName = "MAXMEMORY"
 	// headroomShare is the part of the adopted data, as a divisor, by which a raised limit exceeds it. Without any, the
 	// first write would be refused or evict a key.
 	headroomShare = 4
@@ -47,7 +46,7 @@ func applyMaxMemory(
 	if m == nil { // the node is joining a cluster, whose limit applies
 		return nil
 	}
-	path, stored := filepath.Join(dir, limitRecordName), m.Settings.Limits[placement.AllDatabases]
+	path, stored := filepath.Join(dir, datadir.LimitRecordName), m.Settings.Limits[placement.AllDatabases]
 	last, first, err := readLimitRecord(path)
 	if err != nil {
 		return err
@@ -68,7 +67,7 @@ func applyMaxMemory(
 		case bytes > wanted.MaxBytes && first:
 			next.Applied = (bytes+bytes/headroomShare)>>20<<20 + 1<<20
 		case bytes > wanted.MaxBytes:
-			logger.Warn("the data exceeds maxmemory, so keys are evicted or writes refused: raise maxmemory to avoid that",
+			logger.Warn("the data exceeds maxmemory, so keys are evicted or writes refused: raise it to avoid that",
 				"dataBytes", bytes, "maxmemory", wanted.MaxBytes, "policy", wanted.Eviction)
 		}
 	}

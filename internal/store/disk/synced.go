@@ -61,6 +61,13 @@ func (w *SyncedWriter) WriteAt(data []byte, offset int64) error {
 	return nil
 }
 
+// ReleaseBuffer frees the memory that the writer keeps for the next write.
+func (w *SyncedWriter) ReleaseBuffer() {
+	if w.queue != nil {
+		w.queue.buffer = nil
+	}
+}
+
 // Close releases the writer's resources. It does not close the file.
 func (w *SyncedWriter) Close() {
 	w.release()

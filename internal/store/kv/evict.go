@@ -157,8 +157,12 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	if size <= goal {
 		return
 	}
+	share := groupShare
+	if database == placement.AllDatabases && e.limited.holdsLargeValues() {
+		share = largeGroupShare
+	}
 	// If a large part of the database must go, as much of each group goes.
-	worst := (len(group) + groupShare - 1) / groupShare
+	worst := (len(group) + share - 1) / share
 	worst = min(max(worst, int(int64(len(group))*2*(size-goal)/size)), len(group))
 	if e.limited.limits[database].Eviction.Random() {
 		worst = len(group)

@@ -89,6 +89,18 @@ func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
 	return quota.Excess(own, e.elsewhere.usages, over+limit.MaxBytes/evictionSlack)
 }
 
+// largeGroupShare replaces groupShare if the average key has more than evictedPartBytes. Reading the groups is then
+// most of the cost of a write, because a cache that is sized by its limit has little memory for blocks.
+const largeGroupShare = 4
+
+func (l *limited) holdsLargeValues() bool {
+	var keys int64
+	for _, n := range &l.held.keys {
+		keys += n
+	}
+	return l.heldSize(placement.AllDatabases) > keys*evictedPartBytes
+}
+
 // rests reports whether the hand has recently found nothing to evict.
 func (h *hand) rests(now int64) bool { return h.barren && h.rest > now }
 

@@ -9,10 +9,10 @@ import (
 // SetDozing slows the node's timers down, or runs those that were slowed.
 func (h host) SetDozing(dozing bool) {
 	h.dozing = dozing
-	for _, timer := range h.slowed {
+	for _, timer := range h.slowedTimers {
 		h.after(0, timer.kind, timer.fire)
 	}
-	h.slowed = nil
+	h.slowedTimers = nil
 }
 
 // slowedTimer is a timer that was set while its node dozed.
@@ -36,6 +36,9 @@ func (n *Node) afterTurn(d time.Duration, k kind, run func()) {
 		return
 	}
 	timer := &slowedTimer{k, run}
-	n.slowed = append(n.slowed, timer)
+	n.slowedTimers = append(n.slowedTimers, timer)
 	n.after(n.clock.takes(machine.DozeInterval-n.now()%machine.DozeInterval)+time.Microsecond, k, timer.fire)
 }
+
+// Ticks returns how often the node's timer for ticks has fired.
+func (n *Node) Ticks() int { return n.ticks }

@@ -32,10 +32,6 @@ const (
 
 // Node is a simulated node: the real core and router on simulated storage.
 type Node struct {
-	// slowed are the timers that were set since the node began dozing.
-	dozing bool
-	slowed []*slowedTimer
-
 	cluster *Cluster
 	id      katakv.NodeID
 	disk    *storage
@@ -100,6 +96,11 @@ type Node struct {
 
 	logWrites  slowness.Writes // since the last step of the latency monitor
 	clientLoad clientLoad      // used if Options.Affinity is set
+
+	// slowedTimers were set since the node began dozing.
+	dozing       bool
+	slowedTimers []*slowedTimer
+	ticks        int
 }
 
 func newNode(c *Cluster, id katakv.NodeID, m *placement.Map) (*Node, error) {
@@ -241,9 +242,10 @@ func (n *Node) every(interval time.Duration, k kind, run func()) {
 
 // startTimers starts the node's periodic work.
 func (n *Node) startTimers() {
-	n.dozing, n.slowed = false, nil
+	n.dozing, n.slowedTimers = false, nil
 	n.every(n.cluster.opts.TickInterval, kindTick, func() {
 		n.observeSoon = true
+		n.ticks++
 		n.machine.Tick(n.cluster.opts.TickInterval)
 		n.executor.Tick()
 	})

@@ -38,9 +38,10 @@ func largeBytes(nodeBytes int64) int {
 
 func sizeClasses(nodeBytes int64) []sizeClass {
 	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)
+	medium := max(large/mediumShare, smallBytes)
 	return []sizeClass{
 		{search.Memory{Bytes: smallBytes, Provisional: true}, nil},
-		{search.Memory{Bytes: max(large/mediumShare, smallBytes), Provisional: true}, make(chan struct{}, mediumQueries*queries)},
+		{search.Memory{Bytes: medium, Provisional: true}, make(chan struct{}, mediumQueries*queries)},
 		{search.Memory{Bytes: large}, make(chan struct{}, queries)},
 	}
 }

@@ -1,0 +1,38 @@
+package config_test
+
+import (
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/cmd/katakv/config"
+	"github.com/katakv/katakv/cmd/katakv/redisconf"
+)
+
+func TestMemoryFollowsMaxMemory(t *testing.T) {
+	const mib, gib = 1 << 20, 1 << 30
+	for _, test := range []struct {
+		maxMemory, container, set int64
+		want, search              int64
+		commandMiB                int
+	}{
+		{maxMemory: 0, want: 4 * gib, search: 4 * gib, commandMiB: 64},
+		{maxMemory: 1, want: 128 * mib, search: 4 * gib, commandMiB: 64},
+		{maxMemory: 64 * mib, want: 176 * mib, search: 4 * gib, commandMiB: 64},
+		{maxMemory: 1 * gib, want: 1616 * mib, search: 4 * gib, commandMiB: 64},
+		{maxMemory: 1<<63 - 1, want: 4 * gib, search: 4 * gib, commandMiB: 64},
+		{maxMemory: 64 * mib, set: 1 * gib, want: 1 * gib, search: 1 * gib, commandMiB: 64},
+		{maxMemory: 64 * mib, container: 512 * mib, want: 176 * mib, search: 384 * mib, commandMiB: 64},
+		{maxMemory: 64 * mib, container: 256 * mib, want: 176 * mib, search: 192 * mib, commandMiB: 30},
+		{maxMemory: 64 * mib, container: 128 * mib, want: 96 * mib, search: 96 * mib, commandMiB: 9},
+	} {
+		cfg := config.Default()
+		cfg.Redis, cfg.MemoryBytes = &redisconf.Config{MaxMemoryBytes: test.maxMemory}, test.set
+		cfg.FitMemory(config.Room{MachineBytes: 8 * gib, ContainerBytes: test.container}, true)
+		m := cfg.Memory()
+		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||
+			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.InputBytes < 2*m.CommandBytes ||
+			m.GoCeilingBytes < m.GoLimitBytes || m.GoCeilingBytes >= test.search {
+			t.Errorf("%+v: got %s, %+v", test, config.FormatBytes(cfg.MemoryBytes), m)
+		}
+	}
+}

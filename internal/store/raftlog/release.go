@@ -1,0 +1,7 @@
+package raftlog
+
+// ReleaseBuffers frees the memory that the log keeps for the next append.
+func (l *Log) ReleaseBuffers() {
+	l.buf = nil
+	l.writer.ReleaseBuffer()
+}

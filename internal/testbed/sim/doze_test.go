@@ -1,0 +1,53 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/sim"
+)
+
+// ticksIn runs a cluster, and returns the ticks of its first node meanwhile.
+func ticksIn(t *testing.T, c *sim.Cluster, d time.Duration) int {
+	t.Helper()
+	before := c.Node(0).Ticks()
+	must(t, c.Run(d))
+	return c.Node(0).Ticks() - before
+}
+
+func TestOnlySingleNodesDoze(t *testing.T) {
+	for nodes, want := range map[int]int{1: 20, 2: 100, 3: 100} {
+		c := newCluster(t, sim.Options{Seed: 1, Nodes: nodes, Replicas: 1, Shards: 2, Controlled: true})
+		must(t, c.AwaitLeaders(10*time.Second))
+		must(t, c.Run(5*time.Second))
+		if got := ticksIn(t, c, 10*time.Second); got < want-1 || got > want+1 {
+			t.Errorf("%d nodes: got %d ticks in 10 s, want %d", nodes, got, want)
+		}
+	}
+}
+
+func TestWorkEndsDozing(t *testing.T) {
+	c := newCluster(t, sim.Options{Seed: 1, Nodes: 1, Replicas: 1, Shards: 2})
+	must(t, c.AwaitLeaders(10*time.Second))
+	must(t, c.Run(5*time.Second))
+	began := c.Now()
+	r := execute(t, c, 0, command.New("set", []byte("k"), []byte("v"), []byte("ex"), []byte("10")))
+	if took := c.Now() - began; r.Kind != command.ReplyOK || took > 50*time.Millisecond {
+		t.Fatalf("the first write got %v after %v", r.Err, took)
+	}
+	for _, phase := range []struct {
+		name        string
+		length      time.Duration
+		least, most int
+	}{
+		{"after the write", time.Second, 9, 12},
+		{"falling asleep", 3 * time.Second, 6, 20},
+		{"until just before the key expires", 5500 * time.Millisecond, 10, 12},
+		{"the key has expired", 2 * time.Second, 10, 20},
+	} {
+		if got := ticksIn(t, c, phase.length); got < phase.least || got > phase.most {
+			t.Errorf("%s: got %d ticks, want %d to %d", phase.name, got, phase.least, phase.most)
+		}
+	}
+}
