@@ -35,6 +35,20 @@ func TestPromotionEvictsNothing(t *testing.T) {
 	}
 }
 
+func TestStandbyFollowsTheSharedLimit(t *testing.T) {
+	options := localcluster.Options{Nodes: 1, Shards: 2}
+	a, b := harness.Start(t, options), harness.Start(t, options)
+	harness.Change(t, a, "set", "feed=true", "max-bytes=all:100MiB", "maxmemory-policy=all:allkeys-lru")
+	harness.Change(t, b, "set", "follow=katakv://"+a.Nodes[0].Plain)
+	keys := harness.Bulk{Count: 2000, ValueBytes: 1000}
+	keys.Write(t, a.Nodes[0])
+	awaitFollowed(t, b, time.Now())
+	harness.Change(t, b, "set", "max-bytes=all:1MiB")
+	harness.WantTold(t, "promote", harness.Change(t, b, "promote"), "No keys were evicted", "max-bytes=all:1048576")
+	harness.WantTold(t, "status", harness.Change(t, b, "status"), "All databases: limit 100MiB, policy allkeys-lru")
+	keys.Read(t, b.Nodes[0])
+}
+
 func TestRestoreEvictsNothing(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2})
 	keys, dir := harness.Bulk{Count: 5000, ValueBytes: 1000}, filepath.Join(t.TempDir(), "backup")

@@ -87,7 +87,7 @@ func (s *server) sumOfStatus(pattern, row string) (sum float64) {
 	return sum
 }
 
-// TestIdleNode allows twice the usual wake-ups. One timer of 100 ms that ignores the dozing adds about as many.
+// TestIdleNode allows about twice the usual wake-ups, since a busy machine adds some.
 func TestIdleNode(t *testing.T) {
 	const mostWakeUps, mostMiB, seconds = 45, 40, 2
 	s := newServer(t, "KATAKV_MEMORY=auto")

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"runtime/debug"
@@ -42,12 +43,18 @@ func (w *idleWatch) step(cpu time.Duration, resident func() int64) bool {
 	return w.intervals > 0 && w.intervals%loadIntervals == 0 && resident() > w.released+releaseBytes
 }
 
+// heldBytes returns the resident memory, or what the Go runtime holds where that is unknown.
+func heldBytes() int64 {
+	return cmp.Or(residentBytes(),
+		runtimeBytes("/memory/classes/total:bytes")-runtimeBytes("/memory/classes/heap/released:bytes"))
+}
+
 // releaseIdleMemory returns memory to the system whenever the node has become idle, until ctx ends. A small node also
 // empties its caches.
 func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 	w := idleWatch{cpu: clock.CPU()}
 	for n.Doze.Sleep(ctx.Done(), idleInterval) {
-		if !w.step(clock.CPU(), residentBytes) {
+		if !w.step(clock.CPU(), heldBytes) {
 			continue
 		}
 		if small {
@@ -58,6 +65,6 @@ func releaseIdleMemory(ctx context.Context, n *node.Node, small bool) {
 			debug.FreeOSMemory()
 			releaseProgramPages()
 		}
-		w = idleWatch{cpu: clock.CPU(), released: max(residentBytes(), 1)}
+		w = idleWatch{cpu: clock.CPU(), released: heldBytes()}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
@@ -49,5 +50,22 @@ func TestWorkEndsDozing(t *testing.T) {
 		if got := ticksIn(t, c, phase.length); got < phase.least || got > phase.most {
 			t.Errorf("%s: got %d ticks, want %d to %d", phase.name, got, phase.least, phase.most)
 		}
+	}
+}
+
+// TestFaultsOfADozingNode has clients that pause for longer than a node needs to doze. Every other seed also grows.
+func TestFaultsOfADozingNode(t *testing.T) {
+	for _, seed := range require.Seeds(t, 6) {
+		p := quiet(seed)
+		o := &p.Options
+		o.Nodes, o.Replicas, o.Shards, o.Controlled, o.Loads = 1, 1, 2, true, []string{}
+		if seed%2 == 0 {
+			o.Growth = []sim.GrowthStep{sim.Join, sim.Join}
+		}
+		p.Workload.Clients, p.Workload.Think, p.Safety = 2, 5*time.Second, 45*time.Second
+		for _, name := range []string{"pause", "clock-leap", "power"} {
+			p.Faults = append(p.Faults, sim.Fault{Name: name, Mean: 20 * time.Second})
+		}
+		carryOut(t, p)
 	}
 }
