@@ -166,3 +166,21 @@ func TestSizesAreCountedExactly(t *testing.T) {
 		t.Errorf("compared %d times only", compared)
 	}
 }
+
+// A leader gets a new evaluator after a clock step or a split, while a count may still be running.
+func TestCountOfAnEarlierEvaluatorIsIgnored(t *testing.T) {
+	l, limits := newLeader(t), limit(1<<60, placement.NoEviction, 0)
+	l.evaluator.SetLimits(limits)
+	outdated := run(t, l.evaluator.BeginMeasure(l.engine.NewSnapshot))
+	l.evaluator = kv.NewEvaluator(l.engine, l.machine)
+	l.evaluator.SetLimits(limits)
+	current := run(t, l.evaluator.BeginMeasure(l.engine.NewSnapshot))
+	l.evaluator.Measured(outdated)
+	if sizes, _ := l.evaluator.Sizes(); sizes != nil {
+		t.Errorf("got %v from a count that lacks the entries since", sizes)
+	}
+	l.evaluator.Measured(current)
+	if sizes, _ := l.evaluator.Sizes(); len(sizes) != 1 {
+		t.Errorf("got %v after the evaluator's own count", sizes)
+	}
+}

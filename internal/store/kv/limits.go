@@ -57,7 +57,7 @@ func sameDatabases(a, b *placement.DatabaseLimits) bool {
 // proposed adds what an entry changes, once it is in the log.
 func (l *limited) proposed(index katakv.Index, g *growth) {
 	if l.recount || g == nil {
-		l.held, l.measuring, l.untracked = newHeld(), 0, index
+		l.held, l.measuring, l.untracked = newHeld(), nil, index
 		return
 	}
 	l.held.add(g)
@@ -100,8 +100,9 @@ type limited struct {
 	counter counter
 	// recount is set if the entry being made changes the sizes in a way that is not counted.
 	recount bool
-	// measuring has the snapshot's number while somebody counts, and measures is the number of the last one.
-	measuring, measures uint64
+	// measuring is the count that is running, or nil. It is compared by identity: the result of a count that an earlier
+	// evaluator has begun may still arrive, and lacks the entries since.
+	measuring *Measure
 	// untracked is the last proposed entry whose growth is not known. The first count must come after it.
 	untracked katakv.Index
 	hands     [layout.Databases]hand
@@ -213,7 +214,6 @@ func (l *limited) size(database int) int64 {
 type Measure struct {
 	Shard  katakv.ShardID
 	view   engine.Snapshot
-	number uint64
 	slots  slot.Range
 	of     []uint8
 }
@@ -221,7 +221,7 @@ type Measure struct {
 // Measured is the result of a Measure.
 type Measured struct {
 	Shard       katakv.ShardID
-	number      uint64
+	measure     *Measure
 	bytes, keys [layout.Databases]int64
 	large       map[layout.ValueID]int64
 }
@@ -230,15 +230,15 @@ type Measured struct {
 // reader must hold what [Evaluator.Applied] was told last. view returns a snapshot of it, which Run closes.
 func (e *Evaluator) BeginMeasure(view func() engine.Snapshot) *Measure {
 	l := e.limited
-	if l == nil || l.held.known || l.measuring != 0 || e.shard.meta.Applied < l.untracked {
+	if l == nil || l.held.known || l.measuring != nil || e.shard.meta.Applied < l.untracked {
 		return nil
 	}
-	l.measures++
-	l.measuring, l.held = l.measures, newHeld()
+	l.held = newHeld()
 	for i := range e.overlay.layers {
 		l.held.add(e.overlay.layers[i].growth)
 	}
-	m := &Measure{Shard: e.shard.shard, view: view(), number: l.measuring, slots: *e.shard.meta.Slots}
+	m := &Measure{Shard: e.shard.shard, view: view(), slots: *e.shard.meta.Slots}
+	l.measuring = m
 	for database := range uint8(layout.Databases) {
 		if l.counts(database) {
 			m.of = append(m.of, database)
@@ -256,7 +256,7 @@ const measuredAtOnce = 4096
 
 // Run counts. It stops with an error soon after goOn has returned false.
 func (m *Measure) Run(goOn func() bool) (*Measured, error) {
-	done := &Measured{Shard: m.Shard, number: m.number, large: map[layout.ValueID]int64{}}
+	done := &Measured{Shard: m.Shard, measure: m, large: map[layout.ValueID]int64{}}
 	seen := 0
 	var failed error
 	step := func() bool {
@@ -295,8 +295,8 @@ func (m *Measure) Drop() { _ = m.view.Close() } // nothing was read
 
 // Measured takes the result of the last Measure. Others are ignored.
 func (e *Evaluator) Measured(m *Measured) {
-	if l := e.limited; l != nil && l.measuring == m.number && !l.held.known {
+	if l := e.limited; l != nil && l.measuring == m.measure && !l.held.known {
 		l.held.complete(m)
-		l.measuring = 0
+		l.measuring = nil
 	}
 }
