@@ -23,6 +23,9 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if replies[done-1].LacksSlots() && g.batch.Order != Unordered && g.batch.Mode == Forward {
 		return nil // the caller first repeats that command across shards
 	}
+	if g.batch.Order.AcrossShards() && slices.ContainsFunc(replies[:done], refusedForSpace) {
+		return nil // the disk may have room by now, so the caller must skip the writes that would overtake that one
+	}
 	rest := *g
 	for i := range replies[:done] {
 		rest.replyBytes += replies[i].Bytes()
@@ -38,4 +41,8 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 		rest.postponeDeadlines(r.now + r.deadlines.timeout - g.deadline)
 	}
 	return &rest
+}
+
+func refusedForSpace(reply command.Reply) bool {
+	return reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeReadOnly
 }

@@ -90,3 +90,19 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 	}
 	wantError(t, b, 1, katakv.CodeClusterDown)
 }
+
+// The rest of a pipeline is not written after a refusal for a full disk, although the disk may have room again.
+func TestRestBehindARefusedWrite(t *testing.T) {
+	h := newHarness(t)
+	calls := []router.Call{{Operation: set(h.key(1, 0))}, {Operation: set(h.key(1, 1))}}
+	b := &router.Batch{Mode: router.Forward, Order: router.OrderStrict, Calls: calls}
+	h.router.Start(h.now, b)
+	refused := command.ErrorReply(&katakv.Error{Code: katakv.CodeReadOnly})
+	h.router.Completed(h.now, []replica.Completion{
+		{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{refused, kv.NoRoom()}},
+	})
+	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
+		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))
+	}
+	wantError(t, b, 1, katakv.CodeNoRoom)
+}
