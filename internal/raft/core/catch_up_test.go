@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/katakv/katakv"
@@ -122,6 +123,17 @@ func TestEntriesAreSentOnce(t *testing.T) {
 			u.write(writes)
 			u.queued = nil
 			u.cores[u.leader].PeerUnreachable(u.m.Nodes[u.behind].ID)
+		},
+		"one append overtakes others, and all responses arrive together": func(u *catchUp) {
+			u.write(writes)
+			early := u.queued[slices.IndexFunc(u.queued[writes/2:], func(f core.Frame) bool { return !f.Message.Control })+writes/2]
+			for _, f := range append([]core.Frame{early}, u.queued...) {
+				u.cores[u.behind].Receive(u.m.Nodes[u.leader].ID, f.Message)
+				for u.cores[u.behind].HasWork() {
+					u.carryAmong(u.behind, []int{u.leader}, u.pass(u.behind))
+				}
+			}
+			u.queued = nil
 		},
 		"appends are lost unnoticed": func(u *catchUp) {
 			u.write(writes)

@@ -46,7 +46,8 @@ func (f *resendFilter) filter(m *raftpb.Message) bool {
 	to := katakv.ReplicaID(m.GetTo())
 	sent := f.sent[to]
 	if sent.last == 0 || m.GetIndex() != sent.last { // nearly all appends continue the previous one
-		if p, _ := f.raft.progress(to); p.State != tracker.StateReplicate {
+		p, _ := f.raft.progress(to)
+		if p.State != tracker.StateReplicate {
 			if m.GetIndex() != p.Next-1 {
 				return false // Raft has moved to another index since it created the message
 			}
@@ -56,7 +57,8 @@ func (f *resendFilter) filter(m *raftpb.Message) bool {
 			f.sent[to] = sentEntries{last: sent.last, probed: true}
 			return true
 		}
-		skipEntriesUpTo(m, sent.last)
+		// Acknowledgements that came in one batch with a rejection have raised Match since Raft created the message.
+		skipEntriesUpTo(m, max(sent.last, p.Match))
 	}
 	sent.last = max(sent.last, m.GetIndex()+uint64(len(m.GetEntries())))
 	f.sent[to] = sent
