@@ -22,6 +22,15 @@ type blockingOrder struct {
 	retried map[*replica.Request]bool
 	// stranded are requests that wait at a replica that does not lead.
 	stranded map[*replica.Request]stranded
+	// overtaken are requests without an answer, although a later one was served.
+	overtaken map[*replica.Request]overtaking
+}
+
+// overtaking is a violation unless the earlier request had already been refused. A refusal needs no entry, so its
+// reply waits for a confirmation of the leadership, and the reply of a later entry can arrive first.
+type overtaking struct {
+	index katakv.Index // of the entry that served the later request
+	err   error
 }
 
 // stranded counts how often a request was seen waiting at a replica that does not lead, and when last.
@@ -51,7 +60,7 @@ func (t *blockingOrder) received(n *Node, r *replica.Request) {
 	if t.waiting == nil {
 		t.waiting, t.ids, t.retried = make(map[nodeLife][]*replica.Request), make(map[string]bool),
 			make(map[*replica.Request]bool)
-		t.stranded = make(map[*replica.Request]stranded)
+		t.stranded, t.overtaken = make(map[*replica.Request]stranded), make(map[*replica.Request]overtaking)
 	}
 	at := nodeLife{n.id, n.life}
 	if id := string(requestIDOf(r)); id != "" {
@@ -112,6 +121,11 @@ func (t *blockingOrder) answered(n *Node, done *replica.Completion) error {
 	again := t.retried[done.Request]
 	delete(t.retried, done.Request)
 	delete(t.stranded, done.Request)
+	if o, was := t.overtaken[done.Request]; was && done.Err == nil &&
+		(done.Replies[0].Kind != command.ReplyError || done.Index >= o.index) {
+		return o.err
+	}
+	delete(t.overtaken, done.Request)
 	if again || done.Err != nil || done.Replies[0].NoElements() || done.Replies[0].Kind == command.ReplyError {
 		return nil
 	}
@@ -126,7 +140,10 @@ func (t *blockingOrder) answered(n *Node, done *replica.Completion) error {
 		o := &other.Operations[0]
 		if other.Shard == done.Request.Shard && o.DB == op.DB && o.Wait.Type == op.Wait.Type &&
 			o.Wait.Takes && o.Wait.Group == op.Wait.Group && bytes.Equal(o.Key(0), op.Key(0)) {
-			return fmt.Errorf("%v serves %q, while %q has waited for longer", n.id, op.Args, o.Args)
+			if _, was := t.overtaken[other]; !was {
+				err := fmt.Errorf("%v has served %q, while %q had waited for longer", n.id, op.Args, o.Args)
+				t.overtaken[other] = overtaking{done.Index, err}
+			}
 		}
 	}
 	return nil
