@@ -26,7 +26,9 @@ type walls struct {
 	shown map[katakv.NodeID]time.Duration
 	// steps has the clock steps of the other nodes that report any.
 	steps map[katakv.NodeID]wire.ClockSteps
-	own   steadyClock
+	// reportedAt is when the latest report of any other node arrived, by Boot.
+	reportedAt time.Duration
+	own        steadyClock
 	// changes are those of this node's clock that the host has yet to log.
 	changes []ClockChange
 	holding bool // the value of [replica.Time.Holding] that the cores have
@@ -141,6 +143,7 @@ func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	if took < 0 || took > clockTolerance {
 		return
 	}
+	m.walls.reportedAt = m.host.Boot()
 	if m.walls.shown == nil {
 		m.walls.shown, m.walls.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
 	}
@@ -168,6 +171,9 @@ func (m *Machine) updateWalls() {
 	m.observeWall()
 	own, holding := m.walls.own.ahead, m.walls.own.held > 0
 	others := t.Map.Others(t.Self)
+	if len(others) == 1 && m.isOutdated(others[0]) {
+		others = nil
+	}
 	known := []time.Duration{own}
 	for _, id := range others {
 		if shown, heard := m.walls.shown[id]; heard {
@@ -183,6 +189,18 @@ func (m *Machine) updateWalls() {
 		m.walls.holding = holding
 		m.onEveryCore(func(c *core.Core) { c.SetHolding(holding) })
 	}
+}
+
+// isOutdated reports whether the clock that the only other node has reported must not count. With two nodes no third
+// clock can decide, and shards with one replica keep running without the other node. Its last report would dispute a
+// step of this node's clock for as long as it is away, or until it has followed the same step.
+func (m *Machine) isOutdated(peer katakv.NodeID) bool {
+	w := &m.walls
+	shown, heard := w.shown[peer]
+	if !heard || near(shown, w.own.ahead) {
+		return false
+	}
+	return m.host.Boot()-w.reportedAt >= stepProbation || near(shown+w.steps[peer].Held, w.own.ahead)
 }
 
 // chooseWall returns the wall clock to use: this node's own, unless a majority agrees on another time; the latest one,

@@ -71,6 +71,9 @@ const (
 	clockRate = 2
 	// clockAlarm is how far the shard's clock and the wall clock may differ before the leader warns, in milliseconds.
 	clockAlarm = 60_000
+	// maxDisputedIdle is how much of the time between two entries a shard's expiry time may spend approaching a distant
+	// wall clock that other nodes dispute.
+	maxDisputedIdle = time.Second
 )
 
 // clocks compute the stamps for the two clocks of a shard.
@@ -180,6 +183,11 @@ func (p *pace) next(now Time) int64 {
 	slowest := p.last.clock + (elapsed / clockRate).Milliseconds()
 	fastest := p.last.clock + (elapsed * clockRate).Milliseconds()
 	switch current := p.current(now); {
+	case p.steps && !now.Walls.trusted() && isStep(now.Wall-current):
+		// Nodes follow a step of their clocks at slightly different moments. If an entry in between counted all the
+		// time for which the shard has been idle, keys would lose that much of their TTLs.
+		adjustable := min(elapsed, maxDisputedIdle).Milliseconds()
+		return min(max(now.Wall, current-adjustable+adjustable/clockRate), current+adjustable*(clockRate-1))
 	case !p.leaps || !now.Walls.trusted():
 		return min(max(now.Wall, slowest), fastest)
 	case p.steps && now.Wall > current && isStep(now.Wall-current):

@@ -134,3 +134,13 @@ func TestPaceCountsFromTheLastEntry(t *testing.T) {
 		t.Errorf("got %d, want 2 s after the last entry", got)
 	}
 }
+
+func TestPaceOfIdleShardWhileClocksDiffer(t *testing.T) {
+	for wall, want := range map[float64]int64{3660: 1_061_000, -3540: 1_059_500} {
+		p := pace{leaps: true, steps: true}
+		p.stamp(at(0, 0))
+		if got := p.stamp(at(60, wall).Judged(WallsDiffer, at(60, wall).WallAhead())); got != want {
+			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want %d", wall, got, want)
+		}
+	}
+}

@@ -50,7 +50,7 @@ func (c *steppedCluster) do(name string, args ...string) command.Reply {
 	for i, arg := range args {
 		encoded[i] = []byte(arg)
 	}
-	return execute(c.t, c.Cluster, 0, command.New(name, encoded...))
+	return execute(c.t, c.Cluster, c.nodes-1, command.New(name, encoded...))
 }
 
 func (c *steppedCluster) setWalls(off time.Duration) {
@@ -213,4 +213,17 @@ func TestClockWithoutADateIsIgnored(t *testing.T) {
 			c.t.Errorf("the key expires at %v", time.Unix(at, 0))
 		}
 	})
+}
+
+func TestClockStepsAfterOneOfTwoNodesIsLost(t *testing.T) {
+	options := sim.Options{Seed: 1, Nodes: 2, Replicas: 1, Shards: 1}
+	c := &steppedCluster{newCluster(t, options), t, options.Nodes, map[string]time.Duration{}}
+	c.run(5 * time.Second)
+	c.set("key", 10*time.Minute)
+	c.Node(0).Kill() // it has the cluster map, and the other one the keys
+	for _, off := range []time.Duration{-time.Hour, 0} {
+		c.setWalls(off)
+		c.run(time.Minute)
+		c.check(off)
+	}
 }
