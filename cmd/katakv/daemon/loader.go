@@ -54,7 +54,7 @@ func startLoader(
 		Dir: dir, Cores: 1, Listener: merge(), Zone: cfg.Zone, Logger: logger, LoadTime: l.loadTime,
 		TickInterval: loaderTickInterval, RequestTimeout: loaderTimeout, InflightBytes: memory.InflightBytes,
 		CacheBytes: memory.CacheBytes, MemTableBytes: memory.MemTableBytes, WindowBytes: memory.WindowBytes,
-		MachineBytes: cfg.MachineBytes, MemoryBytes: cfg.MemoryBytes, SnapshotBytesPerSecond: math.MaxInt32,
+		MachineBytes: cfg.MachineBytes, MemoryBytes: memory.SearchBytes, SnapshotBytesPerSecond: math.MaxInt32,
 	})
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func startLoader(
 	l.server = server.New(server.Config{
 		Listener: l.listener, Mode: router.Forward, Logger: logger, Activity: n.Activity, WriteTimeout: loaderTimeout,
 		Backend: redisBackend{n, n.Changes, n.PubSub, n.Invalidations}, DropIndexes: n.Search.DropAll,
-		Search: ft.New(n, n.Search, n.Activity, cfg.MemoryBytes), MaxInputBytes: 2 * katakv.MaxCommandBytes,
+		Search: ft.New(n, n.Search, n.Activity, memory.SearchBytes), MaxInputBytes: 2 * katakv.MaxCommandBytes,
 	})
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go func() {

@@ -66,6 +66,7 @@ type replay struct {
 
 	databases     databases
 	indexProblems []indexProblem
+	packed        packedStrings
 	// args and argBytes are memory for the current command of an AOF.
 	args     [][]byte
 	argBytes []byte

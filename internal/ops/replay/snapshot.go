@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,44 @@ import (
 // partBytes is how much of a collection is decoded at a time. Short elements take 30 times as much memory.
 const partBytes = 128 << 10
 
-var wordSet, wordPXAt = []byte("SET"), []byte("PXAT")
+// maxPackedBytes is the size of a key and its string up to which they share an MSET with others.
+const maxPackedBytes = 4 << 10
+
+var wordSet, wordPXAt, wordMSet = []byte("SET"), []byte("PXAT"), []byte("MSET")
+
+// packedStrings is an MSET that is being filled. It costs the node much less than a SET for each key.
+type packedStrings struct {
+	args     [][]byte
+	data     []byte // of args
+	database int64
+}
+
+// pack adds a string without a TTL. The keys of RDB data are distinct, so later ones may overtake it.
+func (r *replay) pack(database int64, key, value []byte) error {
+	p := &r.packed
+	if p.database != database || len(p.data) >= pieceBytes || len(p.args) >= pieceArgs {
+		if err := r.sendPacked(); err != nil {
+			return err
+		}
+	}
+	if len(p.args) == 0 {
+		p.args, p.database = append(p.args, wordMSet), database
+	}
+	// Key and value refer to blocks of the file. Copies keep those from staying in memory between large collections.
+	start := len(p.data)
+	p.data = append(append(p.data, key...), value...)
+	p.args = append(p.args, p.data[start:start+len(key)], p.data[start+len(key):])
+	return nil
+}
+
+func (r *replay) sendPacked() (err error) {
+	p := &r.packed
+	if len(p.args) > 0 {
+		err = r.out.send(p.database, p.args)
+	}
+	p.args, p.data = p.args[:0], p.data[:0]
+	return err
+}
 
 func (r *replay) openRDB(file *redisfiles.File) (*rdb.Reader, error) {
 	return rdb.NewPartReader(file.Reader(), rdb.PartOptions{
@@ -56,7 +94,7 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		case errors.Is(err, io.EOF) && file.OnlyRDB && in.Offset() < file.Size:
 			return errors.New("the RDB file is damaged: it continues after its end")
 		case errors.Is(err, io.EOF):
-			return r.out.wait() // commands must find all keys
+			return cmp.Or(r.sendPacked(), r.out.wait()) // commands must find all keys
 		case err != nil:
 			return err
 		case record.Key == nil:
@@ -102,6 +140,9 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	}
 	if !record.More {
 		r.progress.Keys++
+	}
+	if v := &record.Value; v.Type == rdb.String && record.ExpireAt == 0 && len(record.Key)+len(v.Text) <= maxPackedBytes {
+		return r.pack(database, record.Key, v.Text)
 	}
 	return r.write(ctx, database, record)
 }
