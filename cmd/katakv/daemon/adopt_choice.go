@@ -49,7 +49,8 @@ func (r adoptionRecord) all() []redisfiles.Fingerprint { return slices.Concat(r.
 // AOF, and adds an empty file.
 func unknownFiles(files, known []redisfiles.Fingerprint) []redisfiles.Fingerprint {
 	return slices.DeleteFunc(slices.Clone(files), func(f redisfiles.Fingerprint) bool {
-		return f.Size == 0 || slices.ContainsFunc(known, func(k redisfiles.Fingerprint) bool { return k.SHA256 == f.SHA256 })
+		same := func(k redisfiles.Fingerprint) bool { return k.SHA256 == f.SHA256 }
+		return f.Size == 0 || slices.ContainsFunc(known, same)
 	})
 }
 

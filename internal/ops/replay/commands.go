@@ -83,7 +83,8 @@ func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) 
 		start := len(r.argBytes)
 		r.argBytes, err = in.AppendArg(r.argBytes, katakv.MaxValueBytes+rdb.MaxOverhead)
 		if tooLarge, ok := errors.AsType[*aof.TooLargeError](err); ok {
-			err = fmt.Errorf("%s: %w, and a value may have %d MiB", describe(r.args), tooLarge, katakv.MaxValueBytes>>20)
+			err = fmt.Errorf("%s: %w, and a value may have %d MiB",
+				describe(r.args), tooLarge, katakv.MaxValueBytes>>20)
 		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+pieceBytes {
 			err = fmt.Errorf("%s is too large: %s", describe(r.args), rewriteAdvice)
 		}

@@ -95,7 +95,8 @@ func isRepetition(err error, internal bool) bool {
 }
 
 func (r *replay) forgetIndexProblems(database int64, all bool) {
-	r.indexProblems = slices.DeleteFunc(r.indexProblems, func(p indexProblem) bool { return all || p.database == database })
+	r.indexProblems = slices.DeleteFunc(r.indexProblems,
+		func(p indexProblem) bool { return all || p.database == database })
 }
 
 func (r *replay) checkIndexes() error {

@@ -132,7 +132,8 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	case expired, record.Skipped == rdb.SkippedEmpty, command.IsStaging(record.Key):
 		return nil
 	case record.Skipped != "":
-		return fmt.Errorf("it cannot be stored: %s. Delete it in Redis, and let Redis rewrite its files", record.Skipped)
+		return fmt.Errorf("it cannot be stored: %s. Delete it in Redis, and let Redis rewrite its files",
+			record.Skipped)
 	}
 	database, err := r.databases.find(int64(record.Database))
 	if err != nil {
@@ -141,7 +142,8 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	if !record.More {
 		r.progress.Keys++
 	}
-	if v := &record.Value; v.Type == rdb.String && record.ExpireAt == 0 && len(record.Key)+len(v.Text) <= maxPackedBytes {
+	v := &record.Value
+	if v.Type == rdb.String && record.ExpireAt == 0 && len(record.Key)+len(v.Text) <= maxPackedBytes {
 		return r.pack(database, record.Key, v.Text)
 	}
 	return r.write(ctx, database, record)

@@ -91,7 +91,9 @@ type claimer struct {
 }
 
 func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) *claimer {
-	c := &claimer{stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray}}
+	c := &claimer{
+		stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray},
+	}
 	if c.to = g.Consumer(args[3]); c.to == nil {
 		c.to = createConsumer(tx, args[1], g, args[3])
 	}
