@@ -45,6 +45,8 @@ type hand struct {
 	// until when nobody looks for new ones.
 	found, barren bool
 	rest          int64
+	// credit is the fraction of a key that earlier groups of several databases still owe this one.
+	credit float64
 }
 
 // candidate is a key that may be evicted. The highest rank goes first.

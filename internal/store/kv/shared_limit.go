@@ -148,17 +148,21 @@ func (e *Evaluator) nextMixedGroup(databases []uint8, steps *int) []candidate {
 	if len(databases) == 1 {
 		return e.nextGroup(group, databases[0], groupKeys, steps)
 	}
-	total := int64(1)
+	var total int64
 	for _, database := range databases {
 		total += l.held.keys[database]
 	}
 	// A group that lacks the keys of one database would expose those of the others, however recently they were used.
 	// So the group is completed even if the steps run out, or a hand reaches the end of its database.
 	for _, database := range databases {
-		count := int(min(l.held.keys[database]*groupKeys/total+1, l.held.keys[database]))
-		before, left := len(group), evictionSteps
-		group = e.nextGroup(group, database, count, &left)
-		if missing := before + count - len(group); missing > 0 && !l.hands[database].barren {
+		// Rounding up would scan a database of a few keys for every group, with all the tombstones between them.
+		h := &l.hands[database]
+		h.credit += float64(l.held.keys[database]) * min(groupKeys/float64(max(total, 1)), 1)
+		count, before, left := int(h.credit), len(group), evictionSteps
+		if h.credit -= float64(count); count > 0 {
+			group = e.nextGroup(group, database, count, &left)
+		}
+		if missing := before + count - len(group); missing > 0 && !h.barren {
 			group = e.nextGroup(group, database, missing, &left)
 		}
 		*steps -= max(evictionSteps-left, 1)
