@@ -128,11 +128,11 @@ func (e *Engine) seal(minBytes int64) error {
 		return nil
 	}
 	if w.manual {
-		return e.writeSealed()
+		return e.writeSealed(maxSealed)
 	}
 	w.background.Go(func() {
 		e.choosePace()
-		if err := e.writeSealed(); err != nil {
+		if err := e.writeSealed(1); err != nil {
 			w.fatal(err)
 		}
 	})
@@ -161,14 +161,15 @@ func (e *Engine) writeAll() error {
 	if !e.memtables.Seal(0) {
 		<-e.writer.slots
 	}
-	return e.writeSealed()
+	return e.writeSealed(maxSealed)
 }
 
-// writeSealed writes all sealed memtables to Pebble, the oldest first.
-func (e *Engine) writeSealed() error {
+// writeSealed writes up to limit sealed memtables to Pebble, the oldest first; maxSealed covers all that are sealed
+// now. Without a limit, it would never return while commits seal them faster than they are written.
+func (e *Engine) writeSealed(limit int) error {
 	e.writer.writeMu.Lock()
 	defer e.writer.writeMu.Unlock()
-	for {
+	for range limit {
 		written, err := e.memtables.WriteOldest(e.write)
 		if !written || err != nil {
 			return err
@@ -178,4 +179,5 @@ func (e *Engine) writeSealed() error {
 			e.choosePace()
 		}
 	}
+	return nil
 }
