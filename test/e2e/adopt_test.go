@@ -372,7 +372,7 @@ func TestImportOfAnAOF(t *testing.T) {
 	dir, addr := t.TempDir(), harness.Start(t, localcluster.Options{Nodes: 1, Shards: 2}).Nodes[0].Plain
 	writeFiles(t, dir, map[string]string{
 		manifestPath: manifestText, basePath: rdbOf(t, "flushed", "1"),
-		incrementPath: aofOf("FLUSHALL", "INCR n", "SET t 1 PXAT 1000", "INCR t", "PERSIST t") + "*2",
+		incrementPath:        aofOf("FLUSHALL", "INCR n", "SET t 1 PXAT 1000", "INCR t", "PERSIST t") + "*2",
 		"old/appendonly.aof": rdbOf(t, "n", "0", "t", "2") + aofOf("INCR n"),
 	})
 	conn := harness.Dial(t, addr)

@@ -61,7 +61,8 @@ func Choose(s Settings) (*Set, error) {
 		}
 	}
 	for _, name := range [][2]string{
-		{s.DBFilename, defaultDBFilename}, {s.AppendFilename, defaultAppendFilename},
+		{s.DBFilename, defaultDBFilename},
+		{s.AppendFilename, defaultAppendFilename},
 		{s.AppendDirname, defaultAppendDirname},
 	} {
 		if name[0] != name[1] {

@@ -16,7 +16,7 @@ func StreamPieces(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.
 	begin := *s
 	begin.Entries, begin.LastID = nil, rdb.ID{}
 	begin.Added -= min(begin.Added, count) // XADD counts them
-	var later [][]any                                       // commands that need the entries
+	var later [][]any                      // commands that need the entries
 	if countPending(s) > MaxPieceWords {
 		begin.Groups, later = withoutPending(s), slices.AppendSeq(releasesOf(key, s), claimsOf(key, s))
 	}
