@@ -21,11 +21,17 @@ func TestEachStartReplacesUsersAndParameters(t *testing.T) {
 		SET k v => OK
 		CONFIG GET maxmemory notify-keyspace-events slowlog-max-len => "1073741824","notify-keyspace-events","xE","slowlog-max-len","7"
 		SELECT 2 => out of range
+		KATA IN 2 GET k => out of range
+		COPY k k DB 2 => out of range
+		SWAPDB 1 2 => out of range
+		KATA IN 1 SET app:k v => OK
 		DEBUG SLEEP 0 => not allowed
 		ACL SETUSER added on >secret +@all => OK
 		ACL SAVE => not supported
 		AUTH app secret => OK
 		GET k => NOPERM
+		KATA IN 0 GET app:k => NULL
+		KATA IN 1 GET app:k => 'select'
 		SHUTDOWN => NOPERM`)
 	conn := harness.DialWith(t, s.address(), clientWith("old"))
 	if _, err := conn.Do(t.Context(), "SET", "large", strings.Repeat("x", 2<<20)); err == nil {

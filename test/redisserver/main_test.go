@@ -28,9 +28,15 @@ type server struct {
 	process *exec.Cmd
 }
 
+// newServer returns the first server of a test, which then runs in parallel with others.
 func newServer(t *testing.T, env ...string) *server {
 	t.Helper()
 	t.Parallel()
+	return anotherServer(t, env...)
+}
+
+func anotherServer(t *testing.T, env ...string) *server {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "redis") //nolint:usetesting // the path of t.TempDir can be too long for a socket
 	must(t, err)
 	s := &server{t: t, dir: dir, env: env, port: require.FreePort(t)}

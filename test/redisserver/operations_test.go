@@ -50,6 +50,9 @@ func TestBackupAndGrowth(t *testing.T) {
 	}
 	s.katakv("status", "--wait", "--addr", web)
 	s.kill()
+	if output, code := s.run("", s.path("redis-server"), "redis.conf"); code == 0 || !strings.Contains(output, "katakv serve") {
+		t.Errorf("redis-server in the directory of a cluster ended with %d and %q", code, output)
+	}
 	harness.Eventually(t, func() error {
 		if reply := harness.RedisCLI(t, "127.0.0.1:"+last, "--no-auth-warning", "-a", "secret", "GET", "k"); reply != "v" {
 			return errors.New(reply)
@@ -57,4 +60,50 @@ func TestBackupAndGrowth(t *testing.T) {
 		return nil
 	})
 	s.want("GET k => NOAUTH\nAUTH secret => OK\nCONFIG GET maxmemory => 1073741824", "-p", last)
+}
+
+func TestStandbyKeepsThePrimarysUsers(t *testing.T) {
+	primaryWeb, standbyWeb := require.FreeAddr(t), require.FreeAddr(t)
+	primary := newServer(t, "KATAKV_HTTP_LISTEN="+primaryWeb, "KATAKV_PASSWORD=secret")
+	primary.start("user app on >secret ~* +get")
+	primary.want("AUTH secret => OK\nSET k v => OK")
+	primary.katakv("set", "feed=true", "--addr", primaryWeb)
+	primary.write("password", "secret")
+
+	standby := anotherServer(t, "KATAKV_HTTP_LISTEN="+standbyWeb, "KATAKV_FOLLOW_PASSWORD_FILE="+primary.path("password"))
+	standby.start("")
+	standby.katakv("set", "follow=katakv://default@"+primary.address(), "--addr", standbyWeb)
+	harness.Eventually(t, func() error {
+		if reply := harness.RedisCLI(t, standby.address(), "AUTH", "app", "secret"); reply != "OK" {
+			return errors.New(reply)
+		}
+		return nil
+	})
+	standby.start("")
+	standby.want("GET k => NOAUTH\nAUTH app secret => OK")
+}
+
+func TestUsedMemoryIsWhatMaxMemoryLimits(t *testing.T) {
+	s := newServer(t)
+	s.start("maxmemory 4mb")
+	harness.Do(t, harness.Dial(t, s.address()), "SET", "k", strings.Repeat("x", 2<<20))
+	harness.Eventually(t, func() error {
+		if info := harness.RedisCLI(t, s.address(), "INFO", "memory"); !strings.Contains(info, "used_memory_human:2.0") {
+			return errors.New(info)
+		}
+		return nil
+	})
+}
+
+func TestAdoptionOfADatabaseThatIsNotConfigured(t *testing.T) {
+	s := newServer(t)
+	redis := require.Redis(t, "--dir", s.dir, "--logfile", "redis.log")
+	harness.RedisCLI(t, redis, "-n", "9", "SET", "k", "v")
+	harness.RedisCLI(t, redis, "SAVE")
+	args := []string{"--bind", "127.0.0.1", "--port", s.port, "--databases", "4"}
+	if output, code := s.run("", s.path("redis-server"), args...); code == 0 || !strings.Contains(output, "'databases 4'") {
+		t.Errorf("got %d and %q", code, output)
+	}
+	s.start("")
+	s.want("SELECT 9 => OK\nGET k => \"v\"")
 }

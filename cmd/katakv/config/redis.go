@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
@@ -61,7 +62,7 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
 		c.Listen.Peer = cmp.Or(c.Listen.Peer, allInterfaces.Peer)
 	}
-	return errors.Join(c.checkRedis(given), c.checkSingleData())
+	return cmp.Or(c.checkRedis(given), c.checkSingleData())
 }
 
 // dataDirectory returns the data directory for Redis's dir. given is the setting data, or empty.
@@ -88,6 +89,10 @@ func (c *Config) checkRedis(given func(name string) bool) error {
 			return invalid(name, "redis-server would replace the users of that cluster: add nodes with "+
 				"'katakv serve --single --join'")
 		}
+	}
+	if _, m, _ := datadir.Peek(c.Data); m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
+		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: run "+
+			"'katakv serve --single --data %[1]s' with the settings that the node had in the cluster", c.Data, len(m.Nodes))
 	}
 	if len(c.PlainEndpoints()) == 0 {
 		return errors.New("the configuration opens no listener: set port, tls-port or unixsocket")

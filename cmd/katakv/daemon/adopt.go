@@ -156,6 +156,7 @@ func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *s
 	loaded, err := l.load(a.files, replay.Options{
 		LoadTruncated: cfg.Redis.AOFLoadTruncated, IgnoreChecksum: !cfg.Redis.RDBChecksum, SkipIndexes: skipIndexes,
 		Unrename:  func(args [][]byte) { cfg.Redis.Renames.Translate(args) },
+		Databases: cfg.Redis.Databases,
 		OnWarning: func(text string) { logger.Warn(text) },
 		OnProgress: func(p replay.Progress) {
 			if now := clock.Monotonic(); now >= nextLog {

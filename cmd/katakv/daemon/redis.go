@@ -44,10 +44,11 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	r := &redisServer{cfg: cfg, logger: logger, users: users}
 	r.maxClients = min(redis.MaxClients, server.MostConnections())
 	r.directives = server.Directives{
-		ProtectedMode: redis.ProtectedMode, Renames: &redis.Renames, Databases: redis.Databases,
+		Renames: &redis.Renames, Databases: redis.Databases,
 		MaxBulkBytes: redis.MaxBulkBytes, DebugCommand: redis.DebugCommand, AllChannels: redis.Accounts.AllChannels,
 		Shutdown: shutdown, Reported: redis.Reported(),
 	}
+	r.directives.ProtectedMode.Store(redis.ProtectedMode)
 	if redis.Accounts.File != "" {
 		r.directives.ACLFile = &redis.Accounts
 	}
@@ -97,7 +98,7 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	go func() {
 		defer close(stopped)
 		loading.Serve(answering, loading.Config{
-			Listener: ports.plain.lend(), Logger: r.logger, Users: r.users, ProtectedMode: r.directives.ProtectedMode,
+			Listener: ports.plain.lend(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
 			Renames:        r.directives.Renames,
 			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),
 		})
@@ -110,7 +111,7 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 // configure makes the cluster's users and parameters those of the configuration. Nothing that an earlier configuration
 // or a client has set survives it.
 func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*server.Server) error {
-	err := auth.New(r.logger).Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
+	err := r.configureUsers(ctx, n)
 	if err != nil {
 		return fmt.Errorf("set the users: %w", err)
 	}
@@ -141,12 +142,24 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	return nil
 }
 
+// configureUsers replaces the users, except in a standby: it has the primary's data, and must keep the primary's users.
+func (r *redisServer) configureUsers(ctx context.Context, n *node.Node) error {
+	authenticator := auth.New(r.logger)
+	if m := n.Topology().Map; m.Settings.Follow != "" {
+		r.logger.Warn("this standby keeps the users that it has, and ignores those of the configuration: " +
+			"they apply from the first start after its promotion")
+		r.users = authenticator.Users(m).All()
+		return nil
+	}
+	return authenticator.Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
+}
+
 // announce writes the line that tools wait for, and warns if anybody can connect.
 func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 	clients := "Clients must authenticate."
 	switch {
 	case r.needsPassword():
-	case r.directives.ProtectedMode:
+	case r.cfg.Redis.ProtectedMode:
 		clients = "No password is set, so protected mode refuses remote clients."
 	default:
 		clients = "No password is set."

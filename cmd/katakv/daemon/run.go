@@ -94,6 +94,7 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 			MaxInputBytes: memory.InputBytes, Open: &open, Activity: n.Activity, ResidentBytes: residentBytes,
 			LogLevel: &out.level, Protected: cfg.Protected(), TLS: ports.outgoing, Announce: announcer.of(kind),
 			DropIndexes: n.Search.DropAll, MaxCommandBytes: memory.CommandBytes, MaxUnreadBytes: memory.UnreadBytes,
+			LimitedBytes: n.SharedBytes,
 		}
 		mode.adjustPort(&port)
 		return server.New(port)

@@ -120,7 +120,9 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 		}
 		spec, refusal := c.resolve(args)
 		if c.db.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
-			spec, args, refusal = c.db.parseIn(args)
+			if spec, args, refusal = c.db.parseIn(args); refusal == nil {
+				refusal = c.checkIn()
+			}
 		}
 		switch {
 		case refusal != nil && isExec(args) && len(args) > 1:

@@ -143,6 +143,8 @@ type Config struct {
 
 	// ResidentBytes returns the resident memory of the process; nil: not known.
 	ResidentBytes func() int64
+	// LimitedBytes is [monitoring.InfoConfig.LimitedBytes].
+	LimitedBytes func() (bytes int64, counted bool)
 }
 
 // connectionsFor returns how many clients a process accepts that may open this many files. If the limit is too low even

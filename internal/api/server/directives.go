@@ -1,10 +1,13 @@
 package server
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
@@ -16,14 +19,14 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Directives are the parts of a Redis configuration that change how a port behaves.
+// Directives are the parts of a Redis configuration that change how a port behaves. The ports of a node share them.
 type Directives struct {
 	// ProtectedMode refuses all connections except local ones while the default user has the flag nopass. Unlike
 	// Config.Protected, it does so whatever that user may do, and also for other users.
-	ProtectedMode bool
+	ProtectedMode atomic.Bool
 	// Renames must not be nil.
 	Renames *access.Renames
-	// Databases limits SELECT, and MaxBulkBytes the size of a value.
+	// Databases limits the numbers of databases, and MaxBulkBytes the size of a value.
 	Databases, MaxBulkBytes int
 	// DebugCommand says who may use DEBUG: "no", "local" or "yes".
 	DebugCommand string
@@ -53,8 +56,7 @@ func (s *Server) useDirectives(table *parameters.Config) {
 	if !d.Renames.Empty() {
 		s.renames = d.Renames
 	}
-	s.protectedMode.Store(d.ProtectedMode)
-	table.SharedMaxMemory, table.ProtectedMode, table.Directives = true, &s.protectedMode, d.Reported
+	table.SharedMaxMemory, table.ProtectedMode, table.Directives = true, &d.ProtectedMode, d.Reported
 }
 
 // Configure sets parameters as CONFIG SET does; see [parameters.Table.Configure].
@@ -66,7 +68,8 @@ const DeniedText = "-DENIED protected mode is on and the default user has no pas
 
 // deniesRemote reports whether protected mode refuses a new connection.
 func (s *Server) deniesRemote(nc net.Conn) bool {
-	return s.protectedMode.Load() && !IsLocal(nc) &&
+	d := s.config.Directives
+	return d != nil && d.ProtectedMode.Load() && !IsLocal(nc) &&
 		s.auth.Users(s.config.Backend.Topology().Map).Default().AnyPassword()
 }
 
@@ -105,6 +108,7 @@ func (c *conn) resolve(args [][]byte) (*command.Spec, *katakv.Error) {
 var (
 	debugSpec, _    = command.Lookup([]byte("debug"))
 	shutdownSpec, _ = command.Lookup([]byte("shutdown"))
+	selectSpec, _   = command.Lookup([]byte("select"))
 	aclSpec, _      = command.Lookup([]byte("acl"))
 )
 
@@ -142,6 +146,23 @@ func (d *Directives) enables(args [][]byte) *command.Spec {
 	return nil
 }
 
+// checkIn returns an error unless the client could also SELECT the database that KATA IN has chosen. Users are commonly
+// confined to one database by denying them SELECT.
+func (c *conn) checkIn() *katakv.Error {
+	d, database := c.server.config.Directives, c.db.override.database
+	switch {
+	case d == nil || database == c.db.selected:
+		return nil
+	case int(database) >= d.Databases:
+		return command.ErrNoDatabase
+	}
+	args := [][]byte{[]byte(selectSpec.Name), strconv.AppendUint(nil, uint64(database), 10)}
+	if !d.Renames.Translate(args) {
+		return katakv.Errorf(katakv.CodeNoPermission, "the 'select' command is renamed or disabled")
+	}
+	return c.checkAccess(selectSpec, args)
+}
+
 // setUser returns the plan for ACL SETUSER.
 func (s *Server) setUser(name string, modifiers [][]byte) auth.Plan {
 	if d := s.config.Directives; d == nil || !d.AllChannels {
@@ -173,7 +194,7 @@ func (r *request) aclLoad() {
 // aclSave is ACL SAVE.
 func (r *request) aclSave() {
 	if err := r.server.config.Directives.ACLFile.Save(r.latestUsers().All()); err != nil {
-		r.Fail("failed to save the ACL file: " + err.Error())
+		r.Fail(fmt.Sprintf("failed to save the ACL file: %v; the server's user must be able to write to its directory", err))
 		return
 	}
 	r.OK()

@@ -40,6 +40,10 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 // copyElsewhere is COPY with the option DB and another database.
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 	to, replace := keyspace.CopyOptions(op.Args)
+	if int(to) >= r.db.count && !r.db.clustered {
+		e.write(r, &router.Call{Reply: command.ErrorReply(command.ErrNoDatabase)})
+		return
+	}
 	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
 	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
 	if err != nil {
@@ -84,7 +88,7 @@ func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid first DB index")
 	case errSecond != nil:
 		err = katakv.Errorf(katakv.CodeInvalid, "invalid second DB index")
-	case !command.DatabaseExists(a) || !command.DatabaseExists(b):
+	case min(a, b) < 0 || max(a, b) >= int64(r.db.count):
 		err = command.ErrNoDatabase
 	case !r.writesAnywhere(r.Topology):
 		err = errOneDatabase

@@ -51,10 +51,9 @@ type Server struct {
 		full bool
 	}
 
-	// renames is nil unless commands are renamed. protectedMode is Redis's protected-mode; see Directives.
-	renames       *access.Renames
-	protectedMode atomic.Bool
-	idle          idleTimeout
+	// renames is nil unless commands are renamed.
+	renames *access.Renames
+	idle    idleTimeout
 
 	pauses pauses
 	// blocked is how many clients wait for the end of a CLIENT PAUSE, or for elements.
@@ -86,6 +85,7 @@ func New(config Config) *Server {
 		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
 		Keys: config.Activity.NewKeyspace(s.countedParts), Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
+		LimitedBytes: config.LimitedBytes,
 	})
 	s.idle.changed = make(chan struct{}, 1)
 	table := parameters.Config{

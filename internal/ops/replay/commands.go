@@ -128,7 +128,7 @@ func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
 
 // loadCommand executes the command whose name was read.
 func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, selected int64) error {
-	database, err := r.databases.find(selected)
+	database, err := r.findDatabase(selected)
 	switch string(name) {
 	case "flushall", "function", "script": // they do not use the selected database
 		database, err = 0, nil
@@ -226,7 +226,7 @@ func (r *replay) prepare(args [][]byte) error {
 	for i := 2; i < len(args) && (spec.Name == "move" || spec.Name == "copy"); i++ {
 		number, ok := syntax.ParseInt(args[i])
 		if ok && (spec.Name == "move" || i > 3) { // the only number among the options of COPY
-			database, err := r.databases.find(number)
+			database, err := r.findDatabase(number)
 			if err != nil {
 				return err
 			}

@@ -38,12 +38,15 @@ func (d databases) inverse() databases {
 	return inverse
 }
 
-// find is of, with an error for a database that the node does not have.
-func (d databases) find(number int64) (int64, error) {
-	mapped := d.of(number)
+// findDatabase is [databases.of], with an error for a database that clients could not select.
+func (r *replay) findDatabase(number int64) (int64, error) {
+	mapped := r.databases.of(number)
 	if !command.DatabaseExists(mapped) {
 		return 0, fmt.Errorf("database %d is used, but KataKV has only databases 0 to %d: in Redis, MOVE its keys to "+
 			"one of those, and let it rewrite its files", mapped, slot.Single-1)
+	}
+	if count := int64(r.Databases); count > 0 && mapped >= count {
+		return 0, fmt.Errorf("database %d is used, but the configuration says 'databases %d': raise that", mapped, count)
 	}
 	return mapped, nil
 }

@@ -26,7 +26,7 @@ type indexProblem struct {
 
 // createIndexes creates the indexes of RDB data, which belong to database 0.
 func (r *replay) createIndexes(ctx context.Context, all []rdb.SearchIndex) error {
-	database, err := r.databases.find(0)
+	database, err := r.findDatabase(0)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ type Options struct {
 	LoadTruncated, IgnoreChecksum bool
 	// Unrename, unless nil, replaces a name from rename-command in args[0] by the command's own, in lower case.
 	Unrename func(args [][]byte)
+	// Databases is the value of the directive databases; zero: the default.
+	Databases int
 	// SkipIndexes turns an [IndexError] into warnings.
 	SkipIndexes bool
 	// Now is the present, in milliseconds since 1970. Keys of a snapshot that have expired by then are not loaded.

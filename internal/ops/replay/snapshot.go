@@ -135,7 +135,7 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 		return fmt.Errorf("it cannot be stored: %s. Delete it in Redis, and let Redis rewrite its files",
 			record.Skipped)
 	}
-	database, err := r.databases.find(int64(record.Database))
+	database, err := r.findDatabase(int64(record.Database))
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,8 @@ type InfoConfig struct {
 	Version, RedisVersion, Mode string
 	Clustered                   bool
 	TCPPort, MaxConnections     int
+	// LimitedBytes, unless nil, returns the size that a limit of all databases applies to.
+	LimitedBytes func() (bytes int64, counted bool)
 }
 
 // Backend is the node as INFO uses it.

@@ -188,22 +188,24 @@ func (s *Info) keyspaceInfo(named bool) (fields []InfoField) {
 
 func (s *Info) memoryInfo() []InfoField {
 	m := s.Recorder.readMemory()
+	used := s.usedMemory(m.used)
 	var fields []InfoField
 	for _, f := range []struct {
 		name  string
 		bytes int64
 	}{
-		{"used_memory", m.used},
+		{"used_memory", used},
 		{"used_memory_rss", m.resident},
-		{"used_memory_peak", max(m.peak, m.used)},
+		{"used_memory_peak", max(m.peak, m.used, used)},
 		{"total_system_memory", m.machine},
 	} {
 		if f.bytes > 0 {
 			fields = append(fields, field(f.name, f.bytes), InfoField{f.name + "_human", human(f.bytes)})
 		}
 	}
-	fields = append(fields,
-		InfoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.used)/float64(max(m.peak, m.used)))})
+	fields = append(fields, InfoField{
+		"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(used)/float64(max(m.peak, m.used, used))),
+	})
 	limit := placement.DatabaseLimit{}
 	if t := s.Backend.Topology(); t.Map != nil {
 		limit = t.Map.Settings.Limits.Of(s.Port.DefaultDatabase(t.Map))
@@ -216,6 +218,19 @@ func (s *Info) memoryInfo() []InfoField {
 			InfoField{"mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(m.resident)/float64(m.used))})
 	}
 	return append(fields, zeros("active_defrag_running", "lazyfree_pending_objects")...)
+}
+
+// usedMemory returns the value of used_memory. Monitoring divides it by maxmemory to see how full a cache is, so under a
+// limit of all databases it is the size that the limit applies to.
+func (s *Info) usedMemory(process int64) int64 {
+	m := s.Backend.Topology().Map
+	if s.LimitedBytes == nil || m == nil || m.Settings.Limits[placement.AllDatabases].MaxBytes == 0 {
+		return process
+	}
+	if bytes, counted := s.LimitedBytes(); counted {
+		return max(bytes, 1) // a zero would omit the field
+	}
+	return process
 }
 
 func (s *Info) clusterModeInfo() []InfoField {
