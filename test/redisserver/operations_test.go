@@ -2,6 +2,8 @@ package redisserver
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -106,4 +108,34 @@ func TestAdoptionOfADatabaseThatIsNotConfigured(t *testing.T) {
 	}
 	s.start("")
 	s.want("SELECT 9 => OK\nGET k => \"v\"")
+}
+
+// TestRestoreUnderALowerLimit restores small elements, which a limit counts as much larger than they are in a backup.
+func TestRestoreUnderALowerLimit(t *testing.T) {
+	const directives, keys = "maxmemory 1mb\nmaxmemory-policy allkeys-lru", 200
+	web := require.FreeAddr(t)
+	s := newServer(t, "KATAKV_HTTP_LISTEN="+web)
+	s.start(directives)
+	s.want("CONFIG SET maxmemory 9mb => OK")
+	conn := harness.Dial(t, s.address())
+	for key := range keys {
+		args := []any{"SADD", key}
+		for member := range 500 {
+			args = append(args, member)
+		}
+		harness.Do(t, conn, args...)
+	}
+	s.katakv("backup", "backup", "--addr", web)
+
+	s.kill()
+	must(t, os.RemoveAll(s.path("katakv")))
+	s.start(directives)
+	output, code := s.run("", harness.Executable, "restore", "backup", "--addr", web)
+	if code == 0 || !strings.Contains(output, "CONFIG SET maxmemory 9437184") {
+		t.Fatalf("got %d and %q", code, output)
+	}
+	s.want("CONFIG SET maxmemory 9437184 => OK")
+	s.katakv("restore", "backup", "--addr", web)
+	s.start(directives)
+	s.want(fmt.Sprint("CONFIG GET maxmemory => 9437184\nDBSIZE => ", keys))
 }

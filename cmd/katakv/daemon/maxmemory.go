@@ -39,6 +39,7 @@ type limitRecord struct {
 //
 // Sizes are not counted as in Redis, so data that fitted there may exceed the limit here. The first start therefore
 // raises the limit above the data that it finds. Later starts keep the raised limit until maxmemory is changed.
+// They also keep a limit that was raised while the node ran, if the data needs it: a restart alone evicts nothing.
 func applyMaxMemory(
 	ctx context.Context, n *node.Node, dir string, wanted placement.DatabaseLimit, logger *slog.Logger,
 ) error {
@@ -64,7 +65,9 @@ func applyMaxMemory(
 		switch {
 		case err != nil:
 			return err
-		case bytes > wanted.MaxBytes && first:
+		case bytes > wanted.MaxBytes && last.Configured == wanted.MaxBytes && stored.MaxBytes > wanted.MaxBytes:
+			next.Applied = stored.MaxBytes // a promotion has raised it, or a user for a restore
+		case bytes > wanted.MaxBytes && (first || last.Configured == wanted.MaxBytes && stored.MaxBytes == 0):
 			next.Applied = (bytes+bytes/headroomShare)>>20<<20 + 1<<20
 		case bytes > wanted.MaxBytes:
 			logger.Warn("the data exceeds maxmemory, so keys are evicted or writes refused: raise it to avoid that",
@@ -72,7 +75,7 @@ func applyMaxMemory(
 		}
 	}
 	if next.Applied != next.Configured {
-		logger.Warn(fmt.Sprintf("the existing data exceeded maxmemory, which KataKV counts differently from Redis, "+
+		logger.Warn(fmt.Sprintf("the existing data exceeded maxmemory, as KataKV counts it, "+
 			"so the limit is raised to %s and no keys are evicted: set maxmemory to %d in the configuration, or run "+
 			"CONFIG SET maxmemory %d to enforce the lower limit",
 			config.FormatBytes(next.Applied), next.Applied, next.Configured))

@@ -215,6 +215,9 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 		evicts := limit.EvictsMoreThan(m.Settings.Limits[from])
 		if into == placement.AllDatabases {
 			total += bytes
+			if err := checkSharedLimit(total, limit.MaxBytes, m.Settings.Limits[from].MaxBytes); err != nil {
+				return err
+			}
 			// The source may have had the same limit for each database instead of one for all.
 			bytes, evicts = total, evicts || limit.EvictsMoreThan(placement.DatabaseLimit{
 				MaxBytes: total - total/estimateError, Eviction: limit.Eviction,
@@ -226,6 +229,19 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 		}
 	}
 	return nil
+}
+
+// maxExpansion is about how many times larger than in a backup a limit counts a collection of small elements.
+const maxExpansion = 8
+
+// checkSharedLimit returns an error if the source's data had a higher limit than the target's limit of all databases,
+// and may need it. That is usual after an adoption, which raises the limit above the configured maxmemory.
+func checkSharedLimit(backupBytes, target, source int64) error {
+	if target == 0 || source <= target || backupBytes*maxExpansion <= target {
+		return nil
+	}
+	return fmt.Errorf("the backup comes from a cluster with a limit of %d bytes, and may not fit into this one's "+
+		"maxmemory of %d bytes: run CONFIG SET maxmemory %[1]d first", source, target)
 }
 
 // CheckEmpty returns an error if the cluster has keys in a database that a restore with this choice writes to.
