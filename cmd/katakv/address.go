@@ -64,7 +64,7 @@ func resolveAddresses(
 
 // withoutScheme turns a URL such as http://HOST:PORT/ into HOST:PORT.
 func withoutScheme(address string) string {
-	for _, scheme := range []string{"http://", "https://", "redis://", "rediss://"} {
+	for _, scheme := range []string{"http://", "https://", "redis://", "rediss://", "unix://"} {
 		if rest, ok := strings.CutPrefix(address, scheme); ok {
 			return strings.TrimSuffix(rest, "/")
 		}

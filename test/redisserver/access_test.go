@@ -21,7 +21,6 @@ func TestEachStartReplacesUsersAndParameters(t *testing.T) {
 		SET k v => OK
 		CONFIG GET maxmemory notify-keyspace-events slowlog-max-len => "1073741824","notify-keyspace-events","xE","slowlog-max-len","7"
 		SELECT 2 => out of range
-		KATA IN 2 GET k => out of range
 		COPY k k DB 2 => out of range
 		SWAPDB 1 2 => out of range
 		KATA IN 1 SET app:k v => OK

@@ -106,8 +106,12 @@ func TestAdoptionOfADatabaseThatIsNotConfigured(t *testing.T) {
 	if output, code := s.run("", s.path("redis-server"), args...); code == 0 || !strings.Contains(output, "'databases 4'") {
 		t.Errorf("got %d and %q", code, output)
 	}
-	s.start("")
+	s.start("databases 10")
 	s.want("SELECT 9 => OK\nGET k => \"v\"")
+	s.katakv("export", "export.rdb", "--addr", s.address())
+	if !strings.Contains(s.read("export.rdb"), "\x01k\x01v") {
+		t.Errorf("the export lacks the key: %q", s.read("export.rdb"))
+	}
 }
 
 // TestRestoreUnderALowerLimit restores small elements, which a limit counts as much larger than they are in a backup.

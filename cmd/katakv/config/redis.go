@@ -92,7 +92,8 @@ func (c *Config) checkRedis(given func(name string) bool) error {
 	}
 	if _, m, _ := datadir.Peek(c.Data); m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
 		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: run "+
-			"'katakv serve --single --data %[1]s' with the settings that the node had in the cluster", c.Data, len(m.Nodes))
+			"'katakv serve --single --data %[1]s' with the settings that the node had in the cluster",
+			c.Data, len(m.Nodes))
 	}
 	if len(c.PlainEndpoints()) == 0 {
 		return errors.New("the configuration opens no listener: set port, tls-port or unixsocket")

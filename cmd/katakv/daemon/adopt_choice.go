@@ -107,12 +107,12 @@ func (f *adoptionFacts) step() (adoptionStep, error) {
 		names = append(names, file.Name)
 	}
 	switch {
+	case f.choice == replace && !f.clustered && len(unknownFiles(f.files, f.record.Adopted)) > 0: // also after keep
+		return loadFiles, nil
 	case names == nil:
 		return leaveData, nil
 	case f.choice == keep:
 		return declineFiles, nil
-	case f.choice == replace && !f.clustered:
-		return loadFiles, nil
 	}
 	loading := fmt.Sprintf("to load Redis's files and DELETE KataKV's data, set %s=%s", variable, replace)
 	if f.clustered {

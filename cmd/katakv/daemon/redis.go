@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
@@ -30,6 +34,8 @@ type redisServer struct {
 	// users are read before privileges are dropped, since only root may be able to read the ACL file.
 	users      []*access.User
 	directives server.Directives
+	// dataPath is for messages: cfg.Data may become "." when privileges are dropped.
+	dataPath string
 	// maxClients is zero for the default.
 	maxClients int
 }
@@ -41,7 +47,7 @@ func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisSe
 	if err != nil {
 		return nil, err
 	}
-	r := &redisServer{cfg: cfg, logger: logger, users: users}
+	r := &redisServer{cfg: cfg, logger: logger, users: users, dataPath: cfg.Data}
 	r.maxClients = min(redis.MaxClients, server.MostConnections())
 	r.directives = server.Directives{
 		Renames: &redis.Renames, Databases: redis.Databases,
@@ -90,9 +96,10 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	if err == nil {
 		err = dropPrivileges(r.cfg, r.logger)
 	}
-	if err != nil || adoption == nil {
+	if err != nil {
 		return err
 	}
+	r.warnOfUnreadableFiles()
 	answering, stop := context.WithCancel(ctx)
 	stopped := make(chan struct{})
 	go func() {
@@ -106,6 +113,19 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	defer func() { stop(); <-stopped }()
 	r.cfg.reportAnswering()
 	return adoption.run(ctx, r.cfg, r.logger)
+}
+
+// warnOfUnreadableFiles reports the files that root has read at the start, but that the server's user cannot reload.
+func (r *redisServer) warnOfUnreadableFiles() {
+	paths := []string{r.cfg.Redis.Accounts.File}
+	if t := &r.cfg.Redis.TLS; t.Port != 0 {
+		paths = append(paths, t.CertFile, t.KeyFile, t.CAFile)
+	}
+	for _, path := range paths {
+		if path != "" && errors.Is(unix.Access(path, unix.R_OK), fs.ErrPermission) {
+			r.logger.Warn(fmt.Sprintf("%s can be reloaded only by a restart: run 'chown %d %[1]s'", path, os.Getuid()))
+		}
+	}
 }
 
 // configure makes the cluster's users and parameters those of the configuration. Nothing that an earlier configuration
@@ -169,7 +189,7 @@ func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 		}
 	}
 	_, _ = fmt.Fprintf(w, "katakv: single node with data in %s\nkatakv: Ready to accept connections on %s. %s\n",
-		r.cfg.Data, ports.describePlain(), clients)
+		r.dataPath, ports.describePlain(), clients)
 }
 
 // isExposed reports whether other machines can use a listener without a certificate.

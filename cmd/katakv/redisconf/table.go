@@ -176,7 +176,7 @@ var table = []directive{
 			"cluster-slot-stats-enabled slot-migration-max-failover-repl-bytes tls-cluster",
 	},
 	{
-		class: irrelevant, note: "They tune OpenSSL. Changed certificate files are always reloaded.",
+		class: irrelevant, note: "They tune OpenSSL. Changed certificate files are reloaded without a directive.",
 		names: "tls-dh-params-file tls-prefer-server-ciphers tls-session-caching tls-session-cache-size " +
 			"tls-session-cache-timeout tls-auto-reload-interval",
 	},

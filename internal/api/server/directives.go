@@ -146,15 +146,12 @@ func (d *Directives) enables(args [][]byte) *command.Spec {
 	return nil
 }
 
-// checkIn returns an error unless the client could also SELECT the database that KATA IN has chosen. Users are commonly
-// confined to one database by denying them SELECT.
+// checkIn returns an error unless the client may SELECT the database that KATA IN has chosen. Users are commonly
+// confined to one database by denying them SELECT. The directive databases does not apply: tools visit all of them.
 func (c *conn) checkIn() *katakv.Error {
 	d, database := c.server.config.Directives, c.db.override.database
-	switch {
-	case d == nil || database == c.db.selected:
+	if d == nil || database == c.db.selected {
 		return nil
-	case int(database) >= d.Databases:
-		return command.ErrNoDatabase
 	}
 	args := [][]byte{[]byte(selectSpec.Name), strconv.AppendUint(nil, uint64(database), 10)}
 	if !d.Renames.Translate(args) {
@@ -194,7 +191,7 @@ func (r *request) aclLoad() {
 // aclSave is ACL SAVE.
 func (r *request) aclSave() {
 	if err := r.server.config.Directives.ACLFile.Save(r.latestUsers().All()); err != nil {
-		r.Fail(fmt.Sprintf("failed to save the ACL file: %v; the server's user must be able to write to its directory", err))
+		r.Fail(fmt.Sprintf("failed to save the ACL file: %v; the server must be able to write to its directory", err))
 		return
 	}
 	r.OK()

@@ -11,12 +11,16 @@ import (
 // holds more than its idle buffer, so small commands need none.
 type inputBudget struct {
 	total int
-	wait  time.Duration
+	// overdraft is how far total may be exceeded to end a deadlock; see breakDeadlock.
+	overdraft int
+	wait      time.Duration
 	// exceeded is set while more than total is taken.
 	exceeded atomic.Bool
 	mu       struct {
 		sync.Mutex
 		free int
+		// waiting is the sum of the shares of the connections that wait for more.
+		waiting int
 		// freed is closed, and replaced by nil, when bytes are returned while somebody waits; nil: nobody waits.
 		freed chan struct{}
 	}
@@ -44,7 +48,9 @@ func (b *inputBudget) resize(ctx context.Context, old, want int) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.wait)
 	defer cancel()
-	for !ok {
+	b.addWaiting(old)
+	defer b.addWaiting(-old)
+	for !ok && !b.breakDeadlock(old, want) {
 		select {
 		case <-freed:
 			freed, ok = b.tryResize(old, want)
@@ -52,6 +58,25 @@ func (b *inputBudget) resize(ctx context.Context, old, want int) bool {
 			return false
 		}
 	}
+	return true
+}
+
+func (b *inputBudget) addWaiting(bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.waiting += bytes
+}
+
+// breakDeadlock grows a waiting connection's share beyond the budget if all taken bytes belong to waiting connections.
+// Each of them holds a part of a command then, so none would ever return bytes.
+func (b *inputBudget) breakDeadlock(old, want int) (grown bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	free := b.mu.free + old - want
+	if b.overdraft == 0 || old == 0 || b.mu.waiting < b.total-b.mu.free || free < -b.overdraft {
+		return false
+	}
+	b.mu.free = free
 	return true
 }
 

@@ -72,6 +72,7 @@ type Server struct {
 func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{config: config, input: newInputBudget(config.MaxInputBytes, config.InputWait)}
+	s.input.overdraft = config.MaxInputBytes / 2 // the largest command
 	s.backlogs = newInputBudget(config.MaxBacklogBytes, 0)
 	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // by then, who takes nothing is closed
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -630,6 +630,32 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	}
 }
 
+// TestPartialCommandsDoNotDeadlock fills the budget with the beginnings of commands, none of which has room to finish.
+func TestPartialCommandsDoNotDeadlock(t *testing.T) {
+	const clients, valueBytes = 6, 1 << 20
+	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {
+		config.MaxInputBytes, config.IdleAfter = 2*valueBytes, time.Millisecond
+	})
+	whole := encode("SET", "k", strings.Repeat("v", valueBytes-100))
+	part, watcher := whole[:valueBytes/5], connect(t, n.address())
+	var senders sync.WaitGroup
+	defer senders.Wait()
+	ready := make(chan struct{})
+	for range clients {
+		c := connect(t, n.address())
+		c.send(part)
+		senders.Go(func() {
+			<-ready
+			c.send(whole[len(part):])
+			if got := c.next(); got != "+OK" {
+				t.Errorf("got %s", got)
+			}
+		})
+	}
+	waitForInput(t, watcher, clients*len(part))
+	close(ready)
+}
+
 // TestIdleConnectionGivesItsBufferBack lets a connection grow its buffer by a long pipeline and then fall silent.
 func TestIdleConnectionGivesItsBufferBack(t *testing.T) {
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/katakv/katakv/internal/ops/keycopy"
@@ -53,7 +54,12 @@ func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 		return err
 	}
 	for _, database := range s.config.Source.Databases() { // the list in INFO may be some seconds old
-		if err := s.conn.Select(ctx, database); err != nil {
+		err := s.conn.Select(ctx, database)
+		if s.config.Source.Database == remote.AllDatabases && remote.HasPrefix(err, "ERR") &&
+			strings.HasSuffix(err.Error(), "DB index is out of range") {
+			break // the directive databases allows no more
+		}
+		if err != nil {
 			return err
 		}
 		add := func(keys []string) (bool, error) { return true, s.add(ctx, database, keys) }

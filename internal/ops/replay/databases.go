@@ -46,7 +46,8 @@ func (r *replay) findDatabase(number int64) (int64, error) {
 			"one of those, and let it rewrite its files", mapped, slot.Single-1)
 	}
 	if count := int64(r.Databases); count > 0 && mapped >= count {
-		return 0, fmt.Errorf("database %d is used, but the configuration says 'databases %d': raise that", mapped, count)
+		return 0, fmt.Errorf("database %d is used, but the configuration says 'databases %d': raise that",
+			mapped, count)
 	}
 	return mapped, nil
 }

@@ -220,8 +220,8 @@ func (s *Info) memoryInfo() []InfoField {
 	return append(fields, zeros("active_defrag_running", "lazyfree_pending_objects")...)
 }
 
-// usedMemory returns the value of used_memory. Monitoring divides it by maxmemory to see how full a cache is, so under a
-// limit of all databases it is the size that the limit applies to.
+// usedMemory returns the value of used_memory. Monitoring divides it by maxmemory to see how full a cache is, so under
+// a limit of all databases it is the size that the limit applies to.
 func (s *Info) usedMemory(process int64) int64 {
 	m := s.Backend.Topology().Map
 	if s.LimitedBytes == nil || m == nil || m.Settings.Limits[placement.AllDatabases].MaxBytes == 0 {
