@@ -15,14 +15,16 @@ const imageWorkDir = "/data"
 // inImage reports whether the program runs in the katakv image, as opposed to katakv-redis or no container.
 func inImage() bool { return os.Getenv(config.EnvName(config.ImageVariable)) == "true" }
 
-// keepRootRelativePaths changes to the root directory if an argument or a variable names a path relative to it. That
-// was the image's working directory up to release 0.5, so KATAKV_DATA=data must not turn into an empty /data/data.
+// keepRootRelativePaths changes to the root directory if an argument or a variable names a path relative to it, and
+// always for serve, whose configuration file may name one. That was the image's working directory up to release 0.5, so
+// KATAKV_DATA=data must not turn into an empty /data/data.
 func keepRootRelativePaths(args []string) {
 	if dir, _ := os.Getwd(); !inImage() || dir != imageWorkDir {
 		return
 	}
 	variables := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "KATAKV_") })
-	if slices.ContainsFunc(slices.Concat(args, variables), isRootRelative) {
+	serves := len(args) > 0 && args[0] == "serve"
+	if serves || slices.ContainsFunc(slices.Concat(args, variables), isRootRelative) {
 		_ = os.Chdir("/") // on failure, the command reports the missing file
 	}
 }
