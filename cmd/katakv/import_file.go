@@ -32,10 +32,10 @@ func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config
 		return fmt.Errorf("import: %w", err)
 	}
 	format := redisfiles.Identify(name)
-	switch {
-	case format == redisfiles.AOFPart:
+	switch format {
+	case redisfiles.AOFPart:
 		return fmt.Errorf("import: %s is only a part of an append-only file (AOF). %s", name, wholeAOFAdvice)
-	case format == redisfiles.RDBDirectory:
+	case redisfiles.RDBDirectory:
 		return fmt.Errorf("import: directory %s has no AOF: import %s", name, filepath.Join(name, "dump.rdb"))
 	}
 	target, err := openTarget(ctx, f.addrs)

@@ -68,7 +68,7 @@ func (k *kubelet) hosts() string {
 func (k *kubelet) mount(name string, i int, pod *core.PodSpec, c *core.Container) string {
 	dir := filepath.Join(k.dir, name)
 	files := map[string]string{"etc/hosts": k.hosts() + k.podIP(i) + " localhost\n", "etc/nsswitch.conf": "hosts: files\n"} // no DNS queries
-	must(k.t, os.MkdirAll(filepath.Join(dir, "data"), 0o755)) // the image's working directory
+	must(k.t, os.MkdirAll(filepath.Join(dir, "data"), 0o755))                                                               // the image's working directory
 	for _, m := range c.VolumeMounts {
 		if m.Name == k.nodes.Spec.VolumeClaimTemplates[0].Name {
 			must(k.t, os.MkdirAll(filepath.Join(dir, m.MountPath, "lost+found"), 0o755))

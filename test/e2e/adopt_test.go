@@ -41,19 +41,25 @@ func TestAdoptionChoosesFilesAsRedis(t *testing.T) {
 		{"snapshot beside an AOF", map[string]string{"dump.rdb": snapshot, "appendonly.aof": set}, nil, 1, "appendonly is no"},
 		{"appendonly without an AOF", map[string]string{"dump.rdb": snapshot}, appendOnly, 0, "appendonly is yes"},
 		{
-			"other name", map[string]string{"dump.rdb": "x", "my.rdb": snapshot + "trailer"}, []string{"--dbfilename", "my.rdb"},
+			"other name",
+			map[string]string{"dump.rdb": "x", "my.rdb": snapshot + "trailer"},
+			[]string{"--dbfilename", "my.rdb"},
 			1, "the configured name is my.rdb",
 		},
 		{
-			"ignored checksum", map[string]string{"dump.rdb": strings.Replace(snapshot, "from", "frog", 1)},
-			[]string{"--rdbchecksum", "no"}, 1, "",
+			"ignored checksum",
+			map[string]string{"dump.rdb": strings.Replace(snapshot, "from", "frog", 1)},
+			[]string{"--rdbchecksum", "no"},
+			1, "",
 		},
 		{
-			"single file with a preamble", map[string]string{"appendonly.aof": snapshot + aofOf("APPEND from !", "SWAPDB 0 3", "SET b 1")},
+			"single file with a preamble",
+			map[string]string{"appendonly.aof": snapshot + aofOf("APPEND from !", "SWAPDB 0 3", "SET b 1")},
 			appendOnly, 2, "",
 		},
 		{
-			"interrupted upgrade", map[string]string{"appendonly.aof": set, manifestPath: "file appendonly.aof seq 1 type b\n"},
+			"interrupted upgrade",
+			map[string]string{"appendonly.aof": set, manifestPath: "file appendonly.aof seq 1 type b\n"},
 			appendOnly, 1, "",
 		},
 		{"history, quotes and annotations", map[string]string{
@@ -61,7 +67,9 @@ func TestAdoptionChoosesFilesAsRedis(t *testing.T) {
 			"log/a b.aof.manifest": "# note\nfile old seq 1 type h\nfile \"a b.1\" seq 2 type i\nfile 2 seq 3 type i new key\n",
 		}, []string{"--appendonly", "yes", "--appenddirname", "log", "--appendfilename", "a b.aof"}, 2, "does not list it"},
 		{
-			"truncated command", map[string]string{"appendonly.aof": set + aofOf("SET cut value")[:25]}, appendOnly,
+			"truncated command",
+			map[string]string{"appendonly.aof": set + aofOf("SET cut value")[:25]},
+			appendOnly,
 			1, "its last 25 bytes are not loaded",
 		},
 		{"unfinished transaction", map[string]string{
@@ -79,8 +87,10 @@ func TestAdoptionChoosesFilesAsRedis(t *testing.T) {
 			"PUBLISH c m", "RENAME absent other",
 		)}, appendOnly, 4, "Redis skips such a command"},
 		{
-			"renamed command", map[string]string{"appendonly.aof": aofOf("SET a 1", "wipe", "SET b 1")},
-			[]string{"--appendonly", "yes", "--rename-command", "FLUSHALL", "wipe"}, 1, "",
+			"renamed command",
+			map[string]string{"appendonly.aof": aofOf("SET a 1", "wipe", "SET b 1")},
+			[]string{"--appendonly", "yes", "--rename-command", "FLUSHALL", "wipe"},
+			1, "",
 		},
 		{"large values", map[string]string{"appendonly.aof": aofOf(
 			"SET a "+strings.Repeat("x", 9<<20), "SETRANGE b 20000000 x", "RPUSH l"+strings.Repeat(" e", 1100_000),
@@ -149,8 +159,10 @@ func TestAdoptionStops(t *testing.T) {
 		{"long key", map[string]string{"dump.rdb": rdbOf(t, strings.Repeat("k", 70_000), "v")}, nil, "over the limit"},
 		{"zeros", map[string]string{"appendonly.aof": set + "\x00\x00\x00"}, appendOnly, "appendonly.aof, offset 27: the AOF is damaged"},
 		{
-			"truncation not allowed", map[string]string{"appendonly.aof": set + "*2"},
-			[]string{"--appendonly", "yes", "--aof-load-truncated", "no"}, "offset 27: the file ends within",
+			"truncation not allowed",
+			map[string]string{"appendonly.aof": set + "*2"},
+			[]string{"--appendonly", "yes", "--aof-load-truncated", "no"},
+			"offset 27: the file ends within",
 		},
 		{"truncated base", map[string]string{
 			manifestPath: manifestText, basePath: set + "*2", incrementPath: set,

@@ -52,7 +52,7 @@ func TestSharedLimit(t *testing.T) {
 	harness.DoIdempotent(t, conns[15], "CONFIG", "SET", "maxmemory", "1", "maxmemory-policy", "noeviction")
 	harness.Eventually(t, func() error {
 		if _, err := conns[15].Do(t.Context(), "SET", "key", 1); err == nil || !strings.HasPrefix(err.Error(), "OOM") {
-			return fmt.Errorf("a write to an empty database got %v, want OOM", err)
+			return fmt.Errorf("a write to an empty database got %q, want OOM", fmt.Sprint(err))
 		}
 		return nil
 	})

@@ -212,10 +212,10 @@ func (l *limited) size(database int) int64 {
 // Measure is a request to count what databases with a limit hold. [Measure.Run] may take as long as reading them takes,
 // and belongs on another goroutine. Its result goes to [Evaluator.Measured].
 type Measure struct {
-	Shard  katakv.ShardID
-	view   engine.Snapshot
-	slots  slot.Range
-	of     []uint8
+	Shard katakv.ShardID
+	view  engine.Snapshot
+	slots slot.Range
+	of    []uint8
 }
 
 // Measured is the result of a Measure.

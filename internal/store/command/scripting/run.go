@@ -30,7 +30,9 @@ type Authorizer struct {
 	Check func(spec *command.Spec, args [][]byte) *katakv.Error
 }
 
-func (a *Authorizer) translate(args [][]byte) (known bool) { return a.Translate == nil || a.Translate(args) }
+func (a *Authorizer) translate(args [][]byte) (known bool) {
+	return a.Translate == nil || a.Translate(args)
+}
 
 // authorizerOf returns the authorizer for [command.Operation.ScriptRules]; see [SetAuthorizers].
 var authorizerOf func(rules []byte) Authorizer
