@@ -151,9 +151,9 @@ func TestUnavailableServersAsInRedisCLI(t *testing.T) {
 
 func TestTLS(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"server", "other"} {
+	for name, host := range map[string]string{"server": "DNS:redis.test", "other": "IP:127.0.0.1"} {
 		out, err := exec.CommandContext(t.Context(), require.Tool(t, "openssl"), "req", "-x509", "-nodes", "-newkey", "ec",
-			"-pkeyopt", "ec_paramgen_curve:P-256", "-subj", "/CN=redis.test",
+			"-pkeyopt", "ec_paramgen_curve:P-256", "-subj", "/CN=redis.test", "-addext", "subjectAltName="+host,
 			"-out", filepath.Join(dir, name+".crt"), "-keyout", filepath.Join(dir, name+".key")).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
@@ -177,6 +177,12 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: got %+v, and %+v from the original, want exit code %d", args, got, original, want)
 		}
 	}
+	// With the node's own files, the certificate must name the address, as for the other commands of katakv.
+	if got := (invocation{args: "ping"}).substitute(t, address, rediscli.Process{NodeTLS: files}); got.code != 1 {
+		t.Errorf("with a node's certificate for another host: got %+v", got)
+	}
+	files = secure.Files{CA: dir + "/other.crt", Cert: dir + "/other.crt", Key: dir + "/other.key"}
+	address = require.RedisTLS(t, files.Cert, files.Key, files.CA, "--tls-auth-clients", "yes")
 	if got := (invocation{args: "ping"}).substitute(t, address, rediscli.Process{NodeTLS: files}); got.stdout != "PONG\n" {
 		t.Errorf("with the node's files: got %+v", got)
 	}
