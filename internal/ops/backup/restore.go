@@ -200,7 +200,7 @@ const estimateError = 8
 // checkLimits returns an error if the cluster would evict restored keys. A manifest has only the total size, so each
 // database is assumed to have its share by the number of keys.
 func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) error {
-	var total int64
+	var total, sourceLimit int64 // of the databases under a limit for all
 	for from := range uint8(placement.AllDatabases) {
 		into := from
 		if choice.One {
@@ -214,10 +214,7 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 		limit := limits[into]
 		evicts := limit.EvictsMoreThan(m.Settings.Limits[from])
 		if into == placement.AllDatabases {
-			total += bytes
-			if err := checkSharedLimit(total, limit.MaxBytes, m.Settings.Limits[from].MaxBytes); err != nil {
-				return err
-			}
+			total, sourceLimit = total+bytes, max(sourceLimit, m.Settings.Limits[from].MaxBytes)
 			// The source may have had the same limit for each database instead of one for all.
 			bytes, evicts = total, evicts || limit.EvictsMoreThan(placement.DatabaseLimit{
 				MaxBytes: total - total/estimateError, Eviction: limit.Eviction,
@@ -228,7 +225,7 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 				"keys: raise max-bytes first", bytes, placement.DescribeDatabase(into), limit.MaxBytes)
 		}
 	}
-	return nil
+	return checkSharedLimit(total, limits[placement.AllDatabases].MaxBytes, sourceLimit)
 }
 
 // maxExpansion is about how many times larger than in a backup a limit counts a collection of small elements.
