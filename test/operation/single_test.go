@@ -154,7 +154,7 @@ func TestImageInPlaceOfRedis(t *testing.T) {
 		c.serve()
 	}
 	c.want(1, "refused", redisCLI, "ping")
-	c.want(2, "KATAKV_PASSWORD", c.program, "redis-server", "--requirepass", "first")
+	c.want(2, "KATAKV_PASSWORD", c.program, "serve", "--requirepass", "first")
 
 	restart()
 	c.want(0, "PONG\n", redisCLI, "ping")
