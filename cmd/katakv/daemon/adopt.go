@@ -112,6 +112,7 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 		return err
 	}
 	logger.Info("adopting Redis's data", "files", strings.Join(a.files.Paths(), " "), "bytes", a.files.Size())
+	cfg.reportAnswering() // the load may take minutes
 	var record adoptionRecord
 	var hashing sync.WaitGroup
 	var hashErr error

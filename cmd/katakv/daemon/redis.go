@@ -111,7 +111,6 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 		})
 	}()
 	defer func() { stop(); <-stopped }()
-	r.cfg.reportAnswering()
 	return adoption.run(ctx, r.cfg, r.logger)
 }
 
