@@ -115,7 +115,7 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	}
 	history := state.history
 	state.history = "" // until it is known that all have taken effect
-	err := w.run.config.Target.Transact(ctx, w.run.databaseFor(key.Database), commands)
+	err := w.run.writer().Transact(ctx, w.run.databaseFor(key.Database), commands)
 	switch {
 	case errors.Is(err, remote.ErrPartial), remote.IsRefusal(err) && errors.Is(err, client.ErrUnknown),
 		err == nil && expiresSoon(soonest):

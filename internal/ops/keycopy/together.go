@@ -204,7 +204,7 @@ func (r *run) writeTransactions(ctx context.Context, database int, transactions 
 			commands[i] = append(commands[i], v.restore())
 		}
 	}
-	for i, err := range r.config.Target.TransactAll(ctx, r.databaseFor(database), commands) {
+	for i, err := range r.writer().TransactAll(ctx, r.databaseFor(database), commands) {
 		switch {
 		case errors.Is(err, remote.ErrPartial), remote.IsRefusal(err):
 			refused = append(refused, transactions[i]...)

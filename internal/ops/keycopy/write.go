@@ -67,7 +67,7 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	failures := make([]error, len(values))
 	written := make([]bool, len(values))
 	if len(commands) > 0 {
-		for i, result := range r.config.Target.Run(ctx, into, commands) {
+		for i, result := range r.writer().Run(ctx, into, commands) {
 			failures[places[i]], written[places[i]] = result.Err, true
 		}
 	}
@@ -91,7 +91,7 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	if len(left) == 0 {
 		return nil
 	}
-	return remote.FirstError(r.config.Target.Run(ctx, into, left)) // rejected keys must not keep their earlier values
+	return remote.FirstError(r.writer().Run(ctx, into, left)) // rejected keys must not keep their earlier values
 }
 
 // changesSilently reports whether a value may change without an event: consumers take entries of a stream so.
@@ -219,7 +219,7 @@ func (r *run) readTarget(ctx context.Context, database int, keys ...string) []ta
 // a [dump.Replacement].
 func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	if rdb.HoldsDocument(v.value.Payload) {
-		return r.config.Target.Do(ctx, database, v.restore())
+		return r.writer().Do(ctx, database, v.restore())
 	}
 	parsed, refused := dump.Parse(v.value.Payload)
 	if refused != nil {
@@ -230,7 +230,7 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 		if v.value.Expires != 0 {
 			set = append(set, "PXAT", v.value.Expires)
 		}
-		return r.config.Target.Do(ctx, database, set)
+		return r.writer().Do(ctx, database, set)
 	}
 	if parsed.Lost != "" {
 		r.loses(v.entry.key, parsed.Lost)
@@ -252,7 +252,7 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	parsed.Stream = parsed.Stream.Older()
 	if err = write(); remote.IsRefusal(err) {
 		v.value.Payload = dump.Encode(&parsed)
-		err = r.config.Target.Do(ctx, database, v.restore())
+		err = r.writer().Do(ctx, database, v.restore())
 	}
 	if err == nil && idempotent {
 		r.loses(v.entry.key, "idempotency ids")
@@ -265,10 +265,10 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 // staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
 func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
 	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
-		return r.config.Target.Do(ctx, database, commands[0])
+		return r.writer().Do(ctx, database, commands[0])
 	}
 	if !repeatable {
-		return r.config.Target.Transact(ctx, database, commands)
+		return r.writer().Transact(ctx, database, commands)
 	}
 	var final error
 	began := clock.Wall()
@@ -276,7 +276,7 @@ func (r *run) writePiece(ctx context.Context, database int, commands [][]any, re
 		if clock.Wall().Sub(began) > dump.StagingLife/2 {
 			return nil
 		}
-		final = r.config.Target.Transact(ctx, database, commands)
+		final = r.writer().Transact(ctx, database, commands)
 		if errors.Is(final, client.ErrUnknown) && !errors.Is(final, remote.ErrPartial) {
 			return final
 		}
