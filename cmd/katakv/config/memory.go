@@ -59,8 +59,8 @@ func (c *Config) FitMemory(room Room, sized bool) {
 		}
 	}
 	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, least) // whole MiB are easier to read
-	if c.Redis != nil && c.Redis.MaxMemoryBytes > 0 {
-		data := min(c.Redis.MaxMemoryBytes, c.MemoryBytes)
+	if c.Redis != nil && c.Redis.MaxMemory.MaxBytes > 0 {
+		data := min(c.Redis.MaxMemory.MaxBytes, c.MemoryBytes)
 		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
 		c.MemoryBytes, c.SpareBytes = derived, c.MemoryBytes-derived
 	}

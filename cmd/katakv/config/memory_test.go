@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 func TestMemoryFollowsMaxMemory(t *testing.T) {
@@ -26,7 +27,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 		{maxMemory: 64 * mib, container: 128 * mib, want: 96 * mib, search: 96 * mib, commandMiB: 9},
 	} {
 		cfg := config.Default()
-		cfg.Redis, cfg.MemoryBytes = &redisconf.Config{MaxMemoryBytes: test.maxMemory}, test.set
+		cfg.Redis, cfg.MemoryBytes = &redisconf.Config{MaxMemory: placement.DatabaseLimit{MaxBytes: test.maxMemory}}, test.set
 		cfg.FitMemory(config.Room{MachineBytes: 8 * gib, ContainerBytes: test.container}, true)
 		m := cfg.Memory()
 		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||

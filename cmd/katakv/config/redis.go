@@ -84,13 +84,14 @@ func (c *Config) checkRedis(given func(name string) bool) error {
 			return invalid(name, "redis-server takes its users from the configuration: use requirepass")
 		}
 	}
+	id, m, err := datadir.Peek(c.Data) // the node reports an error when it opens the directory
 	for _, name := range []string{"join", "peers"} {
-		if id, _, err := datadir.Peek(c.Data); given(name) && err == nil && id.Empty() {
+		if given(name) && err == nil && id.Empty() {
 			return invalid(name, "redis-server would replace the users of that cluster: add nodes with "+
 				"'katakv serve --single --join'")
 		}
 	}
-	if _, m, _ := datadir.Peek(c.Data); m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
+	if m != nil && len(m.Nodes) > 1 && c.Listen.Peer == "" {
 		return fmt.Errorf("data directory %s belongs to a cluster of %d nodes, so it needs a peer port: run "+
 			"'katakv serve --single --data %[1]s' with the settings that the node had in the cluster",
 			c.Data, len(m.Nodes))

@@ -31,6 +31,9 @@ type adoption struct {
 	files *redisfiles.Set
 	// dataPath is for messages: the process may change its working directory when it drops its privileges.
 	dataPath string
+	// answerLoading serves the Redis port until its context ends, and then disconnects its clients. It runs only during
+	// a load: at any other start, clients wait in the listener's backlog until the node serves them.
+	answerLoading func(context.Context)
 }
 
 // inspectRedisData opens the files that Redis would load. It writes nothing.
@@ -112,6 +115,11 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 		return err
 	}
 	logger.Info("adopting Redis's data", "files", strings.Join(a.files.Paths(), " "), "bytes", a.files.Size())
+	var answering sync.WaitGroup
+	defer answering.Wait()
+	answerCtx, stopAnswering := context.WithCancel(ctx)
+	defer stopAnswering()
+	answering.Go(func() { a.answerLoading(answerCtx) })
 	cfg.reportAnswering() // the load may take minutes
 	var record adoptionRecord
 	var hashing sync.WaitGroup

@@ -44,9 +44,6 @@ func applyMaxMemory(
 	ctx context.Context, n *node.Node, dir string, wanted placement.DatabaseLimit, logger *slog.Logger,
 ) error {
 	m := n.Topology().Map
-	if m == nil { // the node is joining a cluster, whose limit applies
-		return nil
-	}
 	path, stored := filepath.Join(dir, datadir.LimitRecordName), m.Settings.Limits[placement.AllDatabases]
 	last, first, err := readLimitRecord(path)
 	if err != nil {

@@ -100,17 +100,13 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 		return err
 	}
 	r.warnOfUnreadableFiles()
-	answering, stop := context.WithCancel(ctx)
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		loading.Serve(answering, loading.Config{
+	adoption.answerLoading = func(ctx context.Context) {
+		loading.Serve(ctx, loading.Config{
 			Listener: ports.plain.lend(), Logger: r.logger, Users: r.users, ProtectedMode: r.cfg.Redis.ProtectedMode,
 			Renames:        r.directives.Renames,
 			MaxConnections: cmp.Or(r.maxClients, min(server.MostConnections(), server.DefaultMaxConnections)),
 		})
-	}()
-	defer func() { stop(); <-stopped }()
+	}
 	return adoption.run(ctx, r.cfg, r.logger)
 }
 
@@ -144,15 +140,9 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	for _, parameter := range r.cfg.Redis.Parameters {
 		values[parameter.Name] = parameter.Value
 	}
-	limit := placement.DatabaseLimit{MaxBytes: r.cfg.Redis.MaxMemoryBytes}
-	if limit.Eviction, err = placement.ParseEviction(values["maxmemory-policy"]); err != nil {
+	if err := applyMaxMemory(ctx, n, r.cfg.Data, r.cfg.Redis.MaxMemory, r.logger); err != nil {
 		return err
 	}
-	if err := applyMaxMemory(ctx, n, r.cfg.Data, limit, r.logger); err != nil {
-		return err
-	}
-	delete(values, "maxmemory")
-	delete(values, "maxmemory-policy")
 	for _, port := range ports {
 		if err := port.Configure(values); err != nil {
 			return fmt.Errorf("apply the configuration: %w", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // Config is the effective configuration of one server. Its paths are absolute, except for the names of data files.
@@ -41,9 +42,9 @@ type Config struct {
 	Dir, DBFilename, AppendFilename, AppendDirname string
 	AppendOnly, AOFLoadTruncated, RDBChecksum      bool
 
-	Databases      int
-	MaxMemoryBytes int64 // zero: no limit
-	MaxBulkBytes   int
+	Databases    int
+	MaxMemory    placement.DatabaseLimit // maxmemory and its policy
+	MaxBulkBytes int
 	// Parameters are applied as by CONFIG SET, in order. Later values override earlier ones.
 	Parameters []Parameter
 
@@ -97,8 +98,8 @@ func defaults() (*Config, error) {
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
 		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
-		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
-		Parameters: []Parameter{{"maxmemory", "0"}, {"maxmemory-policy", "noeviction"}, {"notify-keyspace-events", ""}},
+		// The cluster stores this, so each start must reset what an earlier configuration or CONFIG SET has left.
+		Parameters: []Parameter{{"notify-keyspace-events", ""}},
 		Syslog:     Syslog{Ident: "redis", Facility: "local0"},
 		given:      map[string]bool{},
 	}, err

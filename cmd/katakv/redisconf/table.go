@@ -70,7 +70,7 @@ var table = []directive{
 	{names: "rdbchecksum", set: yesNo(func(c *Config) *bool { return &c.RDBChecksum }), note: forAdoption},
 	{names: "databases", set: single(setDatabases), note: "At most 16."},
 	{names: "maxmemory", set: single(setMaxMemory)},
-	{names: "maxmemory-policy", set: parameter, note: "Except `allkeys-lrm` and `volatile-lrm`."},
+	{names: "maxmemory-policy", set: single(setEviction), note: "Except `allkeys-lrm` and `volatile-lrm`."},
 	{names: "proto-max-bulk-len", set: single(setMaxBulk), note: "At most, and by default, `64mb`."},
 	{names: "notify-keyspace-events", set: parameter, note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", set: capped(parameters.MaxTrackedKeys, true)},

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/parameters"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/placement"
 )
 
 // setter is the type of [directive.set].
@@ -185,8 +186,12 @@ func setDatabases(c *Config, value string) error {
 }
 
 func setMaxMemory(c *Config, value string) (err error) {
-	c.MaxMemoryBytes, err = parseMemory(value)
-	c.Parameters = append(c.Parameters, Parameter{"maxmemory", value})
+	c.MaxMemory.MaxBytes, err = parseMemory(value)
+	return err
+}
+
+func setEviction(c *Config, value string) (err error) {
+	c.MaxMemory.Eviction, err = placement.ParseEviction(value)
 	return err
 }
 
