@@ -77,7 +77,7 @@ func (n *Node) assemble() error {
 	}
 	var logged []raftlog.RecoveredReplica
 	if err == nil {
-		logged, err = n.openLogs(m)
+		logged, err = n.openLogs(m, metas)
 	}
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{

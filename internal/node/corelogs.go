@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -64,11 +65,11 @@ func (l *coreLogs) stalled(limit time.Duration) bool {
 }
 
 // openLogs opens all logs of the node, and returns what they hold of each replica.
-func (n *Node) openLogs(m *backend) (replicas []raftlog.RecoveredReplica, err error) {
+func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raftlog.RecoveredReplica, err error) {
 	// On a small disk, the next segments of all logs together take at most one step.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
-	options.Unsynced = n.cfg.LoadTime != 0
+	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
 	for i := range n.dir.Identity().Cores {
 		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {

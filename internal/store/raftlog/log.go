@@ -77,6 +77,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Unsynced makes no write durable. The caller syncs the files after Close, and discards them after a crash.
 	Unsynced bool
+	// Applied has, for some replicas, the index up to which the caller has applied the entries. [Open] returns those
+	// entries without their data: released entries stay on the disk for a while, and may be most of the log.
+	Applied map[ReplicaKey]katakv.Index
 
 	direct bool // write past the page cache, see [disk.SyncedWriter]
 }

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -405,5 +406,30 @@ func TestBugsPanic(t *testing.T) {
 			}()
 			_ = l.Append(one(updates...))
 		}()
+	}
+}
+
+// TestAppliedEntriesTakeNoMemory: a restart must not need as much memory as the log takes on the disk.
+func TestAppliedEntriesTakeNoMemory(t *testing.T) {
+	const segmentBytes, entryBytes, count = 1 << 20, 64 << 10, 256
+	opts := raftlog.Options{FS: vfs.NewMem(), SegmentBytes: segmentBytes}
+	l, _, err := raftlog.Open(dir, opts)
+	must(t, err)
+	must(t, l.Append(one(raftlog.Update{Shard: 1, Replica: 3, Entries: entries(1, 1, "other replica")})))
+	for i := uint64(1); i <= count; i++ {
+		must(t, l.Append(one(raftlog.Update{Shard: 1, Replica: 2, Entries: entries(i, i, strings.Repeat("x", entryBytes))})))
+	}
+	must(t, l.Close())
+
+	opts.Applied = map[raftlog.ReplicaKey]katakv.Index{{Shard: 1, Replica: 2}: count - 1}
+	var rec raftlog.Recovered
+	require.AllocBelow(t, 4*segmentBytes, func() { _, rec, err = raftlog.Open(dir, opts) })
+	must(t, err)
+	got := rec.Replicas[0].Entries
+	if len(got) != count || got[count-2].GetTerm() != 1 || got[count-2].GetData() != nil || len(got[count-1].GetData()) != entryBytes {
+		t.Errorf("got %d entries, want %d with terms, and data only in the last", len(got), count)
+	}
+	if data := rec.Replicas[1].Entries[0].GetData(); string(data) != "other replica" {
+		t.Errorf("the entry of another replica has the data %q", data)
 	}
 }

@@ -34,7 +34,7 @@ type RecoveredReplica struct {
 	Snapshot  SnapshotMark
 	// Entries are contiguous and end at the last index. They begin after Snapshot.Index, or later if released entries
 	// were removed, but no later than the last released index. They may contain entries that were released before the
-	// restart.
+	// restart. Those that [Options.Applied] covers have no data.
 	Entries []*raftpb.Entry
 }
 
@@ -74,6 +74,7 @@ func (l *Log) open() (Recovered, error) {
 		return Recovered{}, err
 	}
 	p := newReplay()
+	p.applied = l.opts.Applied
 	found, err := l.read(ids, p)
 	if err != nil {
 		return Recovered{}, err
@@ -112,8 +113,8 @@ func (l *Log) open() (Recovered, error) {
 	return rec, nil
 }
 
-// load reads a whole segment into memory.
-func (l *Log) load(id uint64) (segmentFile, error) {
+// load reads a whole segment into memory. It overwrites buffer if that is large enough.
+func (l *Log) load(id uint64, buffer []byte) (segmentFile, error) {
 	img := segmentFile{id: id, name: segmentName(id)}
 	f, err := l.opts.FS.Open(l.path(img.name))
 	if err != nil {
@@ -124,7 +125,7 @@ func (l *Log) load(id uint64) (segmentFile, error) {
 	if err != nil {
 		return img, fmt.Errorf("stat %s: %w", img.name, err)
 	}
-	img.data = make([]byte, info.Size())
+	img.data = slices.Grow(buffer[:0], int(info.Size()))[:info.Size()]
 	if _, err := io.ReadFull(f, img.data); err != nil {
 		return img, fmt.Errorf("read %s: %w", img.name, err)
 	}
@@ -194,7 +195,7 @@ const (
 
 // checkNewest returns the state of the newest segment file.
 func (l *Log) checkNewest(id uint64) (newestState, error) {
-	img, err := l.load(id)
+	img, err := l.load(id, nil)
 	if err != nil {
 		return unfinished, err
 	}
@@ -218,7 +219,7 @@ func (l *Log) checkNewest(id uint64) (newestState, error) {
 // so that the log continues in the next one. If it is not sealed, it is the tail of the log, and a successor must never
 // have been used.
 func (l *Log) readSegment(id uint64, successors int, newest newestState, p *replay, out *scan) (bool, error) {
-	img, err := l.load(id)
+	img, err := l.load(id, out.tail.data) // the replay has copied what it keeps of the previous segment
 	if err != nil {
 		return false, err
 	}

@@ -23,6 +23,8 @@ type replay struct {
 	tombstones     map[ReplicaKey]uint64
 	oldest         uint64 // the oldest segment needed, according to the last batch
 	lastBatchEmpty bool   // so everything before it is known to be synced
+	// applied is [Options.Applied].
+	applied map[ReplicaKey]katakv.Index
 }
 
 // replayedReplica is the state of one replica while its records are read.
@@ -101,9 +103,13 @@ func (p *replay) record(segment uint64, base int, rec *record) {
 		if !rec.moved {
 			r.truncateFrom(rec.first)
 		}
-		for i := range rec.entries {
-			e := &rec.entries[i]
-			r.addIfAbsent(rec.first+katakv.Index(i), e, at(e.start, e.end))
+		applied := p.applied[rec.key]
+		for i, e := range rec.entries {
+			index := rec.first + katakv.Index(i)
+			if index <= applied {
+				e.data = nil
+			}
+			r.addIfAbsent(index, &e, at(e.start, e.end))
 		}
 	}
 }

@@ -163,15 +163,17 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	log, recovered, err := raftlog.Open(logDir, raftlog.Options{FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes})
-	if err != nil {
-		return fmt.Errorf("open log: %w", err)
-	}
-	n.log = log
 	metas, err := inventory.ListMetas(e)
 	if err != nil {
 		return fmt.Errorf("list replicas: %w", err)
 	}
+	log, recovered, err := raftlog.Open(logDir, raftlog.Options{
+		FS: n.disk.fs, SegmentBytes: c.opts.SegmentBytes, Applied: machine.AppliedIndexes(metas),
+	})
+	if err != nil {
+		return fmt.Errorf("open log: %w", err)
+	}
+	n.log = log
 	n.savedMap = inventory.NewestMap(e, n.savedMap)
 	n.coreMap = n.savedMap
 	if err := inventory.CheckReplicas(n.savedMap, n.id, metas); err != nil {
