@@ -45,6 +45,7 @@ func TestAdoptionAtSize(t *testing.T) {
 		memoryMiB int // zero: the default
 	}{
 		{"million", []any{"DEBUG", "POPULATE", 1_000_000, "key", 100}, 1_000_000, 0},
+		{"million-with-ttls", []any{"EVAL", "for i = 1, 1e6 do redis.call('SET', 'key:' .. i, string.rep('v', 100), 'EX', 36000 + i % 3600) end", 0}, 1_000_000, 0},
 		{"ten-million", []any{"DEBUG", "POPULATE", 10_000_000, "key", 100}, 10_000_000, 192},
 		{"collections", []any{"EVAL", hugeKeys, 0}, 4, 192},
 	} {
