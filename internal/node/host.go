@@ -105,7 +105,7 @@ func (h host) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 }
 
 // Answer wakes the caller that waits for a batch.
-func (host) Answer(batch *router.Batch) { batch.Caller.(*waiter).done <- struct{}{} }
+func (host) Answer(batch *router.Batch) { batch.Caller.(caller).answered() }
 
 // Publish stores a view of the cluster unless a newer one is stored: the effects of concurrent callers may arrive out
 // of order.

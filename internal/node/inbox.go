@@ -13,6 +13,17 @@ import (
 // wait, and so the peers do. Config.InflightBytes limits the requests, and other events are few.
 const maxInboxBatches = 1024
 
+// While a core's log batch is being synced, the entry of a new write could not be written anyway. So such writes do not
+// wake the core. They wait for the end of the sync, which does, and then share one pass and one entry.
+const (
+	// maxDeferredBytes is about fifty small commands. More gain nothing from a common pass, and are better evaluated
+	// during the sync.
+	maxDeferredBytes = 8 << 10
+	// maxDeferringSync is how old a sync may be when the first write is deferred. An older one may be stalled, and some
+	// writes need no entry. Deferred writes wait for the next event of any kind, a tick at the latest.
+	maxDeferringSync = 2 * time.Millisecond
+)
+
 // inbox is the queue in front of a core loop: many producers, one consumer that takes everything at once.
 type inbox struct {
 	wake chan struct{} // holds a token when the inbox may be non-empty
@@ -23,6 +34,12 @@ type inbox struct {
 		batches int           // Raft frames among them
 		closed  bool          // events are dropped
 		since   time.Duration // when the oldest event arrived, by clock.Boot
+		// deferredBytes is the size of the requests among the events.
+		deferredBytes int
+		// written and durable are the numbers of the core's last log batch and of its last synced one. writtenAt is when
+		// the former was handed to the log, by clock.Boot.
+		written, durable uint64
+		writtenAt        time.Duration
 	}
 	roomy *sync.Cond // on mu: batches is below its bound, or closed
 }
@@ -42,6 +59,7 @@ func (b *inbox) Put(e machine.Event) bool {
 		}
 		b.mu.batches++
 	}
+	b.mu.durable = max(b.mu.durable, e.Durable)
 	closed := b.mu.closed
 	if !closed {
 		b.stampLocked()
@@ -56,6 +74,10 @@ func (b *inbox) Put(e machine.Event) bool {
 
 // putRequests adds requests in order. It returns false if the inbox is closed.
 func (b *inbox) putRequests(requests []*replica.Request) bool {
+	bytes, deferrable := 0, true
+	for _, r := range requests {
+		bytes, deferrable = bytes+r.Bytes(), deferrable && r.Writes() && !r.EndsTransactions()
+	}
 	b.mu.Lock()
 	closed := b.mu.closed
 	if !closed {
@@ -64,11 +86,22 @@ func (b *inbox) putRequests(requests []*replica.Request) bool {
 			b.mu.events = append(b.mu.events, machine.Event{Request: r})
 		}
 	}
+	b.mu.deferredBytes += bytes
+	deferred := deferrable && b.mu.deferredBytes < maxDeferredBytes && b.mu.durable < b.mu.written &&
+		b.mu.since-b.mu.writtenAt < maxDeferringSync
 	b.mu.Unlock()
-	if !closed {
+	if !closed && !deferred {
 		b.Wake()
 	}
 	return !closed
+}
+
+// noteWritten must be called before a batch is handed to the log, which later puts an event with its number.
+func (b *inbox) noteWritten(seq uint64) {
+	now := clock.BootByNow()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.written, b.mu.writtenAt = seq, now
 }
 
 // stampLocked records the time when the first event is added to an empty inbox.
@@ -102,7 +135,7 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	if b.mu.batches >= maxInboxBatches {
 		b.roomy.Broadcast()
 	}
-	b.mu.batches = 0
+	b.mu.batches, b.mu.deferredBytes = 0, 0
 	b.mu.Unlock()
 	return events, since
 }

@@ -109,7 +109,10 @@ func (l *coreLoop) Passed(fx core.Effects) {
 }
 
 // Write gives a batch to the log writer.
-func (l *coreLoop) Write(batch *raftlog.Batch, seq uint64) { l.logs.put(l.index, batch, seq) }
+func (l *coreLoop) Write(batch *raftlog.Batch, seq uint64) {
+	l.noteWritten(seq)
+	l.logs.put(l.index, batch, seq)
+}
 
 // Stalled reports whether the log writer's disk makes no progress.
 func (l *coreLoop) Stalled(limit time.Duration) bool { return l.logs.stalled(limit) }

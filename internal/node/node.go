@@ -31,6 +31,7 @@ type Node struct {
 
 	inflight       *semaphore.Weighted
 	readingScripts chan struct{} // has a token for each running script that only reads
+	replyLoops     replyLoops
 
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
@@ -141,6 +142,7 @@ func (n *Node) open() (err error) {
 // Start starts to serve peers and, once the node is part of a cluster, clients.
 func (n *Node) Start() {
 	n.transport.Start()
+	n.replyLoops.start()
 	n.group.Start(n.runClock)
 	n.group.Start(n.pulse)
 	n.group.Start(n.monitorLatency)

@@ -21,6 +21,12 @@ import (
 // write run one after the other on each core.
 const maxReadingScripts = 8
 
+// caller is the [router.Batch.Caller] of this node's batches.
+type caller interface {
+	// answered is called when the batch has its replies. It does not block.
+	answered()
+}
+
 // waiter has what one call of Run needs: its batch, the means to read locally, and the channel on which it waits.
 type waiter struct {
 	ctx     context.Context
@@ -39,6 +45,9 @@ var (
 	}}
 	waitersMade atomic.Uint64
 )
+
+// answered implements [caller].
+func (w *waiter) answered() { w.done <- struct{}{} }
 
 // Gone reports whether the caller's context has ended. It implements [router.Client] for batches without a connection.
 func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
@@ -67,15 +76,21 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	} else {
 		n.dispatch(ctx, batch)
 	}
-	if scripted {
-		n.publishScripts(batch.Calls)
-	}
-	n.scripts.Observe(batch.Calls)
-	n.fullDatabases.note(batch.Calls)
+	n.afterReplies(batch.Calls, scripted)
 	if batch.Waits() {
 		return // waiting does not count as latency
 	}
 	n.traffic.note(batch.Calls, clock.Monotonic()-begun)
+}
+
+// afterReplies carries out what the replies to a client's calls mean for this node. scripted is set if the calls have
+// scripts.
+func (n *Node) afterReplies(calls []router.Call, scripted bool) {
+	if scripted {
+		n.publishScripts(calls)
+	}
+	n.scripts.Observe(calls)
+	n.fullDatabases.note(calls)
 }
 
 // Ask executes operations of the node itself, which do not count as client traffic. Reads are strong.
@@ -155,11 +170,7 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 		n.awaitElements(ctx, w)
 		return
 	}
-	size := int64(0)
-	for i := range w.batch.Calls {
-		size += int64(w.batch.Calls[i].Operation.Bytes())
-	}
-	size = min(size, int64(n.cfg.InflightBytes))
+	size := n.inflightBytes(w.batch.Calls)
 	if err := n.inflight.Acquire(ctx, size); err != nil {
 		w.batch.Refuse(errOverloaded)
 		return
@@ -168,6 +179,15 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	n.route(ctx, w)
 	<-w.done
 	w.ctx = nil
+}
+
+// inflightBytes returns what calls take of [Config.InflightBytes].
+func (n *Node) inflightBytes(calls []router.Call) int64 {
+	size := 0
+	for i := range calls {
+		size += calls[i].Operation.Bytes()
+	}
+	return int64(min(size, n.cfg.InflightBytes))
 }
 
 // route starts a waiter's batch in the router, which signals w.done once it has all replies.

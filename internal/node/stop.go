@@ -104,6 +104,7 @@ func (n *Node) Stop() {
 		n.cancel()
 		n.unlessEngineFails(n.stopAll)
 		n.unlessEngineFails(n.transport.Stop) // its goroutines read the engine for other nodes
+		n.replyLoops.stop()
 	})
 }
 

@@ -64,6 +64,14 @@ func (b plainBackend) TryRead(batch router.Batch) bool {
 	return answered
 }
 
+func (b plainBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+	submitted := b.Node.TrySubmit(ctx, batch, done)
+	if submitted {
+		b.Steering.CountPlain(len(batch.Calls))
+	}
+	return submitted
+}
+
 // backend implements admin.Backend, which the HTTP port uses, with a node and its components.
 type backend struct {
 	*node.Node

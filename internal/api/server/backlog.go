@@ -121,7 +121,8 @@ func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 			continue
 		}
 		c.backlog.add(n)
-		c.noteInput(n)
+		c.server.recorder.CountReceived(n)
+		c.noteInput()
 		_ = c.net.SetWriteDeadline(deadline(c.server.config.WriteTimeout)) // a client that sends is alive
 	}
 }

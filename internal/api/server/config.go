@@ -203,6 +203,10 @@ type Backend interface {
 	// TryRead is Run for reads that need no waiting. If some do, it returns false and leaves the batch unchanged.
 	TryRead(batch router.Batch) bool
 
+	// TrySubmit is Run without waiting, for a batch with writes. It calls done on another goroutine once the calls have
+	// their replies; done must not block. If it returns false, nothing was executed and the batch may be given to Run.
+	TrySubmit(ctx context.Context, batch router.Batch, done func()) bool
+
 	// Conflicts returns the keys for which this node's transactions over several slots have competed most.
 	Conflicts() []coordinator.Conflict
 }

@@ -54,8 +54,11 @@ type conn struct {
 	// closing makes the connection end once its replies are written.
 	closing   bool
 	replyMode replyMode
-	// fastPathHit says that the fast path answered the last batch; see received.
+	// fastPathHit says that the last batch had only reads, which the fast path answered.
 	fastPathHit bool
+	submitted   submitted
+	// early is set if input has arrived while a submitted batch was still running.
+	early bool
 	// pendingBatch is a batch that the fast path has read but could not answer completely; nil: none.
 	pendingBatch *workspace
 	// lapStart is when the last bytes arrived, or when the commands before were answered. The duration of the next
@@ -68,7 +71,7 @@ type conn struct {
 	blockingCall atomic.Pointer[blockingCall] // nil: none waits
 	// closeAt is the end of the grace period of a dismissed connection; nil: it is not dismissed.
 	closeAt atomic.Pointer[time.Time]
-	// answering is set while commands run outside the fast path.
+	// answering is set while commands run, except for reads on the fast path.
 	answering atomic.Bool
 }
 
@@ -94,7 +97,7 @@ func (c *conn) serve() {
 	defer c.close()
 	defer panics.Recover("Redis connection", nil)
 	for {
-		if !c.read() {
+		if !c.read() || c.closing {
 			return
 		}
 		if !c.answerTurn() {
@@ -130,11 +133,10 @@ func (c *conn) read() bool {
 		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
 			_ = c.net.SetReadDeadline(*until)
 		}
-		err := c.net.Receive(room, c.received)
+		err := c.receive(room)
 		if err == nil {
 			return true
 		}
-		c.parser.Commit(0)
 		if isTimeout(err) && c.dismissed() && !c.overdue() {
 			continue
 		}
@@ -143,6 +145,26 @@ func (c *conn) read() bool {
 		}
 		// The client was silent for IdleAfter and has no unfinished command: release the large buffer.
 		c.parser = resp.NewParser(c.parserLimits())
+	}
+}
+
+// receive reads and runs the fast path until answer has work to do, or reading fails. No submitted batch is running
+// when it returns.
+func (c *conn) receive(room []byte) error {
+	for {
+		err := c.net.Receive(room, c.received)
+		if err != nil {
+			c.parser.Commit(0)
+		}
+		early := c.early
+		c.early = false
+		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {
+			return nil // an error other than that of wake is returned by the next read
+		}
+		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.holdsInput() {
+			return err
+		}
+		room = c.parser.Space(readBytes)
 	}
 }
 

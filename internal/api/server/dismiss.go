@@ -76,7 +76,8 @@ func (c *conn) outOfTime() bool {
 // must end.
 func (c *conn) answerTurn() bool {
 	defer c.answering.Store(false)
-	if !c.awaitResume() {
+	// A submitted batch has begun before any suspension, and its client must get the replies.
+	if !c.answering.Load() && !c.awaitResume() {
 		return false
 	}
 	if !c.dismissed() {

@@ -201,6 +201,15 @@ func (b *fakeBackend) TryRead(batch router.Batch) bool {
 	return true
 }
 
+// TrySubmit takes every batch, so that tests run through the path of most writes.
+func (b *fakeBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+	go func() {
+		b.Run(ctx, batch)
+		done()
+	}()
+	return true
+}
+
 func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []router.Call) {
 	if b.before != nil {
 		b.before(ctx, len(calls))

@@ -6,37 +6,40 @@ import (
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/pipeline"
-	"github.com/katakv/katakv/internal/node/router"
 )
 
-// The fast path: most batches are a few reads that this node can answer without waiting. They are answered inside the
-// socket's receive callback, which saves the system calls of leaving it; see [socket.Conn.Receive].
+// The fast path: most batches are a few commands that need no waiting on the connection's goroutine. Reads that this
+// node can answer at once are answered, and writes are submitted. Both happen inside the socket's receive callback,
+// which saves the system calls of leaving it; see [socket.Conn.Receive].
 
 // received is the callback of [socket.Conn.Receive], for n new bytes. It returns the buffer for the next bytes if it
-// has answered everything. It returns nil if answer must go on: then pendingBatch holds what was read.
+// has dealt with all commands, and nil if read must go on.
 func (c *conn) received(n int) (room []byte) {
 	c.parser.Commit(n)
-	c.noteInput(n)
-	topology := c.server.config.Backend.Topology()
-	if c.push.Active() || c.replyMode != (replyMode{}) || !c.identity.current(topology) || c.dismissed() {
+	c.server.recorder.CountReceived(n)
+	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
-	w := takeWorkspace(c.protocol)
-	if !c.answerFast(w, topology) {
-		c.pendingBatch = w
-		return nil
-	}
-	w.release()
-	if c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0 {
+	if c.submitted.batch == nil && c.holdsInput() {
 		return nil
 	}
 	return c.parser.Space(readBytes)
 }
 
-// answerFast collects the next batch and answers it if that takes no waiting. After one such batch the next is likely
-// to be like it, so its arguments are put into the workspace's reusable memory. If the batch cannot be answered here,
-// its operations keep that memory.
-func (c *conn) answerFast(w *workspace, topology *router.Topology) (answered bool) {
+// holdsInput reports whether the connection has a large buffer, or has had one at its last read.
+func (c *conn) holdsInput() bool { return c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0 }
+
+// tryFastPath answers or submits the commands that have arrived. It returns false if answer must go on: then
+// pendingBatch holds what was parsed.
+func (c *conn) tryFastPath() bool {
+	c.noteInput()
+	topology := c.server.config.Backend.Topology()
+	if c.pendingBatch != nil || c.closing || c.push.Active() || c.replyMode != (replyMode{}) ||
+		!c.identity.current(topology) || c.dismissed() {
+		return false
+	}
+	w := takeWorkspace(c.protocol)
+	// After a batch of reads the next is likely to be like it, so its arguments go into the workspace's reusable memory.
 	lent := c.fastPathHit
 	if lent {
 		if w.room == nil {
@@ -44,23 +47,32 @@ func (c *conn) answerFast(w *workspace, topology *router.Topology) (answered boo
 		}
 		c.parser.Lend(w.room)
 	}
-	c.collectBatch(w, topology)
-	c.fastPathHit = c.tryReadBatch(w)
-	if lent {
+	if c.collectBatch(w, topology); lent {
 		c.parser.Lend(nil)
-		if !c.fastPathHit {
-			w.room = nil // the operations keep it
-		}
 	}
-	return c.fastPathHit
+	simple, writes := c.isSimple(w), anyWrites(w.calls)
+	if c.fastPathHit = simple && !writes && c.tryReadBatch(w); c.fastPathHit {
+		w.release()
+		return true
+	}
+	if lent {
+		w.room = nil // the operations keep it
+	}
+	if simple && writes && c.trySubmit(w) {
+		return true
+	}
+	c.pendingBatch = w
+	return false
+}
+
+// isSimple reports whether a batch has all the input, and only data commands that may run now.
+func (c *conn) isSimple(w *workspace) bool {
+	return errors.Is(w.endReason, resp.ErrIncomplete) && !c.parser.Pending() && len(w.calls) > 0 && len(w.errors) == 0 &&
+		!w.asksFrequency && c.server.pauses.current.Load() == nil
 }
 
 // tryReadBatch answers a batch that consists of reads only. It returns false if calls or replies are left in w.
 func (c *conn) tryReadBatch(w *workspace) bool {
-	if !errors.Is(w.endReason, resp.ErrIncomplete) || c.parser.Pending() || len(w.calls) == 0 || len(w.errors) > 0 ||
-		anyWrites(w.calls) || w.asksFrequency || c.server.pauses.current.Load() != nil {
-		return false
-	}
 	for i := range w.calls {
 		if pipeline.MayUseOtherKeys(&w.calls[i].Operation) {
 			return false
@@ -72,6 +84,12 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	}
 	c.countBatch(w)
 	w.executed = true
+	return c.sendNow(w)
+}
+
+// sendNow sends the replies of an executed batch, as far as they are small and the socket has room. It returns false if
+// calls or replies are left in w.
+func (c *conn) sendNow(w *workspace) bool {
 	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false
 	}

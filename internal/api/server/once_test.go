@@ -34,6 +34,9 @@ func (r *recording) Run(ctx context.Context, batch router.Batch) {
 // TryRead leaves everything to Run.
 func (r *recording) TryRead(router.Batch) bool { return false }
 
+// TrySubmit leaves everything to Run.
+func (r *recording) TrySubmit(context.Context, router.Batch, func()) bool { return false }
+
 func (r *recording) take() []command.Operation {
 	r.mu.Lock()
 	defer r.mu.Unlock()

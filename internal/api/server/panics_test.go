@@ -34,6 +34,11 @@ func (b panickingBackend) TryRead(batch router.Batch) bool {
 	return b.fakeBackend.TryRead(batch)
 }
 
+func (b panickingBackend) TrySubmit(ctx context.Context, batch router.Batch, done func()) bool {
+	b.check(batch)
+	return b.fakeBackend.TrySubmit(ctx, batch, done)
+}
+
 func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	t.Cleanup(panics.Contain(slog.New(slog.DiscardHandler)))
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) { config.Backend = panickingBackend{b} })

@@ -175,10 +175,9 @@ func (c *conn) estimateFrequencies(calls []router.Call) {
 }
 
 // noteInput records that bytes came from the client.
-func (c *conn) noteInput(bytes int) {
+func (c *conn) noteInput() {
 	c.lapStart = c.server.config.Now()
 	c.status.lastActive.Store(c.lapStart.UnixNano())
-	c.server.recorder.CountReceived(bytes)
 }
 
 // lap returns the time and the duration since the previous lap, or since the client sent something. The clock is read

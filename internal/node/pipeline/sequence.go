@@ -46,8 +46,7 @@ func New(batch router.Batch) Sequence {
 func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more bool) {
 	if !s.begun {
 		s.begun = true
-		if s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil ||
-			topology.Map.FeatureLevel < feature.Level10 {
+		if s.needsNoPlan(topology) {
 			stage, s.batch.Calls = s.batch, nil
 			return stage, true
 		}
@@ -60,12 +59,36 @@ func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more boo
 	if len(s.batch.Calls) == 0 {
 		return stage, false
 	}
-	p := planner{
+	p := s.planner(topology)
+	s.stage = s.plan(&p)
+	return s.beginStage(&p), true
+}
+
+// SingleStage replaces the first call of Next for a batch with writes. It returns false, and leaves the calls unchanged,
+// unless one stage without a transaction has them all. Next may still return more stages, for calls that a shard has
+// not executed.
+func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, ok bool) {
+	if s.needsNoPlan(topology) || topology.Map.Settings.Closed() {
+		return stage, false
+	}
+	p := s.planner(topology)
+	if s.stage = p.plan(s.batch.Calls); s.stage.kind == joined || s.stage.length < len(s.batch.Calls) {
+		return stage, false
+	}
+	s.begun = true
+	return s.beginStage(&p), true
+}
+
+// needsNoPlan reports whether the router gets the batch as it is.
+func (s *Sequence) needsNoPlan(topology *router.Topology) bool {
+	return s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil || topology.Map.FeatureLevel < feature.Level10
+}
+
+func (s *Sequence) planner(topology *router.Topology) planner {
+	return planner{
 		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
 		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= feature.Level11,
 	}
-	s.stage = s.plan(&p)
-	return s.beginStage(&p), true
 }
 
 // plan chooses the next stage. Reads whose keys change all the time lock them.

@@ -19,6 +19,7 @@ type group struct {
 	first struct {
 		part      [1]part
 		operation [1]command.Operation
+		submit    [1]*replica.Request // for [Effects.Submit]
 	}
 
 	origin   katakv.NodeID // the peer that forwarded it

@@ -239,6 +239,9 @@ func (r *Router) begin(b *Batch, careful bool) {
 	}
 	groups := r.split(b)
 	b.left = len(groups)
+	if len(groups) == 1 && r.out.Submit == nil {
+		r.out.Submit = groups[0].first.submit[:0]
+	}
 	r.out.Submit = slices.Grow(r.out.Submit, len(groups))
 	r.trace.received(b)
 	if len(groups) == 0 {
@@ -365,6 +368,7 @@ func (r *Router) timeOut(g *group) {
 // Completed handles the answers of the local cores.
 func (r *Router) Completed(now time.Duration, completions []replica.Completion) {
 	r.now = now
+	r.out.Done = slices.Grow(r.out.Done, len(completions))
 	for i := range completions {
 		c := &completions[i]
 		if c.Request.Cancels != nil {

@@ -99,6 +99,33 @@ func (c *Cache) Prepare(ctx context.Context, calls []router.Call) (found, read b
 	return false, false, nil
 }
 
+// PrepareCached is Prepare without waiting. ok is false if a script is not in the cache, is a function, or only reads;
+// then Prepare must follow.
+func (c *Cache) PrepareCached(calls []router.Call) (found, ok bool) {
+	ok = true
+	for i := 0; i < len(calls) && ok; i++ {
+		if !calls[i].Operation.MayHaveScripts() {
+			continue
+		}
+		txn.EachScript(&calls[i].Operation, func(op *command.Operation) {
+			found, ok = true, ok && op.Writes()
+			switch name, by := scripting.ScriptOf(op); by {
+			case scripting.BySource:
+				c.remember(name)
+			case scripting.ByHash:
+				if source := c.source(name); source != nil {
+					*op = scripting.WithSource(op, source)
+				} else {
+					ok = false
+				}
+			case scripting.ByFunction:
+				ok = false
+			}
+		})
+	}
+	return found, ok
+}
+
 // prepareEach remembers scripts that come with their source, and puts the source in place of other names. found is true
 // if there are scripts, and read if one of them only reads.
 func (c *Cache) prepareEach(ctx context.Context, calls []router.Call) (found, read bool, err *katakv.Error) {

@@ -16,6 +16,8 @@ const (
 	// maxEntryBytes is the size from which an entry takes no further requests. Larger entries would delay the small
 	// ones behind them. A single larger request gets an entry of its own.
 	maxEntryBytes = 256 << 10
+	// usualEntryRequests is for how many requests of an entry memory is allocated at once.
+	usualEntryRequests = 64
 	// maxHeldReplyBytes bounds the replies that a leader keeps in memory. Beyond that it evaluates nothing until some
 	// of its proposals are applied.
 	maxHeldReplyBytes = 16 << 20
@@ -163,9 +165,10 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	stamp, queue := w.planEntry()
 	e.Begin(index, stamp)
 	size := 0
+	requests = make([]evaluated, 0, min(len(queue), usualEntryRequests))
 	for _, req := range queue {
 		if taken > 0 && (e.Full() || e.Exhausted() || w.mustYield() ||
-			max(size, e.Bytes())+req.bytes() > maxEntryBytes) {
+			max(size, e.Bytes())+req.Bytes() > maxEntryBytes) {
 			break
 		}
 		e.WriteRefusal, e.Yields = req.WriteRefusal, req.Writes()
@@ -191,7 +194,7 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		for i := range replies {
 			done.bytes += replies[i].Bytes()
 		}
-		size += max(done.bytes, req.bytes())
+		size += max(done.bytes, req.Bytes())
 		if requests, err = w.serveWaiting(append(requests, done), index); err != nil {
 			return nil, 0, nil, err
 		}

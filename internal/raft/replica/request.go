@@ -87,8 +87,8 @@ func (r *Request) Searches() bool {
 	return len(r.Operations) > 0 && internode.IsSearch(&r.Operations[0])
 }
 
-// bytes returns the size of all operations.
-func (r *Request) bytes() int {
+// Bytes returns the size of all operations.
+func (r *Request) Bytes() int {
 	n := 0
 	for i := range r.Operations {
 		n += r.Operations[i].Bytes()

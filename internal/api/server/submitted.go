@@ -1,0 +1,101 @@
+package server
+
+import (
+	"github.com/katakv/katakv/internal/base/panics"
+)
+
+// A batch with writes waits for the disk, but its connection's goroutine does not: it submits the batch and goes back
+// to waiting for input. One goroutine of the node then calls replySubmitted for all connections of a log entry.
+//
+// From the submission until its token is received, the connection's state belongs to that call. The goroutine only
+// reads the socket into the parser, which replySubmitted does not use.
+
+// submitted is a connection's batch that runs without its goroutine.
+type submitted struct {
+	// batch is nil if there is none. Only the connection's goroutine changes it.
+	batch *workspace
+	// ended receives one token for each submission.
+	ended chan struct{}
+	// reply is replySubmitted as a function value, so that a submission allocates none.
+	reply func()
+}
+
+// trySubmit starts a batch with writes. It returns false if the batch must be executed by the connection's goroutine.
+func (c *conn) trySubmit(w *workspace) bool {
+	// A connection that holds a large buffer leaves the receive callback to account for it.
+	if w.publishes || c.holdsInput() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
+		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isSpreadTransaction(&w.calls[0].Operation) {
+		return false
+	}
+	batch := c.nextBatch(w.calls, w.callOptions, w.topology)
+	if len(batch.Calls) < len(w.calls) {
+		return false
+	}
+	batch.Order, batch.TornReads = c.order(w.topology), &c.tornReads
+	s := &c.submitted
+	if s.reply == nil {
+		s.ended, s.reply = make(chan struct{}, 1), c.replySubmitted
+	}
+	c.answering.Store(true) // before the check, as in awaitResume
+	s.batch = w
+	if c.server.suspended.Load() != nil || !c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply) {
+		s.batch = nil
+		c.answering.Store(false)
+		return false
+	}
+	return true
+}
+
+// replySubmitted sends the replies of the submitted batch if that takes no waiting. Otherwise it leaves them to the
+// connection's goroutine in pendingBatch.
+func (c *conn) replySubmitted() {
+	s := &c.submitted
+	defer func() { s.ended <- struct{}{} }()
+	defer panics.Recover("Redis connection", func() {
+		c.closing = true
+		c.net.wake()
+	})
+	w := s.batch
+	if c.server.clustered() {
+		c.redirected.note(w.calls, w.callOptions, w.topology)
+	}
+	c.noteFailures(w.calls, w.topology)
+	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
+	c.countBatch(w)
+	w.executed = true
+	if c.interruptedUntil.IsZero() && !c.dismissed() && c.sendNow(w) {
+		w.release()
+		c.answering.Store(false)
+		return
+	}
+	w.endReason = nil // more commands may have arrived meanwhile: answer must look for them
+	c.pendingBatch = w
+	c.net.wake()
+}
+
+// awaitSubmitted waits until the connection's state belongs to its goroutine again.
+func (c *conn) awaitSubmitted() {
+	if c.submitted.batch != nil {
+		<-c.submitted.ended
+		c.endSubmitted()
+	}
+}
+
+// pollSubmitted is awaitSubmitted without waiting. It returns false if the batch still runs.
+func (c *conn) pollSubmitted() bool {
+	if c.submitted.batch == nil {
+		return true
+	}
+	select {
+	case <-c.submitted.ended:
+		c.endSubmitted()
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *conn) endSubmitted() {
+	c.submitted.batch = nil
+	c.hasReadDeadline = c.hasReadDeadline || c.pendingBatch != nil // wake has set one
+}

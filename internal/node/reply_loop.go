@@ -1,0 +1,86 @@
+package node
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"github.com/katakv/katakv/internal/base/clock"
+)
+
+const (
+	// cpusPerReplyLoop leaves the other CPUs to the cores, and to the connections that read and parse.
+	cpusPerReplyLoop = 2
+	// replyRun is how many consecutive submissions use the same loop. The replies of a log entry then wake few
+	// goroutines, and those of many clients still spread over all loops.
+	replyRun = 16
+)
+
+// replyLoops are the goroutines that deliver the replies to submissions.
+type replyLoops struct {
+	loops []*replyLoop
+	count atomic.Uint32
+}
+
+// start starts the loops. They run until stop is called.
+func (l *replyLoops) start() {
+	for range max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1) {
+		loop := &replyLoop{wake: make(chan struct{}, 1)}
+		l.loops = append(l.loops, loop)
+		go loop.run()
+	}
+}
+
+// next returns the loop for a new submission.
+func (l *replyLoops) next() *replyLoop { return l.loops[int(l.count.Add(1)/replyRun)%len(l.loops)] }
+
+// stop ends the loops once they have delivered what is queued.
+func (l *replyLoops) stop() {
+	for _, loop := range l.loops {
+		loop.mu.Lock()
+		loop.mu.stopped = true
+		loop.mu.Unlock()
+		notify(loop.wake)
+	}
+}
+
+// replyLoop takes answered submissions from the cores, which must not spend their time on clients' sockets.
+type replyLoop struct {
+	wake chan struct{} // holds a token when the queue may be non-empty
+
+	mu struct {
+		sync.Mutex
+		answered []*submission
+		stopped  bool
+	}
+}
+
+// put queues a submission that the router has answered. It does not block.
+func (l *replyLoop) put(s *submission) {
+	l.mu.Lock()
+	stopped, first := l.mu.stopped, len(l.mu.answered) == 0
+	if !stopped {
+		l.mu.answered = append(l.mu.answered, s)
+	}
+	l.mu.Unlock()
+	if stopped { // like a caller of Run, it gets its answer even while the node stops
+		go s.finish(clock.Monotonic())
+	} else if first {
+		notify(l.wake)
+	}
+}
+
+func (l *replyLoop) run() {
+	var answered []*submission
+	for stopped := false; !stopped; {
+		<-l.wake
+		l.mu.Lock()
+		answered, l.mu.answered, stopped = l.mu.answered, answered[:0], l.mu.stopped
+		l.mu.Unlock()
+		now := clock.Monotonic()
+		for _, s := range answered {
+			s.finish(now)
+		}
+		clear(answered)
+	}
+}
