@@ -85,7 +85,8 @@ func (t *Topology) ShardAt(slot katakv.Slot) (*placement.Shard, katakv.NodeID) {
 // shardOfKeys returns the shard that owns all keys of an operation; nil: they belong to several.
 func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
 	shard, _ := t.ShardAt(op.Slot())
-	if op.AnySlot { // the shard refuses it as a whole if it lacks one of the other keys
+	// With AnySlot, the shard refuses the operation as a whole if it lacks one of the other keys.
+	if op.AnySlot || shard.Slots.Len() == katakv.SlotCount {
 		return shard
 	}
 	keys := op.NumKeys()

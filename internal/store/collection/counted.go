@@ -41,6 +41,16 @@ type Counted struct {
 	endKnown, repeated bool
 	// Ends is nil if the caller does not know them.
 	Ends ends
+
+	// name is the buffer for names that are needed during one call of the store. values is memory for the values of
+	// nodes and the keys of path, and is only appended to.
+	name, values []byte
+	// inline is the first memory of path, name and values: enough for a command that changes one short element.
+	inline struct {
+		path   [2]node
+		name   [48]byte
+		values [48]byte
+	}
 }
 
 // ends tells between which keys all elements lie.
@@ -58,6 +68,8 @@ const (
 	MaxNodeWeight = 256
 	// weightBytes is how many bytes weigh as much as another element, because a visit reads long elements whole.
 	weightBytes = 256
+	// maxValuesBytes is how much of Counted.values is allocated at a time, at most.
+	maxValuesBytes = 1 << 10
 )
 
 // node is a node of one level, or an element as a child of a node.
@@ -70,6 +82,7 @@ type node struct {
 // bytes after it. state is what AppendState returned after the last change; nil if there are no elements.
 func NewCounted(store Store, first byte, state []byte) *Counted {
 	c := &Counted{store: store, firstByte: first, maxWeight: MaxNodeWeight}
+	c.path, c.name, c.values = c.inline.path[:0], c.inline.name[:0], c.inline.values[:0]
 	if state == nil {
 		return c
 	}
@@ -94,7 +107,26 @@ func (c *Counted) AppendState(dst []byte) []byte {
 }
 
 // Get returns the value of an element, if it exists.
-func (c *Counted) Get(key []byte) (value []byte, found bool) { return c.store.Part(c.partName(0, key)) }
+func (c *Counted) Get(key []byte) (value []byte, found bool) {
+	return c.store.Part(c.briefName(0, key))
+}
+
+// briefName is partName in memory that the next call overwrites. The bounds of a scan need partName, because its visitor
+// may use the sequence.
+func (c *Counted) briefName(level int, key []byte) []byte {
+	c.name = append(append(c.name[:0], c.firstByte+byte(level)), key...)
+	return c.name
+}
+
+// keep returns a copy of a few bytes, which nothing overwrites.
+func (c *Counted) keep(data []byte) []byte {
+	if cap(c.values)-len(c.values) < len(data) {
+		c.values = make([]byte, 0, max(len(data), min(4*cap(c.values), maxValuesBytes)))
+	}
+	from := len(c.values)
+	c.values = append(c.values, data...)
+	return c.values[from:len(c.values):len(c.values)]
+}
 
 // partName returns the name of a part.
 func (c *Counted) partName(level int, key []byte) []byte {

@@ -9,7 +9,7 @@ import (
 // Insert adds an element, whose key must not exist.
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
-	c.store.SetPart(c.partName(0, key), value)
+	c.store.SetPart(c.briefName(0, key), value)
 	child, weight, divided := key, weightOf(key, value), false
 	for i := range c.path {
 		n := &c.path[i]
@@ -36,7 +36,7 @@ func (c *Counted) Insert(key, value []byte) {
 
 // Replace changes the value of an existing element from old to value.
 func (c *Counted) Replace(key, old, value []byte) {
-	c.store.SetPart(c.partName(0, key), value)
+	c.store.SetPart(c.briefName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
 	switch {
 	case growth == 0:
@@ -51,7 +51,7 @@ func (c *Counted) Replace(key, old, value []byte) {
 
 // Remove removes an existing element, which has the given value.
 func (c *Counted) Remove(key, value []byte) {
-	c.store.DeletePart(c.partName(0, key))
+	c.store.DeletePart(c.briefName(0, key))
 	if c.levels == 0 {
 		c.weight -= weightOf(key, value)
 		return
@@ -103,28 +103,30 @@ func (c *Counted) searchPath(key []byte) {
 	known := len(c.path) == c.levels
 	c.repeated, c.endKnown = false, false
 	c.path = slices.Grow(c.path[:0], c.levels)[:c.levels]
-	after := Successor(key)
+	c.name = append(c.briefName(0, key), 0) // the successor of key
 	for i := range c.path {
-		n := &c.path[i]
-		before := n.from
-		*n = node{}
-		found := false
-		c.descend(i+1, nil, after, func(name, value []byte) bool {
-			c.repeated = c.repeated || i == 0 && known && bytes.Equal(name, before)
-			found, *n = true, c.readNode(value)
-			n.from = append(before[:0], name...)
-			return false
-		})
+		c.name[0] = c.firstByte + byte(i+1)
+		name, value, found := c.store.Last(c.name[:1], c.name)
 		if !found {
+			c.path[i] = node{}
 			c.ReportMissing()
+			continue
 		}
+		from := c.path[i].from
+		if same := known && bytes.Equal(name[1:], from); !same {
+			from = c.keep(name[1:])
+		} else if i == 0 {
+			c.repeated = true
+		}
+		c.path[i] = c.readNode(value)
+		c.path[i].from = from
 	}
 }
 
 func (c *Counted) setNode(level int, n *node) {
-	value := make([]byte, 0, 2*binary.MaxVarintLen32)
-	value = binary.AppendUvarint(binary.AppendUvarint(value, uint64(n.weight)), uint64(n.elements))
-	c.store.SetPart(c.partName(level, n.from), value)
+	var buffer [2 * binary.MaxVarintLen64]byte
+	value := binary.AppendUvarint(binary.AppendUvarint(buffer[:0], uint64(n.weight)), uint64(n.elements))
+	c.store.SetPart(c.briefName(level, n.from), c.keep(value))
 }
 
 // removeEmptyNodes removes the nodes of the path that have become empty, up to a level. The first child of a node has

@@ -29,6 +29,9 @@ type Store interface {
 	// not write to the Store.
 	Ascend(from, to []byte, visit func(name, value []byte) bool)
 	Descend(from, to []byte, visit func(name, value []byte) bool)
+	// Last returns the first part that Descend would visit, usually without an allocation. name and value are valid until
+	// the next call of the Store.
+	Last(from, to []byte) (name, value []byte, found bool)
 	// Names is Ascend without the values, which do not count as read: a command may pass over many large parts.
 	Names(from, to []byte, visit func(name []byte) bool)
 	// Kept returns what the group's Pack made of its parts, or nil if the Store does not keep that. The result stays
@@ -49,6 +52,20 @@ type Store interface {
 	// Damaged reports stored data that this package cannot have written. The command is refused, as when it reads too
 	// much.
 	Damaged(what string)
+}
+
+// LastByDescend implements [Store.Last] with [Store.Descend].
+func LastByDescend(s Store, from, to []byte) (name, value []byte, found bool) {
+	var last Batch
+	s.Descend(from, to, func(name, value []byte) bool {
+		last.Add(name, value)
+		return false
+	})
+	if last.Len() == 0 {
+		return nil, nil, false
+	}
+	name, value = last.At(0)
+	return name, value, true
 }
 
 // HeadOf returns the head. Every collection that has elements has one.

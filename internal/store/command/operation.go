@@ -181,9 +181,17 @@ func (op *Operation) Slot() katakv.Slot {
 
 // OneSlot reports whether all keys are in one slot.
 func (op *Operation) OneSlot() bool {
-	n := op.NumKeys()
+	if op.Spec.onlyKey > 0 {
+		return true
+	}
+	p := op.Spec.keyPositions(op.Args)
+	n := p.count()
+	if n < 2 {
+		return true
+	}
+	first := slot.In(op.DB, op.Args[p.at(0)])
 	for i := 1; i < n; i++ {
-		if op.KeySlot(i) != op.KeySlot(0) {
+		if slot.In(op.DB, op.Args[p.at(i)]) != first {
 			return false
 		}
 	}

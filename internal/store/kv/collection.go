@@ -275,6 +275,26 @@ func (c *elements) Descend(from, to []byte, visit func(name, value []byte) bool)
 	c.walk(from, to, true, c.counted(visit))
 }
 
+// Last implements [collection.Store].
+func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
+	if r := c.load(); c.mayScan(r) {
+		if name, value, found = c.cache().Last(r.ValueID(c.tx.database, c.slot), from, to); found {
+			return name, value, c.tx.meter.mayReadMore(len(name) + len(value))
+		}
+	}
+	return collection.LastByDescend(c, from, to)
+}
+
+// mayScan must be called before the parts of a record are scanned. It returns false if there is nothing to visit.
+func (c *elements) mayScan(r *layout.Record) bool {
+	if r.Written == 0 || c.tx.refusal != nil {
+		return false
+	}
+	// After any look-up the draft merges the writes of each part, so an entry has each node of a tree only once.
+	c.tx.view.drafted([]byte{layout.PrefixPart})
+	return true
+}
+
 // counted returns visit with a check that the command may read so much.
 func (c *elements) counted(visit func(name, value []byte) bool) func(name, value []byte) bool {
 	return func(name, value []byte) bool {
@@ -285,11 +305,9 @@ func (c *elements) counted(visit func(name, value []byte) bool) func(name, value
 // walk visits the parts between two names, including writes that are not applied yet.
 func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byte) bool) {
 	t, r := c.tx, c.load()
-	if r.Written == 0 || t.refusal != nil {
+	if !c.mayScan(r) {
 		return
 	}
-	// After any look-up the draft merges the writes of each part, so an entry has each node of a tree only once.
-	t.view.drafted([]byte{layout.PrefixPart})
 	// A list bounds its scans of elements by its ends. Beyond them lie deleted ones, which the engine skips slowly.
 	scan := partcache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
 	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")

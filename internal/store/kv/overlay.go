@@ -4,6 +4,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
@@ -24,7 +25,7 @@ type overlay struct {
 // pendings maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
 // entries are applied before anybody looks for a key.
 type pendings struct {
-	byKey map[string]pending
+	byKey keytable.Table[pending]
 	upTo  int
 }
 
@@ -95,18 +96,15 @@ func (o *overlay) find(key []byte) (pending, bool) {
 		return pending{}, false
 	}
 	x := o.effectsOn(key)
-	if x.byKey == nil {
-		x.byKey = make(map[string]pending)
-	}
 	for ; x.upTo < len(o.layers); x.upTo++ {
 		l := &o.layers[x.upTo]
 		l.each(func(kind layout.Effect, key, value []byte) {
 			if o.effectsOn(key) == x {
-				x.byKey[string(key)] = pending{index: l.index, present: kind == layout.EffectPut, value: value}
+				x.byKey.Add(key, pending{index: l.index, present: kind == layout.EffectPut, value: value})
 			}
 		})
 	}
-	p, ok := x.byKey[string(key)]
+	p, ok := x.byKey.Get(key)
 	for _, c := range o.cleared {
 		if c.index > p.index && within(c.spans, key) { // an entry's own writes follow its range deletions
 			p, ok = pending{index: c.index}, true
@@ -139,13 +137,6 @@ func (o *overlay) drop(index katakv.Index) {
 	for n < len(o.layers) && o.layers[n].index <= index {
 		l := &o.layers[n]
 		o.bytes -= len(l.effects) + l.hidden
-		if n < max(o.parts.upTo, o.others.upTo) {
-			l.each(func(_ layout.Effect, key, _ []byte) {
-				if x := o.effectsOn(key); x.byKey[string(key)].index == l.index {
-					delete(x.byKey, string(key))
-				}
-			})
-		}
 		if n < o.inOrder {
 			o.forget(l)
 		}
@@ -154,6 +145,9 @@ func (o *overlay) drop(index katakv.Index) {
 	if n == 0 {
 		return
 	}
+	applied := func(p pending) bool { return p.index <= index }
+	o.parts.byKey.DropWhile(applied)
+	o.others.byKey.DropWhile(applied)
 	rest := copy(o.layers, o.layers[n:])
 	clear(o.layers[rest:])
 	o.layers, o.inOrder = o.layers[:rest], max(o.inOrder-n, 0)

@@ -7,6 +7,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
@@ -61,12 +62,12 @@ type writes struct {
 
 // index maps keys to the positions of their writes, for the first upTo writes. It is empty until the first look-up.
 type index struct {
-	byKey map[string]int
+	byKey keytable.Table[int]
 	upTo  int
 }
 
 func (x *index) clear() {
-	clear(x.byKey)
+	x.byKey.Clear()
 	x.upTo = 0
 }
 
@@ -299,16 +300,12 @@ func (w *writes) indexOf(key []byte) *index {
 // find returns the position of the last write of a key.
 func (w *writes) find(key []byte) (int, bool) {
 	x := w.indexOf(key)
-	if x.byKey == nil {
-		x.byKey = make(map[string]int)
-	}
 	for ; x.upTo < len(w.list); x.upTo++ {
 		if next := &w.list[x.upTo]; w.indexOf(next.Key) == x && next.Effect != layout.EffectDeleteRange {
-			x.byKey[string(next.Key)] = x.upTo
+			x.byKey.Add(next.Key, x.upTo)
 		}
 	}
-	at, ok := x.byKey[string(key)]
-	return at, ok
+	return x.byKey.Get(key)
 }
 
 // appendTo appends the encoded effects.

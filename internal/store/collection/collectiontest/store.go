@@ -162,6 +162,11 @@ func (s *Store) Descend(from, to []byte, visit func(name, value []byte) bool) {
 	s.parts.DescendLessOrEqual(part{name: to}, down)
 }
 
+// Last implements [collection.Store].
+func (s *Store) Last(from, to []byte) (name, value []byte, found bool) {
+	return collection.LastByDescend(s, from, to)
+}
+
 // SetPart implements [collection.Store].
 func (s *Store) SetPart(name, value []byte) {
 	s.use(name)

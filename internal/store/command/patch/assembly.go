@@ -108,6 +108,11 @@ func (s *assembled) Descend(from, to []byte, visit func(name, value []byte) bool
 	}
 }
 
+// Last implements [collection.Store].
+func (s *assembled) Last(from, to []byte) (name, value []byte, found bool) {
+	return collection.LastByDescend(s, from, to)
+}
+
 // Names implements [collection.Store].
 func (s *assembled) Names(from, to []byte, visit func(name []byte) bool) {
 	s.Ascend(from, to, func(name, _ []byte) bool { return visit(name) })

@@ -40,6 +40,8 @@ const (
 	listParts  = 1
 	// listFirstPart is the first byte of part names.
 	listFirstPart = 0
+	// usualHeadBytes is enough for the head of a list with parts, unless elements were inserted in its middle.
+	usualHeadBytes = 32
 
 	// maxPackedElements and maxPackedListBytes bound a packed list. Each push to one logs all elements, where a push to
 	// a list with parts logs some 50 bytes besides the element. But parts must be read with an iterator, and each part
@@ -89,7 +91,8 @@ func (l *List) Save() {
 		return
 	}
 	if l.parts != nil {
-		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append([]byte{listParts}))))
+		head := append(make([]byte, 0, usualHeadBytes), listParts)
+		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append(head))))
 		return
 	}
 	head := append(make([]byte, 0, 1+l.packedBytes()+8), listPacked) // a few lengths may take two bytes

@@ -51,6 +51,8 @@ const (
 	flagStale      = 4
 
 	scoreBytes = 8
+	// usualHeadBytes is enough for the head of a set with parts.
+	usualHeadBytes = 16
 
 	// maxPackedScores and maxPackedScoreBytes bound a packed set: each change logs all of it. A change of a set with
 	// parts logs some hundred bytes, but takes five times as many reads and writes of the engine.
@@ -206,7 +208,7 @@ func (s *SortedSet) Save() {
 		flags |= flagSkiplist
 	}
 	if s.parts != nil {
-		head := []byte{flags | flagSortedPart}
+		head := append(make([]byte, 0, usualHeadBytes), flags|flagSortedPart)
 		if s.sweep(); s.stale.any() {
 			head[0] |= flagStale
 			head = s.stale.append(head)

@@ -62,9 +62,14 @@ func (s *SortedSet) isStale(e Scored) bool {
 func (s *SortedSet) sweep() {
 	m := &s.stale
 	steps := min(sweptPerChange*m.changes, m.changes+maxExtraSwept)
-	if m.changes = 0; !m.any() || steps == 0 {
-		return
+	if m.changes = 0; m.any() && steps > 0 {
+		s.sweepSteps(steps)
 	}
+}
+
+// sweepSteps is apart from sweep because its variables escape to the heap, also if it returns at once.
+func (s *SortedSet) sweepSteps(steps int) {
+	m := &s.stale
 	var stale [][]byte
 	end, last := min(m.next+m.left, collection.Hashes), uint32(0)
 	s.store.Skim(func() {

@@ -80,19 +80,61 @@ func (r record) slot() uint8 { return uint8(r.order >> 56) }
 // visitSorted visits records in order, given those of bySlot. It orders them roughly without reading their cells, and
 // then a few at a time, which it prefetches.
 func visitSorted(records []record, visit func(record) bool) {
-	sortRuns(records, func(a, b record) bool { return a.slot() == b.slot() },
-		func(a, b record) int { return cmp.Compare(a.order, b.order) })
+	sortRuns(records, func(a, b record) bool { return a.slot() == b.slot() }, compareOrders)
 	for len(records) > 0 {
 		n := min(prefetch.Group, len(records))
 		for n < len(records) && records[n].order == records[n-1].order {
 			n++
 		}
-		prefetchRecords(records[:n])
-		sortRuns(records[:n], func(a, b record) bool { return a.order == b.order }, compare)
+		prefetchRecords(records[:min(n, prefetch.Group)])
+		sortTies(records[:n], orderEnd)
 		for _, r := range records[:n] {
 			visit(r)
 		}
 		records = records[n:]
+	}
+}
+
+const (
+	// orderEnd is the offset of the first byte of a key that is not in record.order.
+	orderEnd = 2 + orderBytes
+	// Beyond maxOrderOffset, or for fewer than minReordered records, comparing whole keys is faster than another order.
+	maxOrderOffset, minReordered = 64, 8
+)
+
+// sortRecords sorts the records of a partition by their keys.
+func sortRecords(records []record) {
+	slices.SortFunc(records, compareOrders)
+	sortTies(records, orderEnd)
+}
+
+func compareOrders(a, b record) int { return cmp.Compare(a.order, b.order) }
+
+// sortTies finishes the sorting of records that are sorted by their orders, which end at an offset of the keys. The
+// elements of a collection all have the same order at first. Comparing their keys would miss the CPU's cache in each
+// step, so they get the next eight bytes as their order for a while.
+func sortTies(records []record, offset int) {
+	for len(records) > 0 {
+		order, n := records[0].order, 1
+		for n < len(records) && records[n].order == order {
+			n++
+		}
+		ties := records[:n]
+		if records = records[n:]; n < minReordered || offset > maxOrderOffset {
+			slices.SortFunc(ties, compare)
+			continue
+		}
+		for group := range slices.Chunk(ties, prefetch.Group) {
+			prefetchRecords(group)
+			for i := range group {
+				group[i].order = orderAt(group[i].key(), offset)
+			}
+		}
+		slices.SortFunc(ties, compareOrders)
+		sortTies(ties, offset+orderBytes)
+		for i := range ties {
+			ties[i].order = order
+		}
 	}
 }
 

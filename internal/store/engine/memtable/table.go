@@ -66,12 +66,16 @@ func searchRecord(key []byte) record {
 }
 
 // orderOf returns the eight bytes behind the first two, which choose the partition, as a number.
-func orderOf(key []byte) uint64 {
-	const from = 2
-	if len(key) >= from+8 {
+func orderOf(key []byte) uint64 { return orderAt(key, orderEnd-orderBytes) }
+
+const orderBytes = 8
+
+// orderAt returns the bytes of a key from an offset on as a number. Missing ones count as zeros.
+func orderAt(key []byte, from int) uint64 {
+	if len(key) >= from+orderBytes {
 		return binary.BigEndian.Uint64(key[from:])
 	}
-	var rest [8]byte
+	var rest [orderBytes]byte
 	if len(key) > from {
 		copy(rest[:], key[from:])
 	}
@@ -217,7 +221,7 @@ func (p *partition) insert(hash uint32, c *cell) {
 
 // sortedTree inserts the unsorted records into the tree and returns it. The caller holds the lock for writing.
 func (p *partition) sortedTree() *tree {
-	slices.SortFunc(p.unsorted, compare)
+	sortRecords(p.unsorted)
 	for _, r := range p.unsorted {
 		p.tree.ReplaceOrInsert(r)
 	}

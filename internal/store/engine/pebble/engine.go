@@ -97,6 +97,10 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 		return result(bytes.Clone(value), state)
 	}
 	e.writer.pace.usage.fileReads.Add(1)
+	// A key that may exist is left to Pebble, whose cache of blocks also serves the neighboring elements.
+	if e.tables.Lacks(key) {
+		return nil, engine.ErrNotFound
+	}
 	return get(e.db, key)
 }
 

@@ -31,11 +31,11 @@ func (c *Cache) Clear() {
 	}
 }
 
-func (c *Cache) pagesOf(of layout.ValueID) []*page {
+func (c *Cache) pagesOf(of layout.ValueID) []pageRef {
 	if c == nil {
 		return nil
 	}
-	return c.pool.pages[collectionID{c.generation, of}]
+	return c.pool.pagesOf(collectionID{c.generation, of})
 }
 
 // Get returns a copy of a part's value. known reports whether the cache can tell if the part exists.
@@ -49,6 +49,23 @@ func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known 
 		_, value = p.part(i)
 	}
 	return slices.Clone(value), found, true
+}
+
+// Last returns the last part whose name lies in [from, to), valid until the next call. It returns false if that is not
+// in the page below to: the caller must scan then.
+func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, found bool) {
+	_, p := locate(c.pagesOf(of), to, true)
+	if p == nil {
+		return nil, nil, false
+	}
+	i, _ := p.search(to)
+	if i == 0 {
+		return nil, nil, false
+	}
+	c.pool.recent.MoveToFront(p.use)
+	c.credit = min(c.credit+hitCredit, maxCredit)
+	name, value = p.part(i - 1)
+	return name, value, !less(name, from)
 }
 
 // Write must be called with each write. A deleted range of parts must lie within one collection.
@@ -75,7 +92,7 @@ func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
 	of, name := layout.SplitPartKey(w.Key)
 	pages := c.pagesOf(of)
 	for ; w.Effect == layout.EffectDeleteRange && len(pages) > 0; pages = c.pagesOf(of) {
-		c.pool.remove(pages[len(pages)-1])
+		c.pool.remove(pages[len(pages)-1].page)
 	}
 	i, p = locate(pages, name, false)
 	return i, p, name
@@ -95,6 +112,7 @@ func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 	default:
 		if p.set(name, value); len(p.cells) > maxPageParts || p.live > maxPageBytes {
 			upper := p.split()
+			m.pagesOf(p.of)[i].toOrder = orderOf(p.to)
 			upper.use = m.recent.InsertAfter(upper, p.use)
 			m.add(i+1, upper)
 		}

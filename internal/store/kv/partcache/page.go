@@ -2,9 +2,10 @@ package partcache
 
 import (
 	"bytes"
+	"cmp"
 	"container/list"
+	"encoding/binary"
 	"slices"
-	"sort"
 )
 
 const (
@@ -13,7 +14,7 @@ const (
 	// A page is split beyond maxPageParts or maxPageBytes, which bound what one write moves.
 	maxPageParts, maxPageBytes = 256, 32 << 10
 	// pageOverhead covers a page's struct and its places in the pool. cellBytes is the size of a cell.
-	pageOverhead, cellBytes = 384, 8
+	pageOverhead, cellBytes = 384, 16
 )
 
 // page holds all parts of a collection whose names lie in [from, to). The parts have no pointers of their own for the
@@ -31,6 +32,7 @@ type page struct {
 
 // cell locates a name, and the value that follows it, in a page's data.
 type cell struct {
+	order                 uint64 // of the name
 	at                    uint32
 	nameBytes, valueBytes uint16
 }
@@ -42,12 +44,34 @@ func (p *page) part(i int) (name, value []byte) {
 	return p.data[c.at:middle:middle], p.data[middle:end:end]
 }
 
+// orderOf returns the first eight bytes of a name as a number. Names with different numbers sort like these, so most
+// steps of a search read no names, each of which would miss the CPU's cache.
+func orderOf(name []byte) uint64 {
+	var first [8]byte
+	copy(first[:], name)
+	return binary.BigEndian.Uint64(first[:])
+}
+
 // search returns how many parts have smaller names, and whether the next one has this name.
 func (p *page) search(name []byte) (i int, found bool) {
-	return sort.Find(len(p.cells), func(i int) int {
-		other, _ := p.part(i)
-		return bytes.Compare(name, other)
-	})
+	order, high := orderOf(name), len(p.cells)
+	for i < high {
+		middle := (i + high) / 2
+		sign := cmp.Compare(p.cells[middle].order, order)
+		if sign == 0 {
+			other, _ := p.part(middle)
+			sign = bytes.Compare(other, name)
+		}
+		switch {
+		case sign < 0:
+			i = middle + 1
+		case sign > 0:
+			high = middle
+		default:
+			return middle, true
+		}
+	}
+	return i, false
 }
 
 func (p *page) set(name, value []byte) {
@@ -67,7 +91,7 @@ func (p *page) insert(i int, name, value []byte) {
 	if len(p.data)+size > cap(p.data) {
 		p.compact(size + p.live/2)
 	}
-	p.cells = slices.Insert(p.cells, i, cell{uint32(len(p.data)), uint16(len(name)), uint16(len(value))})
+	p.cells = slices.Insert(p.cells, i, cell{orderOf(name), uint32(len(p.data)), uint16(len(name)), uint16(len(value))})
 	p.data, p.live = append(append(p.data, name...), value...), p.live+size
 }
 

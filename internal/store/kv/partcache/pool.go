@@ -14,10 +14,36 @@ import (
 type Pool struct {
 	maxBytes, bytes int
 	// pages are sorted and disjoint. An empty page adjoins no other one, so a scan never passes a series of them.
-	pages       map[collectionID][]*page
+	pages       map[collectionID][]pageRef
 	recent      list.List // of all pages, the most recently scanned first
 	generations uint64
 	scratch     page // buffers for loads
+	// last repeats an entry of pages, or the lack of one: a command asks for the same collection many times.
+	last struct {
+		of    collectionID
+		pages []pageRef
+	}
+}
+
+// pageRef is a page in the list of its collection.
+type pageRef struct {
+	*page
+	toOrder uint64 // orderOf(page.to)
+}
+
+func (m *Pool) pagesOf(of collectionID) []pageRef {
+	if m.last.of != of {
+		m.last.of, m.last.pages = of, m.pages[of]
+	}
+	return m.last.pages
+}
+
+func (m *Pool) setPages(of collectionID, pages []pageRef) {
+	if m.last.of, m.last.pages = of, pages; len(pages) == 0 {
+		delete(m.pages, of)
+	} else {
+		m.pages[of] = pages
+	}
 }
 
 // collectionID names a collection in one generation of one cache.
@@ -32,57 +58,57 @@ const MaxBytes = 64 << 20
 
 // NewPool returns a pool of a size, or of MaxBytes if that is less.
 func NewPool(maxBytes int) *Pool {
-	return &Pool{maxBytes: min(maxBytes, MaxBytes), pages: make(map[collectionID][]*page)}
+	return &Pool{maxBytes: min(maxBytes, MaxBytes), pages: make(map[collectionID][]pageRef)}
 }
 
 // locate returns the page that covers a name, or the names just below it if below is set. If there is none, p is nil
 // and i is where it belongs.
-func locate(pages []*page, name []byte, below bool) (i int, p *page) {
+func locate(pages []pageRef, name []byte, below bool) (i int, p *page) {
 	beyond := 1
 	if below {
 		beyond = 0
 	}
-	i = sort.Search(len(pages), func(i int) bool { return bytes.Compare(pages[i].to, name) >= beyond })
+	order := orderOf(name)
+	i = sort.Search(len(pages), func(i int) bool {
+		p := &pages[i]
+		return p.toOrder > order || p.toOrder == order && bytes.Compare(p.to, name) >= beyond
+	})
 	if i == len(pages) || bytes.Compare(pages[i].from, name) >= beyond {
 		return i, nil
 	}
-	return i, pages[i]
+	return i, pages[i].page
 }
 
 // add inserts a page, which is already in recent, at an index of its collection.
 func (m *Pool) add(i int, p *page) {
-	m.pages[p.of] = slices.Insert(m.pages[p.of], i, p)
+	m.setPages(p.of, slices.Insert(m.pagesOf(p.of), i, pageRef{p, orderOf(p.to)}))
 	m.charge(p)
 }
 
 func (m *Pool) remove(p *page) {
-	pages := m.pages[p.of]
+	pages := m.pagesOf(p.of)
 	i, _ := locate(pages, p.from, false)
-	switch pages = slices.Delete(pages, i, i+1); {
-	case len(pages) == 0:
-		delete(m.pages, p.of)
-	case len(pages) < cap(pages)/4: // spare capacity is not charged
-		m.pages[p.of] = slices.Clone(pages)
-	default:
-		m.pages[p.of] = pages
+	if pages = slices.Delete(pages, i, i+1); len(pages) < cap(pages)/4 { // spare capacity is not charged
+		pages = slices.Clone(pages)
 	}
+	m.setPages(p.of, pages)
 	m.recent.Remove(p.use)
 	m.bytes -= p.charged
 }
 
 // absorb removes the page at an index if it is empty and a neighbour can take over its range.
 func (m *Pool) absorb(of collectionID, i int) {
-	pages := m.pages[of]
+	pages := m.pagesOf(of)
 	if i < 0 || i >= len(pages) || len(pages[i].cells) > 0 {
 		return
 	}
-	if p := pages[i]; i > 0 && bytes.Equal(pages[i-1].to, p.from) {
-		lower := pages[i-1]
+	if p := pages[i].page; i > 0 && bytes.Equal(pages[i-1].to, p.from) {
 		m.remove(p)
-		lower.to = p.to
-		m.charge(lower)
+		lower := &m.pagesOf(of)[i-1]
+		lower.to, lower.toOrder = p.to, orderOf(p.to)
+		m.charge(lower.page)
 	} else if i+1 < len(pages) && bytes.Equal(pages[i+1].from, p.to) {
-		upper := pages[i+1]
+		upper := pages[i+1].page
 		m.remove(p)
 		upper.from = p.from
 		m.charge(upper)

@@ -70,5 +70,26 @@ func (l *layers) get(key []byte, r *blockReader) ([]byte, memtable.State) {
 	return nil, memtable.Deleted
 }
 
+// lacks reports whether no table can have a key.
+func (l *layers) lacks(key []byte) bool {
+	if !l.reading.TryRLock() {
+		return false
+	}
+	defer l.reading.RUnlock()
+	for _, layer := range l.newestFirst {
+		i := firstBehind(layer, key)
+		if i == len(layer) || string(key) < layer[i].start {
+			continue
+		}
+		if layer[i].table == nil {
+			return false
+		}
+		if _, mayHave := layer[i].table.blockOf(key); mayHave {
+			return false
+		}
+	}
+	return true
+}
+
 // retire waits for the lookups that are under way, and refuses later ones.
 func (l *layers) retire() { l.reading.Lock() }

@@ -84,10 +84,7 @@ func (m *Map) Close() {
 
 // Get returns the state of a key in Pebble, or Unknown. It passes a value to clone, and returns the result.
 func (m *Map) Get(key []byte, clone func([]byte) []byte) ([]byte, memtable.State) {
-	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.whole.Load() {
-		m.TablesChanged()
-	}
-	l := m.usable.Load()
+	l := m.beginLookup()
 	if l == nil {
 		return nil, memtable.Unknown
 	}
@@ -98,6 +95,20 @@ func (m *Map) Get(key []byte, clone func([]byte) []byte) ([]byte, memtable.State
 		return nil, state
 	}
 	return clone(value), state
+}
+
+// Lacks reports whether the filters and indexes prove that Pebble does not have a key. It reads no block.
+func (m *Map) Lacks(key []byte) bool {
+	l := m.beginLookup()
+	return l != nil && l.lacks(key)
+}
+
+// beginLookup counts a lookup, and returns the tables to search; nil: Pebble must be asked.
+func (m *Map) beginLookup() *layers {
+	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.whole.Load() {
+		m.TablesChanged()
+	}
+	return m.usable.Load()
 }
 
 // Change must wrap every change of Pebble's records. change returns the number of the last record that it has left in
