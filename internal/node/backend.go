@@ -140,7 +140,7 @@ func (n *Node) buildCore(
 			shards = append(shards, metas[j].Shard)
 		}
 	}
-	l := &coreLoop{inbox: newInbox(), node: n, index: i}
+	l := &coreLoop{inbox: newInbox(n.replyLoops.delivering), node: n, index: i}
 	l.logs.writers = logsOf(i, n.cfg.Cores, m.writers)
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()

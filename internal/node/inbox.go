@@ -13,20 +13,11 @@ import (
 // wait, and so the peers do. Config.InflightBytes limits the requests, and other events are few.
 const maxInboxBatches = 1024
 
-// While a core's log batch is being synced, the entry of a new write could not be written anyway. So such writes do not
-// wake the core. They wait for the end of the sync, which does, and then share one pass and one entry.
-const (
-	// maxDeferredBytes is about fifty small commands. More gain nothing from a common pass, and are better evaluated
-	// during the sync.
-	maxDeferredBytes = 8 << 10
-	// maxDeferringSync is how old a sync may be when the first write is deferred. An older one may be stalled, and some
-	// writes need no entry. Deferred writes wait for the next event of any kind, a tick at the latest.
-	maxDeferringSync = 2 * time.Millisecond
-)
-
 // inbox is the queue in front of a core loop: many producers, one consumer that takes everything at once.
 type inbox struct {
 	wake chan struct{} // holds a token when the inbox may be non-empty
+	// delivering reports whether replies are being delivered; see [commitGroup].
+	delivering func() bool
 
 	mu struct {
 		sync.Mutex
@@ -34,18 +25,13 @@ type inbox struct {
 		batches int           // Raft frames among them
 		closed  bool          // events are dropped
 		since   time.Duration // when the oldest event arrived, by clock.Boot
-		// deferredBytes is the size of the requests among the events.
-		deferredBytes int
-		// written and durable are the numbers of the core's last log batch and of its last synced one. writtenAt is when
-		// the former was handed to the log, by clock.Boot.
-		written, durable uint64
-		writtenAt        time.Duration
+		group   commitGroup
 	}
 	roomy *sync.Cond // on mu: batches is below its bound, or closed
 }
 
-func newInbox() *inbox {
-	b := &inbox{wake: make(chan struct{}, 1)}
+func newInbox(delivering func() bool) *inbox {
+	b := &inbox{wake: make(chan struct{}, 1), delivering: delivering}
 	b.roomy = sync.NewCond(&b.mu.Mutex)
 	return b
 }
@@ -59,10 +45,13 @@ func (b *inbox) Put(e machine.Event) bool {
 		}
 		b.mu.batches++
 	}
-	b.mu.durable = max(b.mu.durable, e.Durable)
+	b.mu.group.durable = max(b.mu.group.durable, e.Durable)
 	closed := b.mu.closed
 	if !closed {
 		b.stampLocked()
+		if e.Raft == nil && e.Durable == 0 { // only the progress of earlier entries may overtake deferred writes
+			b.mu.events = b.mu.group.release(b.mu.events)
+		}
 		b.mu.events = append(b.mu.events, e)
 	}
 	b.mu.Unlock()
@@ -74,23 +63,17 @@ func (b *inbox) Put(e machine.Event) bool {
 
 // putRequests adds requests in order. It returns false if the inbox is closed.
 func (b *inbox) putRequests(requests []*replica.Request) bool {
-	bytes, deferrable := 0, true
-	for _, r := range requests {
-		bytes, deferrable = bytes+r.Bytes(), deferrable && r.Writes() && !r.EndsTransactions()
-	}
+	bytes, mayWait := deferrable(requests)
 	b.mu.Lock()
-	closed := b.mu.closed
+	closed, g, due := b.mu.closed, &b.mu.group, false
 	if !closed {
-		b.stampLocked()
-		for _, r := range requests {
-			b.mu.events = append(b.mu.events, machine.Event{Request: r})
+		g.add(requests, bytes, clock.BootByNow)
+		if due = !mayWait || g.due(b.delivering(), g.since); due {
+			b.releaseLocked()
 		}
 	}
-	b.mu.deferredBytes += bytes
-	deferred := deferrable && b.mu.deferredBytes < maxDeferredBytes && b.mu.durable < b.mu.written &&
-		b.mu.since-b.mu.writtenAt < maxDeferringSync
 	b.mu.Unlock()
-	if !closed && !deferred {
+	if due {
 		b.Wake()
 	}
 	return !closed
@@ -101,7 +84,28 @@ func (b *inbox) noteWritten(seq uint64) {
 	now := clock.BootByNow()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.mu.written, b.mu.writtenAt = seq, now
+	b.mu.group.written, b.mu.group.writtenAt = seq, now
+}
+
+// releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and after
+// each delivery of replies. now is by clock.Boot.
+func (b *inbox) releaseDue(now time.Duration) {
+	b.mu.Lock()
+	due := b.mu.group.due(b.delivering(), now)
+	if due {
+		b.releaseLocked()
+	}
+	b.mu.Unlock()
+	if due {
+		b.Wake()
+	}
+}
+
+func (b *inbox) releaseLocked() {
+	if len(b.mu.events) == 0 {
+		b.mu.since = b.mu.group.since
+	}
+	b.mu.events = b.mu.group.release(b.mu.events)
 }
 
 // stampLocked records the time when the first event is added to an empty inbox.
@@ -135,7 +139,7 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	if b.mu.batches >= maxInboxBatches {
 		b.roomy.Broadcast()
 	}
-	b.mu.batches, b.mu.deferredBytes = 0, 0
+	b.mu.batches = 0
 	b.mu.Unlock()
 	return events, since
 }
@@ -147,7 +151,7 @@ func (b *inbox) close() []machine.Event {
 	defer b.mu.Unlock()
 	b.mu.closed = true
 	b.roomy.Broadcast()
-	events := b.mu.events
+	events := b.mu.group.release(b.mu.events)
 	b.mu.events = nil
 	return events
 }

@@ -71,7 +71,9 @@ func (l *coreLoop) run(stop <-chan struct{}) (err error) {
 		if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
 			return err
 		}
-		l.passes.note(1, clock.BootByNow()-began)
+		ended := clock.BootByNow()
+		l.passes.note(1, ended-began)
+		l.releaseDue(ended)
 	}
 }
 

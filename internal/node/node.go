@@ -141,8 +141,8 @@ func (n *Node) open() (err error) {
 
 // Start starts to serve peers and, once the node is part of a cluster, clients.
 func (n *Node) Start() {
+	n.replyLoops.start(n.releaseDeferredWrites)
 	n.transport.Start()
-	n.replyLoops.start()
 	n.group.Start(n.runClock)
 	n.group.Start(n.pulse)
 	n.group.Start(n.monitorLatency)

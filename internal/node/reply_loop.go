@@ -22,17 +22,20 @@ type replyLoops struct {
 	count atomic.Uint32
 }
 
-// start starts the loops. They run until stop is called.
-func (l *replyLoops) start() {
+// start starts the loops, which run until stop is called. Each calls delivered after a round of replies.
+func (l *replyLoops) start(delivered func()) {
 	for range max(runtime.GOMAXPROCS(0)/cpusPerReplyLoop, 1) {
 		loop := &replyLoop{wake: make(chan struct{}, 1)}
 		l.loops = append(l.loops, loop)
-		go loop.run()
+		go loop.run(delivered)
 	}
 }
 
 // next returns the loop for a new submission.
 func (l *replyLoops) next() *replyLoop { return l.loops[int(l.count.Add(1)/replyRun)%len(l.loops)] }
+
+// delivering reports whether the node has a single loop, which is busy. With more CPUs the cores work meanwhile.
+func (l *replyLoops) delivering() bool { return len(l.loops) == 1 && l.loops[0].busy.Load() }
 
 // stop ends the loops once they have delivered what is queued.
 func (l *replyLoops) stop() {
@@ -47,6 +50,7 @@ func (l *replyLoops) stop() {
 // replyLoop takes answered submissions from the cores, which must not spend their time on clients' sockets.
 type replyLoop struct {
 	wake chan struct{} // holds a token when the queue may be non-empty
+	busy atomic.Bool   // submissions are queued, or being delivered; changed under mu
 
 	mu struct {
 		sync.Mutex
@@ -61,6 +65,7 @@ func (l *replyLoop) put(s *submission) {
 	stopped, first := l.mu.stopped, len(l.mu.answered) == 0
 	if !stopped {
 		l.mu.answered = append(l.mu.answered, s)
+		l.busy.Store(true)
 	}
 	l.mu.Unlock()
 	if stopped { // like a caller of Run, it gets its answer even while the node stops
@@ -70,7 +75,7 @@ func (l *replyLoop) put(s *submission) {
 	}
 }
 
-func (l *replyLoop) run() {
+func (l *replyLoop) run(delivered func()) {
 	var answered []*submission
 	for stopped := false; !stopped; {
 		<-l.wake
@@ -82,5 +87,10 @@ func (l *replyLoop) run() {
 			s.finish(now)
 		}
 		clear(answered)
+		runtime.Gosched() // connections whose next commands have arrived submit them first
+		l.mu.Lock()
+		l.busy.Store(len(l.mu.answered) > 0)
+		l.mu.Unlock()
+		delivered()
 	}
 }

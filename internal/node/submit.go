@@ -101,3 +101,13 @@ func (s *submission) release() {
 	*s = submission{}
 	submissions.Put(s)
 }
+
+// releaseDeferredWrites is called after replies were delivered; see [commitGroup].
+func (n *Node) releaseDeferredWrites() {
+	if m := n.backend.Load(); m != nil {
+		now := clock.BootByNow()
+		for _, l := range m.loops {
+			l.releaseDue(now)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"time"
+
+	"github.com/katakv/katakv/internal/node/machine"
+	"github.com/katakv/katakv/internal/raft/replica"
+)
+
+const (
+	// maxGroupBytes is about fifty small commands. A larger group saves nothing more, and is better evaluated while the
+	// previous one is synced.
+	maxGroupBytes = 8 << 10
+	// maxGroupDelay bounds how long a group waits for the delivery of replies. A sync that is older defers no new group:
+	// it may be stalled, and some writes need no log entry.
+	maxGroupDelay = 2 * time.Millisecond
+)
+
+// commitGroup defers writes in front of a core, so that those of many connections share one pass, one log entry and one
+// sync. It has no timer, and a write on an idle node is never deferred. Writes wait only
+//
+//   - while the core's previous log batch is being synced, because their entry could not be written before anyway;
+//   - while replies are being delivered, because those clients are about to send their next commands.
+//
+// Both end with a call of due. If the log stalls, the next tick releases the group.
+type commitGroup struct {
+	requests []*replica.Request
+	bytes    int
+	// since is when the first request arrived, and writtenAt when the last batch went to the log, by clock.Boot.
+	since, writtenAt time.Duration
+	// written and durable are the numbers of the core's last log batch, and of its last synced one.
+	written, durable uint64
+}
+
+// deferrable reports whether requests may wait in a group. Steps of cross-shard transactions do not: they hold locks.
+func deferrable(requests []*replica.Request) (bytes int, ok bool) {
+	for _, r := range requests {
+		if !r.Writes() || r.EndsTransactions() {
+			return 0, false
+		}
+		bytes += r.Bytes()
+	}
+	return bytes, true
+}
+
+// add adds requests. now is only called for the first ones.
+func (g *commitGroup) add(requests []*replica.Request, bytes int, now func() time.Duration) {
+	if len(g.requests) == 0 {
+		g.since = now()
+	}
+	g.requests, g.bytes = append(g.requests, requests...), g.bytes+bytes
+}
+
+// due reports whether the group must go to the core.
+func (g *commitGroup) due(delivering bool, now time.Duration) bool {
+	syncing := g.durable < g.written && g.since-g.writtenAt < maxGroupDelay
+	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && (!delivering || now-g.since >= maxGroupDelay))
+}
+
+// release empties the group into a core's events.
+func (g *commitGroup) release(events []machine.Event) []machine.Event {
+	for _, r := range g.requests {
+		events = append(events, machine.Event{Request: r})
+	}
+	clear(g.requests)
+	g.requests, g.bytes = g.requests[:0], 0
+	return events
+}
