@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -18,8 +20,8 @@ type settingsFlags struct {
 
 func (f *settingsFlags) add(flags *pflag.FlagSet) {
 	s := &f.settings
-	flags.IntVar(&s.Shards, "shards", 0, "number of data shards (default 12 or four per node, whichever is more; "+
-		"on one node, one per write thread; split as nodes join)")
+	flags.Var((*shardsValue)(&s.Shards), "shards", "`number` of data shards, or auto: one, split on demand "+
+		"(default auto for one node, else 12 or four per node, whichever is more)")
 	flags.IntVar(&s.Replicas, "replicas", 0, "replication factor (default 3, or the number of nodes if fewer)")
 	flags.StringVar(&f.maxValue, "max-value-bytes", "",
 		"maximum value size, up to 64MiB (default 8MiB)")
@@ -32,6 +34,34 @@ func (f *settingsFlags) add(flags *pflag.FlagSet) {
 			"read (default lease)")
 	positive(flags, "shards", "replicas", "request-retention")
 }
+
+// shardsValue is the value of --shards: a number, or auto.
+type shardsValue int
+
+// Set implements pflag.Value.
+func (v *shardsValue) Set(text string) error {
+	if text == "auto" {
+		*v = bootstrap.AutoShards
+		return nil
+	}
+	n, err := strconv.ParseInt(text, 0, 0)
+	if err != nil {
+		return errors.New("it must be a number, or auto")
+	}
+	*v = shardsValue(max(n, 0)) // positive refuses zero
+	return nil
+}
+
+// String implements pflag.Value.
+func (v *shardsValue) String() string {
+	if *v == bootstrap.AutoShards {
+		return "auto"
+	}
+	return strconv.Itoa(int(*v))
+}
+
+// Type implements pflag.Value.
+func (*shardsValue) Type() string { return "int" }
 
 // check returns the settings, or an error if one is out of range.
 func (f *settingsFlags) check() (bootstrap.Options, error) {

@@ -80,7 +80,7 @@ shard with a bare quorum, it also waits until that replica is rebuilt.`,
 			} else {
 				page := statusPage{view: view, now: time.Now()}
 				if !wait {
-					page.keys = node.notableKeys(cmd.Context())
+					page.keys = node.notableKeys(cmd.Context(), view)
 				}
 				if !shards && isTerminal(out) {
 					page.height = terminalHeight(out)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -15,15 +16,18 @@ const (
 	notableKeysTimeout = 3 * time.Second
 	// minNotableRate, in operations per second, omits the hottest key of a nearly idle cluster.
 	minNotableRate = 100
+	// notableScripts is how many cross-shard scripts are added up. From crossShardShare of all commands on they take
+	// most of the CPU time, since each costs about four times as much as in one shard.
+	notableScripts, crossShardShare = 20, 0.2
 )
 
-// notableKeys returns lines for the hottest and the largest key that the user may see. It returns none if the request
-// fails, as it does on nodes of earlier releases.
-func (f *httpFlags) notableKeys(ctx context.Context) (text string) {
+// notableKeys returns lines for the hottest and the largest key that the user may see, and the advice of
+// crossShardAdvice. It returns none if the request fails, as it does on nodes of earlier releases.
+func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView) (text string) {
 	ctx, cancel := context.WithTimeout(ctx, min(f.timeout, notableKeysTimeout))
 	defer cancel()
 	var s activity.Summary
-	if adminapi.Fetch(ctx, f.address(), httpapi.ActivityPath+"?limit=1", &s) != nil {
+	if adminapi.Fetch(ctx, f.address(), httpapi.ActivityPath+"?limit="+strconv.Itoa(notableScripts), &s) != nil {
 		return ""
 	}
 	if len(s.HotKeys) > 0 && s.HotKeys[0].OpsPerSecond >= minNotableRate {
@@ -39,5 +43,20 @@ func (f *httpFlags) notableKeys(ctx context.Context) (text string) {
 		k := &s.BigKeys[0]
 		text += fmt.Sprintf("Largest key: %s (database %d), %s, %s\n", k.Key, k.DB, k.Type, lengthText(k))
 	}
-	return text
+	return text + crossShardAdvice(view, &s)
+}
+
+// crossShardAdvice returns a line if cross-shard scripts dominate a cluster in which every node holds all data.
+func crossShardAdvice(view *adminapi.ClusterView, s *activity.Summary) string {
+	calls := 0.0
+	for i := range s.CrossShardScripts {
+		calls += s.CrossShardScripts[i].CallsPerSecond
+	}
+	if calls < minNotableRate || calls < crossShardShare*s.OpsPerSecond ||
+		len(view.Nodes) > max(view.Settings.Replicas, view.PendingReplicas) {
+		return ""
+	}
+	return fmt.Sprintf("Cross-shard scripts: %.0f calls/s (%s). They would be several times faster with one shard, "+
+		"and every node already holds all data: see \"Return to one shard\" in docs/sizing.md\n",
+		calls, shareText(min(calls/max(s.OpsPerSecond, 1), 1)))
 }

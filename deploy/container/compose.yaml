@@ -48,7 +48,7 @@ services:
   # Makes one cluster of them the first time, and finds it there later.
   create:
     image: katakv
-    command: [cluster, create, --yes, --peers, "n1:7100,n2:7100,n3:7100"]
+    command: [cluster, create, --yes, --shards, auto, --peers, "n1:7100,n2:7100,n3:7100"]
     healthcheck: { disable: true }
     restart: on-failure
     depends_on:

@@ -144,7 +144,7 @@ func (n *Node) buildCore(
 	l.logs.writers = logsOf(i, n.cfg.Cores, m.writers)
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
-	cfg.WindowBytes = n.cfg.WindowBytes / n.cfg.Cores
+	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const partCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.PartCacheBytes = int(n.cfg.CacheBytes) / partCacheShare / n.cfg.Cores
 	cfg.Tickets, cfg.Seed = m.tickets, newSeed()

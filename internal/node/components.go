@@ -104,7 +104,7 @@ func (n *Node) wirePeers() {
 	cfg := &membership.Config{
 		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
 		Dir: n.dir, DirLock: &n.dirMu, Dial: n.cfg.Dial, Advertised: n.cfg.Advertised, Sentinel: n.cfg.Sentinel,
-		Zone: n.cfg.Zone, Version: n.cfg.Version, Join: n.cfg.Join, Formation: n.cfg.Formation, Cores: n.cfg.Cores,
+		Zone: n.cfg.Zone, Version: n.cfg.Version, Join: n.cfg.Join, Formation: n.cfg.Formation,
 	}
 	n.Directory, n.Joiner, n.admission = membership.New(n.ctx, cfg)
 	n.transport = transport.New(transport.Config{

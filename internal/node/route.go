@@ -80,7 +80,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Waits() {
 		return // waiting does not count as latency
 	}
-	n.traffic.note(batch.Calls, clock.Monotonic()-begun)
+	n.traffic.note(batch.Mode, batch.Calls, clock.Monotonic()-begun)
 }
 
 // afterReplies carries out what the replies to a client's calls mean for this node. scripted is set if the calls have
@@ -142,7 +142,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	waiters.Put(w)
 	if answered {
 		n.scripts.Observe(batch.Calls)
-		n.traffic.note(batch.Calls, clock.Wall().Sub(begun))
+		n.traffic.note(batch.Mode, batch.Calls, clock.Wall().Sub(begun))
 	}
 	return answered
 }

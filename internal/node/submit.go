@@ -92,7 +92,7 @@ func (s *submission) runRest(stage router.Batch) {
 func (s *submission) deliver(now time.Duration) {
 	n, calls, done := s.node, s.stage.Calls, s.done
 	n.afterReplies(calls, s.scripted)
-	n.traffic.note(calls, now-s.begun)
+	n.traffic.note(s.stage.Mode, calls, now-s.begun)
 	s.release()
 	done()
 }

@@ -28,7 +28,11 @@ type Latencies struct {
 }
 
 // traffic measures the operations of this node's clients, on whichever node they were executed.
-type traffic struct{ reads, writes latencies }
+type traffic struct {
+	reads, writes latencies
+	// redirected counts those of clients that follow redirects.
+	redirected atomic.Uint64
+}
 
 type latencies struct {
 	counts [latencyClasses + 1]atomic.Uint64
@@ -36,7 +40,10 @@ type latencies struct {
 }
 
 // note adds the operations of a batch. Each counts with the time of the whole batch.
-func (t *traffic) note(calls []router.Call, took time.Duration) {
+func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration) {
+	if mode == router.Redirect {
+		t.redirected.Add(uint64(len(calls)))
+	}
 	writes := 0
 	for i := range calls {
 		if calls[i].Operation.Writes() {

@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/command/txn"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
@@ -38,6 +39,8 @@ const (
 // survey measures the load and size of this node's replicas.
 type survey struct {
 	answered places[answered]
+	// multiSlot counts the writes that may have used several slots, and the steps of cross-shard transactions.
+	multiSlot atomic.Uint64
 	// counted has the last measurements of this node's replicas, or nil. own has what other nodes get of them.
 	counted atomic.Pointer[[]usage.Replica]
 	own     atomic.Pointer[wire.Measured]
@@ -107,15 +110,20 @@ func (s *survey) completed(completions []replica.Completion) {
 		if c.Err != nil {
 			continue
 		}
-		reads, writes := uint64(0), uint64(0)
+		reads, writes, multiSlot := uint64(0), uint64(0), uint64(0)
 		for j := range c.Request.Operations {
 			switch op := &c.Request.Operations[j]; {
 			case op.NamesShard(), keyspace.TakesCensus(op): // the node's own requests, not a client's
 			case op.Writes():
-				writes++
+				if writes++; op.AnySlot || txn.IsStep(op) {
+					multiSlot++
+				}
 			default:
 				reads++
 			}
+		}
+		if multiSlot > 0 {
+			s.multiSlot.Add(multiSlot)
 		}
 		at := s.answered.of(c.Request.Shard)
 		at.reads.Add(reads)
@@ -129,6 +137,7 @@ func (n *Node) measure() {
 	ticks := n.Doze.NewTicker(copyInterval)
 	defer ticks.Stop()
 	var meter usage.Meter
+	var demand demand
 	var load affinity.Meter
 	var sizes sizes
 	var now wire.Measured
@@ -139,6 +148,7 @@ func (n *Node) measure() {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
 				n.cfg.Logger.Warn("cannot measure replica sizes; retrying", "error", err)
 			} else {
+				n.limitLoadSplits(&demand, replicas)
 				n.survey.counted.Store(&replicas)
 				now.Usages = meter.Step(replicas)
 			}

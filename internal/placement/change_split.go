@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
@@ -17,7 +18,12 @@ type SplitShard struct {
 	Configured katakv.Epoch   `json:"configured,omitempty"`
 	// At is the first slot of the new shard.
 	At katakv.Slot `json:"at"`
+	// Reason says why a cluster with shards on demand is split. It needs [feature.ShardsOnDemand].
+	Reason string `json:"reason,omitempty"`
 }
+
+// maxSplitReasonBytes is enough for a short sentence. Every node holds the reason in its cluster map.
+const maxSplitReasonBytes = 100
 
 // FinishSplit records that the new shard has a leader: from now on both shards may be moved and split again.
 type FinishSplit struct {
@@ -26,7 +32,12 @@ type FinishSplit struct {
 }
 
 // String says what the step does.
-func (s *SplitShard) String() string { return fmt.Sprintf("split %v at slot %d", s.Shard, s.At) }
+func (s *SplitShard) String() string {
+	if s.Reason != "" {
+		return fmt.Sprintf("split %v at slot %d, because %s", s.Shard, s.At, s.Reason)
+	}
+	return fmt.Sprintf("split %v at slot %d", s.Shard, s.At)
+}
 
 // String says what the step does.
 func (f *FinishSplit) String() string { return fmt.Sprintf("finish the split that made %v", f.Shard) }
@@ -46,6 +57,13 @@ func (s *SplitShard) apply(m *Map) (*Map, error) {
 			ID: next.NextShard, Slots: &slot.Range{First: s.At, Last: parent.Slots.Last},
 			Parent: parent.ID, Splitting: true,
 		}
+		if len(s.Reason) > maxSplitReasonBytes {
+			return fmt.Errorf("the reason is longer than %d bytes", maxSplitReasonBytes)
+		}
+		if s.Reason != "" && m.FeatureLevel < feature.ShardsOnDemand {
+			return fmt.Errorf("a reason needs feature level %d", feature.ShardsOnDemand)
+		}
+		child.SplitReason = s.Reason
 		next.NextShard++
 		for _, r := range parent.Replicas {
 			child.Replicas = append(child.Replicas, Replica{ID: next.NextReplica, Node: r.Node})

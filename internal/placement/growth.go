@@ -1,28 +1,17 @@
 package placement
 
-import "github.com/katakv/katakv"
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+)
 
-// Growth records the defaults that a cluster could not use because it was created with one node. The controller
-// applies them as nodes join. It is written from feature level 12 on.
+// Growth is how a cluster grows as nodes join. The controller applies it. It is written from feature level 12 on.
 type Growth struct {
-	// Shards means that the cluster began with one shard per write thread. More shards give one node no parallelism,
-	// and make more commands cross-shard.
+	// Shards means that the cluster gets shards on demand: see [Map.SplitsOnDemand].
 	Shards bool `json:"shards,omitempty"`
 	// Replicas is the replication factor to set once there are that many active nodes. Until then replicas are not
 	// rebalanced. [SetReplicas] clears it.
 	Replicas int `json:"replicas,omitempty"`
-}
-
-// WithShardPerThread returns the first map of a cluster with [Growth.Shards], as its node stores it. Only the node
-// knows how many write threads it has. Any other map is returned unchanged.
-func (m *Map) WithShardPerThread(threads int) *Map {
-	if !m.Growth.Shards {
-		return m
-	}
-	next := *m
-	next.Shards, next.NextShard = nil, katakv.ShardID(threads+1)
-	next.buildShards(threads)
-	return &next
 }
 
 // PlanReplicas returns the change that applies [Growth.Replicas], or nil if it is not due.
@@ -44,8 +33,21 @@ func (m *Map) withReplicasDue() *Map {
 	return &next
 }
 
-// keepsFewShards reports whether shards are split only for their size.
-func (m *Map) keepsFewShards() bool { return m.Growth.Shards && m.ActiveNodes() == 1 }
+// SplitsOnDemand reports whether the cluster has [Growth.Shards], and every node holds all data or is about to. More
+// shards then add no capacity, and make multi-slot commands cross-shard. So shards are split only for their size, and for
+// a load that the nodes have found to gain from it.
+func (m *Map) SplitsOnDemand() bool {
+	return m.Growth.Shards && m.ActiveNodes() <= max(m.Settings.Replicas, m.Growth.Replicas)
+}
+
+// explained returns a split with its reason, if the cluster may record that.
+func (m *Map) explained(s *Shard, at katakv.Slot, reason string) SplitShard {
+	split := SplitShard{Shard: s.ID, Configured: s.Configured, At: at}
+	if m.Growth.Shards && m.FeatureLevel >= feature.ShardsOnDemand {
+		split.Reason = reason
+	}
+	return split
+}
 
 // planGrowth returns the next round of splits that divide each shard into equal parts, none larger than a shard of a
 // new three-node cluster. pending is also true if such a split has to wait for the previous round.
@@ -59,7 +61,7 @@ func planGrowth(m *Map) (splits []SplitShard, pending bool) {
 		pending = true
 		parts := (s.Slots.Len() + partSlots - 1) / partSlots
 		if at := s.Slots.First + katakv.Slot(s.Slots.Len()*(parts/2)/parts); m.checkSplit(s, at) == nil {
-			splits = append(splits, SplitShard{Shard: s.ID, Configured: s.Configured, At: at})
+			splits = append(splits, m.explained(s, at, "there are more nodes than replicas"))
 		}
 	}
 	return splits, pending

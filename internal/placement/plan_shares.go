@@ -15,7 +15,7 @@ const coarseLimit = 1.1
 // finished: it returns nothing in the end, since the largest shards get smaller. A cluster with [Growth.Shards] first
 // gets the shards of a new cluster, which halving would overshoot.
 func PlanShares(m *Map, limits SplitLimits) []SplitShard {
-	if m.keepsFewShards() {
+	if m.SplitsOnDemand() {
 		return nil
 	}
 	if splits, pending := planGrowth(m); pending {

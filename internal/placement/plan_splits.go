@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // SplitLimits say when a shard should be split. Zero values mean the defaults.
@@ -75,7 +76,7 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 		total += usage[s.ID].operations()
 	}
 	busy := max(limits.Operations, unbalancedShare*total/float64(max(1, m.ActiveNodes())))
-	if m.keepsFewShards() {
+	if m.SplitsOnDemand() && m.FeatureLevel < feature.ShardsOnDemand { // older nodes report a split point for any load
 		busy = math.Inf(1)
 	}
 	type urgent struct {
@@ -90,11 +91,10 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 		for _, reason := range []struct {
 			excess float64
 			at     katakv.Slot
-		}{{large, u.HalfBytes}, {hot, u.HalfLoad}} {
+			text   string
+		}{{large, u.HalfBytes, "the size exceeded split-bytes"}, {hot, u.HalfLoad, "the load gains from more shards"}} {
 			if ok && reason.excess > 1 && m.checkSplit(s, reason.at) == nil {
-				found = append(found, urgent{
-					SplitShard{Shard: s.ID, Configured: s.Configured, At: reason.at}, reason.excess,
-				})
+				found = append(found, urgent{m.explained(s, reason.at, reason.text), reason.excess})
 				break
 			}
 		}

@@ -21,6 +21,8 @@ type Shard struct {
 	Move *Move `json:"move,omitempty"`
 	// Parent is the shard from which this one was split, or zero. The meta shard, whose id is zero, is never split.
 	Parent katakv.ShardID `json:"parent,omitempty"`
+	// SplitReason is [SplitShard.Reason] of that split.
+	SplitReason string `json:"splitReason,omitempty"`
 	// Splitting is set until this shard has a leader of its own. Until then neither it nor its parent can be moved or
 	// split.
 	Splitting bool `json:"splitting,omitempty"`

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/ops/redisfiles"
 	"github.com/katakv/katakv/internal/ops/replay"
 	"github.com/katakv/katakv/internal/store/datadir"
@@ -175,8 +173,8 @@ func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *s
 			}
 		},
 	})
-	if err == nil {
-		err = l.split(cmp.Or(cfg.NewCluster.Shards, cfg.Cores, node.DefaultCores(runtime.GOMAXPROCS(0))))
+	if shards := cfg.NewCluster.Shards; err == nil && shards > 1 {
+		err = l.split(shards)
 	}
 	return loaded, cmp.Or(l.stop(), err)
 }

@@ -9,6 +9,8 @@ image:
 
 # Number of nodes; high availability needs three. Drain a node before you lower it.
 replicas: 3
+# Shards of a new cluster: a number, or auto for one that is split on demand. Empty: 12, or four per node.
+shards: ""
 # Have the API server reject an unconfirmed scale-down, also by a rollback or Argo CD. Recommended. It needs
 # Kubernetes 1.30 and the cluster-wide permission to create a ValidatingAdmissionPolicy.
 scaleDownPolicy: false

@@ -44,7 +44,11 @@ func (l *Log) compareShards(before, now *placement.Map) {
 		s := &now.Shards[i]
 		was := before.Shard(s.ID)
 		if was == nil {
-			l.add(Move, "Shard %v was split off from %v", s.ID, s.Parent)
+			because := ""
+			if s.SplitReason != "" {
+				because = ", because " + s.SplitReason
+			}
+			l.add(Move, "Shard %v was split off from %v%s", s.ID, s.Parent, because)
 			continue
 		}
 		for _, r := range s.Replicas {

@@ -32,7 +32,11 @@ func Log(log *slog.Logger, before, now *placement.Map) {
 	}
 	for i := range now.Shards {
 		if s := &now.Shards[i]; s.Parent != 0 && before.Shard(s.ID) == nil {
-			log.Info("a shard was split", "shard", s.Parent, "new", s.ID, "slots", s.Slots)
+			attrs := []any{"shard", s.Parent, "new", s.ID, "slots", s.Slots}
+			if s.SplitReason != "" {
+				attrs = append(attrs, "reason", s.SplitReason)
+			}
+			log.Info("a shard was split", attrs...)
 		}
 	}
 }

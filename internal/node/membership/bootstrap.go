@@ -101,7 +101,6 @@ func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
 	if err := j.checkNewMap(m); err != nil {
 		return err
 	}
-	m = m.WithShardPerThread(j.cfg.Cores)
 	return j.found(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 

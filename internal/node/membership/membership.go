@@ -44,7 +44,6 @@ type Config struct {
 	Dial                    transport.DialFunc
 	Advertised              placement.Addresses
 	Sentinel, Zone, Version string
-	Cores                   int
 	Join                    []string
 	Formation               *bootstrap.Options
 }

@@ -21,6 +21,9 @@ const DefaultReplicas = 3
 // ask them all at a time: preparing takes a node some syncs of its disk.
 type Ask func(ctx context.Context, addresses []string, requests []wire.Message) (answers []wire.Message, errs []error)
 
+// AutoShards as [Options.Shards] creates one shard, which is split on demand. It is the default for one node.
+const AutoShards = -1
+
 // Options describe the new cluster. If the creation continues an earlier one, the settings must be zero or the same as
 // then.
 type Options struct {
@@ -28,7 +31,8 @@ type Options struct {
 	Peers []string
 	// Cluster is the new cluster's id, random and not zero. It is ignored if an earlier creation continues.
 	Cluster katakv.ClusterID
-	// Shards, Replicas and MaxValueBytes are settings of the cluster. Zero means the default.
+	// Shards, Replicas and MaxValueBytes are settings of the cluster. Zero means the default, and Shards may be
+	// [AutoShards].
 	Shards, Replicas, MaxValueBytes int
 	// Consistency applies to reads that do not choose one.
 	Consistency katakv.Consistency
@@ -100,12 +104,7 @@ func create(ctx context.Context, ask Ask, options Options, steps ...step) (*Resu
 			}
 		}
 	}
-	if result.Map.Growth.Shards { // the node has chosen its number of shards
-		if nodes, err = askAll(ctx, ask, options.Peers); err == nil {
-			result.Map, err = placement.Decode(nodes[0].status.Map)
-		}
-	}
-	return result, err
+	return result, nil
 }
 
 // candidate is a node with the status that it reported.

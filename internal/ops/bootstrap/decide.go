@@ -60,24 +60,26 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	settings := placement.Settings{
 		Replicas: options.Replicas, MaxValueBytes: options.MaxValueBytes, Consistency: options.Consistency,
 		StrongReads: options.StrongReads, RequestRetention: options.RequestRetention,
-		AutoSplit: options.Shards == 0, // a number of shards that was asked for stays as it is
+		AutoSplit: options.Shards <= 0, // a number of shards that was asked for stays as it is
 	}
 	if settings.Replicas == 0 {
 		settings.Replicas = min(DefaultReplicas, len(nodes))
 	}
-	shards := options.Shards
-	if shards == 0 {
-		shards = placement.DefaultShards(len(nodes))
+	hasGrowth := !slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.FeatureLevel < feature.Level12 })
+	onDemand := hasGrowth && (options.Shards == AutoShards || options.Shards == 0 && len(nodes) == 1)
+	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))
+	if onDemand {
+		shards = 1
+	} else if shards == AutoShards {
+		return nil, errors.New("shards=auto needs a newer katakv on all nodes")
 	}
 	m, err := placement.Bootstrap(options.Cluster, nodes, shards, settings)
 	if err != nil {
 		return nil, err
 	}
-	if len(nodes) == 1 && m.FeatureLevel >= feature.Level12 {
-		m.Growth.Shards = options.Shards == 0
-		if options.Replicas == 0 {
-			m.Growth.Replicas = DefaultReplicas
-		}
+	m.Growth.Shards = onDemand
+	if len(nodes) == 1 && hasGrowth && options.Replicas == 0 {
+		m.Growth.Replicas = DefaultReplicas
 	}
 	if options.User == nil {
 		return m, nil
@@ -215,7 +217,8 @@ func CheckSettings(m *placement.Map, options Options) error {
 		}
 	}
 	return cmp.Or(
-		checkSetting(m, "shards", options.Shards, shards),
+		// AutoShards fits any number, so that a deployment may adopt it while its existing cluster keeps running.
+		checkSetting(m, "shards", max(options.Shards, 0), shards),
 		checkSetting(m, "replicas", options.Replicas, current.Replicas),
 		checkValueLimit(m, options.MaxValueBytes),
 		checkSetting(m, "consistency", options.Consistency, current.Consistency),

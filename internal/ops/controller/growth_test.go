@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -17,10 +18,11 @@ func newSingleModel(t *testing.T, threads int) *model {
 	return w
 }
 
+// Earlier releases created one shard per write thread.
 func TestGrowthFromOneNode(t *testing.T) {
 	for threads, shards := range map[int]int{1: 12, 2: 12, 3: 12, 4: 12, 5: 15, 6: 12, 12: 12, 24: 24} {
 		w := newSingleModel(t, threads)
-		for i, want := range []struct{ shards, replicas int }{{threads, 1}, {shards, 1}, {shards, 3}} {
+		for i, want := range []struct{ shards, replicas int }{{threads, 1}, {threads, 1}, {threads, 3}, {shards, 3}} {
 			if i > 0 {
 				w.join()
 			}
@@ -35,7 +37,24 @@ func TestGrowthFromOneNode(t *testing.T) {
 				}
 			}
 		}
+		if last := w.m.Shards[len(w.m.Shards)-1]; !w.m.HasReplicas(4) || (last.SplitReason != "") != (shards > threads) {
+			t.Errorf("%d threads: the fourth node has no replica, or the reason %q is wrong", threads, last.SplitReason)
+		}
 	}
+}
+
+func TestReplacingLostNodeKeepsOneShard(t *testing.T) {
+	w := newSingleModel(t, 1)
+	w.join()
+	w.join()
+	w.run(10 * time.Second)
+	w.down[3] = true
+	w.run(5 * time.Second)
+	w.join()
+	w.run(10 * time.Second)
+	w.setState(3, placement.NodeDead)
+	w.run(10 * time.Second)
+	w.wantReplicas(2, 2, 0, 2)
 }
 
 func TestGrowthKeepsChosenReplicas(t *testing.T) {
@@ -49,14 +68,25 @@ func TestGrowthKeepsChosenReplicas(t *testing.T) {
 	}
 }
 
-func TestOneNodeSplitsOnlyForSize(t *testing.T) {
-	m := newSingleModel(t, 1).m
-	for want, usage := range []placement.Usage{
-		{WritesPerSecond: 1e6, HalfLoad: 8000},
-		{Bytes: 2 * placement.DefaultSplitBytes, HalfBytes: 8000},
+// Nodes of earlier releases report a split point for any load.
+func TestLoadSplitsOnDemandNeedTheirLevel(t *testing.T) {
+	busy := placement.Usage{WritesPerSecond: 1e6, HalfLoad: 8000}
+	large := placement.Usage{Bytes: 2 * placement.DefaultSplitBytes, HalfBytes: 8000}
+	for _, test := range []struct {
+		level  katakv.FeatureLevel
+		usage  placement.Usage
+		splits int
+	}{
+		{feature.Level12, busy, 0},
+		{feature.Level12, large, 1},
+		{feature.ShardsOnDemand, busy, 1},
+		{feature.ShardsOnDemand, placement.Usage{WritesPerSecond: 1e6}, 0},
 	} {
-		if got := placement.PlanSplits(m, map[katakv.ShardID]placement.Usage{1: usage}, placement.SplitLimits{}); len(got) != want {
-			t.Errorf("%+v: got %v, want %d splits", usage, got, want)
+		m := newSingleModel(t, 1).m
+		m.FeatureLevel = test.level
+		got := placement.PlanSplits(m, map[katakv.ShardID]placement.Usage{1: test.usage}, placement.SplitLimits{})
+		if len(got) != test.splits || len(got) > 0 && (got[0].Reason != "") != (test.level == feature.ShardsOnDemand) {
+			t.Errorf("level %d, %+v: got %+v, want %d splits", test.level, test.usage, got, test.splits)
 		}
 	}
 }

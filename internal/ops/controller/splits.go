@@ -42,6 +42,10 @@ func (c *Controller) splitCoarseShards(d *draft) bool {
 	if !d.m.Settings.AutoSplit || d.m.Settings.Hold || countActiveMoves(d.m).total > 0 {
 		return false
 	}
+	// A node that joins in place of a lost one is no reason to give up a lone shard.
+	if len(d.m.Shards) == 2 && d.m.Growth.Shards && c.countHeard(d.m) <= d.m.Settings.Replicas {
+		return false
+	}
 	splits := placement.PlanShares(d.m, c.limits.Splits)
 	for i := range splits {
 		if !c.allReplicasHeard(d.m.Shard(splits[i].Shard)) {

@@ -1,5 +1,7 @@
 package core
 
+import "github.com/katakv/katakv"
+
 // NotSent reports that the transport has refused a frame of the last pass. Earlier frames may still arrive.
 func (c *Core) NotSent(f Frame) {
 	for i := range f.Message.Items {
@@ -19,9 +21,22 @@ func (c *Core) lendWindows() {
 	for _, m := range c.ordered {
 		total += m.WindowBytes()
 	}
+	budget := c.windowBudget()
+	c.shareWindows() // a split changes the budget
 	for _, m := range c.ordered {
-		if m.SetWindowLimit(int(int64(c.cfg.WindowBytes) * int64(m.WindowBytes()) / int64(max(total, 1)))) {
+		if m.SetWindowLimit(int(int64(budget) * int64(m.WindowBytes()) / int64(max(total, 1)))) {
 			c.markDirty(m)
 		}
 	}
+}
+
+// windowBudget returns the memory for the log entries of all replicas of this core.
+func (c *Core) windowBudget() int {
+	slots := 0
+	for _, m := range c.ordered {
+		if r := m.Slots(); r != nil {
+			slots += r.Len()
+		}
+	}
+	return max(c.cfg.WindowBytes, c.cfg.WindowBytes/katakv.SlotCount*c.cfg.Cores*slots)
 }

@@ -52,6 +52,9 @@ type Config struct {
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes bounds the log entries kept in memory for followers; zero means the default.
 	WindowBytes int
+	// Cores is the number of the node's cores, each of which has WindowBytes. A core with more than its share of the
+	// slots also gets the memory of the others. Zero means one.
+	Cores int
 	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
 	PartCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.

@@ -38,7 +38,7 @@ func (c *Core) onFullDisk(s *placement.Shard) bool {
 // that is the least that is allowed: readers that fall behind, as when an archive cannot be written, must not take the
 // last space from clients' writes.
 func (c *Core) historyBytes(s *placement.Shard) uint64 {
-	limit := c.clusterMap.KeptHistoryBytes()
+	limit := c.clusterMap.HistoryBytesOf(s)
 	if c.onFullDisk(s) {
 		return min(limit, placement.MinHistoryBytes)
 	}

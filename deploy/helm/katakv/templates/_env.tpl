@@ -28,7 +28,14 @@
   {{- $_ := set $settings "archive-key-file" "/secrets/archive/keys" -}}
 {{- end -}}
 {{- $initial := list -}}
-{{- range $key, $value := .Values.initialSettings -}}
+{{- $initialSettings := deepCopy .Values.initialSettings -}}
+{{- if .Values.shards -}}
+  {{- if hasKey $initialSettings "shards" -}}
+    {{- fail "set either shards or initialSettings.shards" -}}
+  {{- end -}}
+  {{- $_ := set $initialSettings "shards" .Values.shards -}}
+{{- end -}}
+{{- range $key, $value := $initialSettings -}}
   {{- $initial = append $initial (printf "%s=%s" $key (include "katakv.text" $value)) -}}
   {{- $_ := set $settings "initial-settings" (join "," $initial) -}}
 {{- end -}}
