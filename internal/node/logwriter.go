@@ -163,6 +163,7 @@ func (w *logWriter) write() error {
 	if err := w.timedAppend(batches); err != nil {
 		return fmt.Errorf("append to the raft log: %w", err)
 	}
+	w.publish()
 	for core, seq := range last {
 		w.durable(core, seq)
 	}

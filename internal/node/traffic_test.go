@@ -15,7 +15,7 @@ func TestTrafficIsCountedByKind(t *testing.T) {
 		calls = append(calls, router.Call{Operation: command.New(name, []byte("key"))})
 	}
 	const took = 3 * time.Millisecond
-	seen.note(calls, took)
+	seen.note(router.Forward, calls, took)
 	for name, test := range map[string]struct {
 		got  Latencies
 		want uint64

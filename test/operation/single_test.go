@@ -191,7 +191,7 @@ func TestImageInPlaceOfRedis(t *testing.T) {
 // TestSingleGrowsUnderLoad follows the README from one node to three, and then loses the first.
 func TestSingleGrowsUnderLoad(t *testing.T) {
 	network, options := harness.NewNetwork(t, 3), client.Options{Password: "secret"}
-	first := newHost(t, network, 1, "KATAKV_PASSWORD=secret", "KATAKV_CORES=1")
+	first := newHost(t, network, 1, "KATAKV_PASSWORD=secret", "KATAKV_CORES=6")
 	first.serve("--single")
 	first.wantRemote("OK", "-a", "secret", "SET", "early", "kept", "EX", "10000")
 	first.serve("--single", "--insecure-listen", "--peer-listen", first.address(7100))
@@ -202,7 +202,7 @@ func TestSingleGrowsUnderLoad(t *testing.T) {
 	ws.Start()
 	defer ws.Halt()
 	ws.WaitProgress(t, 5)
-	// This script becomes cross-shard on the way. Its connection is never replaced.
+	// The connection of this script is never replaced.
 	conn, stop, transfers := harness.DialWith(t, first.address(6379), options), make(chan struct{}), make(chan int, 1)
 	go func() {
 		count := 0
@@ -229,7 +229,7 @@ func TestSingleGrowsUnderLoad(t *testing.T) {
 		last.serve("--single", "--insecure-listen", "--peer-listen", last.address(7100), "--join", first.address(7100))
 		ws.WaitProgress(t, 5)
 	}
-	first.settled("secret", 12, 3)
+	first.settled("secret", 1, 3)
 	ws.WaitProgress(t, 5)
 	count := finish()
 	ws.Halt()
@@ -289,10 +289,10 @@ func TestSingleGrowsWithTLS(t *testing.T) {
 	harness.WantTold(t, "the second node that stops", last.terminate(), warning)
 }
 
-func TestOneNodeHasAShardPerThread(t *testing.T) {
+func TestOneNodeHasOneShard(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, harness.NewNetwork(t, 1), 1, "KATAKV_CORES=3")
-	for want, flags := range map[string][]string{"3 shards": nil, "5 shards": {"--shards", "5"}} {
+	for want, flags := range map[string][]string{"1 shard,": nil, "5 shards": {"--shards", "5"}} {
 		h.serve("--data", want)
 		h.want(0, want, h.program, append([]string{"cluster", "create", "--peers", "127.0.0.1:7100"}, flags...)...)
 	}

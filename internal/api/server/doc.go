@@ -13,6 +13,9 @@
 // server stand between batches, so each sees the effects of what was sent before it. The replies of everything
 // that was read together leave in one write.
 //
+// Most batches take a shortcut. Reads go to Backend.TryRead. Writes go to Backend.TrySubmit, and a goroutine of the node
+// sends their replies.
+//
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.
 //
@@ -36,5 +39,5 @@
 //	connection   Server    bytes of one client  at its end, an error, or Stop
 //
 // A connection's goroutine owns its parser, writer and protocol state; what CLIENT LIST shows of it to others
-// is in its clientStatus.
+// is in its clientStatus. While a submitted batch runs, all but the parser belongs to that batch: see submitted.go.
 package server

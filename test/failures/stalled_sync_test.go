@@ -1,0 +1,59 @@
+package failures
+
+import (
+	"errors"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/lab/faultfs"
+	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/test/harness"
+)
+
+// TestStalledSyncDelaysNoRead reads on the fast path and through the core, while the writes of many clients wait for
+// the disk.
+func TestStalledSyncDelaysNoRead(t *testing.T) {
+	t.Parallel()
+	require.Root(t)
+	require.Available(t, faultfs.Available())
+	dir := t.TempDir()
+	disk := faultyDisk(t, filepath.Join(dir, "node-1", "data"))
+	n := harness.Start(t, localcluster.Options{Dir: dir, Nodes: 1, Shards: 1, ServeArgs: []string{"--request-timeout", "1m"}}).Nodes[0]
+	reader := harness.Dial(t, n.Plain)
+	harness.Do(t, reader, "SET", "read", "v")
+
+	disk.Set(faultfs.Faults{StallSyncs: true})
+	var writers sync.WaitGroup
+	const clients = 20
+	for range clients {
+		conn := harness.Dial(t, n.Plain)
+		writers.Go(func() {
+			if _, err := conn.Do(t.Context(), "INCR", "written"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	defer writers.Wait()
+	defer disk.Clear()
+	harness.Eventually(t, func() error {
+		if disk.Counters().Stalled == 0 {
+			return errors.New("no sync hangs")
+		}
+		return nil
+	})
+	for range 100 {
+		for _, read := range [][]any{{"GET", "read"}, {"EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "read"}} {
+			if got := harness.Do(t, reader, read...).Text(); got != "v" {
+				t.Fatalf("%v: got %q", read, got)
+			}
+		}
+	}
+	if got := harness.Do(t, reader, "EXISTS", "written").Int; got != 0 {
+		t.Error("a write is visible before its sync")
+	}
+	disk.Clear()
+	writers.Wait()
+	harness.WantGet(t, n.Plain, "written", "20")
+}
