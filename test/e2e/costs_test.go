@@ -68,7 +68,7 @@ type costLoad struct {
 // what else it does; seconds do.
 func TestCosts(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes twenty seconds")
+		t.Skip("takes half a minute")
 	}
 	t.Setenv("GODEBUG", "memprofilerate=0") // the nodes then report their totals without a profile, which is cheap
 	stored, now := readCosts(t), costsHeader

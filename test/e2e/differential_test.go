@@ -442,7 +442,7 @@ func readAnswer(in *bufio.Reader) (string, error) {
 		return answer + string(text), err
 	case '%':
 		size *= 2
-	case '*', '~':
+	case '*', '~', '>':
 	default:
 		return answer, nil
 	}

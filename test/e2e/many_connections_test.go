@@ -110,6 +110,9 @@ func (k *clientKind) converse(conn net.Conn, packets [][][]string, mayRead <-cha
 	for i, packet := range packets {
 		for range packet {
 			reply, err := readAnswer(in)
+			for err == nil && reply[0] == '>' { // invalidations are asynchronous, and NOLOOP hides fewer than in Redis
+				reply, err = readAnswer(in)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("%.100q: %w", packet, err)
 			}

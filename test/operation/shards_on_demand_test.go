@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/test/harness"
@@ -49,7 +50,7 @@ func TestShardsOnDemand(t *testing.T) {
 	}
 
 	fourth := harness.Join(t, c)
-	harness.WantReplicas(t, first, fourth.ID, 9) // a quarter of the replicas of twelve shards
+	harness.WantReplicas(t, first, katakv.NodeID(fourth.ID), 9) // a quarter of the replicas of twelve shards
 	harness.WaitForLog(t, first, "there are more nodes than replicas")
 	ws.WaitProgress(t, 5)
 	ws.Halt()

@@ -66,18 +66,16 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 		settings.Replicas = min(DefaultReplicas, len(nodes))
 	}
 	hasGrowth := !slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.FeatureLevel < feature.Level12 })
-	onDemand := hasGrowth && (options.Shards == AutoShards || options.Shards == 0 && len(nodes) == 1)
+	onDemand := options.Shards == AutoShards || options.Shards == 0 && len(nodes) == 1 && hasGrowth
 	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))
 	if onDemand {
 		shards = 1
-	} else if shards == AutoShards {
-		return nil, errors.New("shards=auto needs a newer katakv on all nodes")
 	}
 	m, err := placement.Bootstrap(options.Cluster, nodes, shards, settings)
 	if err != nil {
 		return nil, err
 	}
-	m.Growth.Shards = onDemand
+	m.Growth.Shards = onDemand && hasGrowth
 	if len(nodes) == 1 && hasGrowth && options.Replicas == 0 {
 		m.Growth.Replicas = DefaultReplicas
 	}
@@ -112,6 +110,9 @@ func plan(nodes []candidate, options Options) (*Result, error) {
 	m, err := Plan(members, options)
 	if err != nil {
 		return nil, err
+	}
+	if options.Shards == AutoShards && !m.Growth.Shards {
+		return nil, errors.New("shards=auto needs a newer katakv: upgrade all nodes, or give a number")
 	}
 	return &Result{Map: m}, nil
 }
