@@ -5,12 +5,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node/blocking"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // submission is a batch for which no goroutine waits: see [Node.TrySubmit].
@@ -80,10 +80,13 @@ func (s *submission) finish(now time.Duration) {
 	s.deliver(now)
 }
 
+var errStagePanicked = katakv.Errorf(katakv.CodeUnknown,
+	"a bug in KataKV has interrupted this pipeline; its writes may or may not have taken effect: see the node's log")
+
 // runRest executes the remaining stages on a goroutine of its own, since they may wait.
 func (s *submission) runRest(stage router.Batch) {
 	defer func() { s.deliver(clock.Monotonic()) }()
-	defer panics.Recover("pipeline", func() { s.stage.Refuse(kv.ErrPanicked) })
+	defer panics.Recover("pipeline", func() { s.stage.Refuse(errStagePanicked) })
 	for more := true; more; stage, more = s.sequence.Next(s.node.Topology()) {
 		s.node.executeStage(s.ctx, stage)
 	}

@@ -52,6 +52,7 @@ var clientKinds = []clientKind{
 	{name: "tracking", setup: []string{"HELLO 3", "CLIENT TRACKING ON NOLOOP"}, window: 1},
 	{name: "restricted", setup: []string{"AUTH app secret"}, window: 2, more: []string{"SET other v", "INCR @n#; SET other v"}},
 	{name: "stalled", setup: []string{"SET @large LARGE"}, stalls: true, more: []string{strings.Repeat("SET @large x NX GET; ", 8) + "INCR @n#"}},
+	{name: "stalled-quiet", setup: []string{"SET @large LARGE"}, stalls: true, more: []string{"SET @large x NX GET", "CLIENT REPLY ON"}},
 }
 
 // draw returns what a client sends, as packets of commands.

@@ -269,7 +269,8 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		if w.writer.Len() >= control.FlushBytes && !c.flush(w) {
+		// Control commands may send all that the writer holds, so it must not begin with bytes that were sent.
+		if (w.writer.Len() >= control.FlushBytes || w.sent > 0) && !c.flush(w) {
 			return false
 		}
 		c.replies.release()

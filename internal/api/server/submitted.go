@@ -68,7 +68,6 @@ func (c *conn) replySubmitted() {
 		c.answering.Store(false)
 		return
 	}
-	w.endReason = nil // more commands may have arrived meanwhile: answer must look for them
 	c.pendingBatch = w
 	c.net.wake()
 }
@@ -97,5 +96,11 @@ func (c *conn) pollSubmitted() bool {
 
 func (c *conn) endSubmitted() {
 	c.submitted.batch = nil
-	c.hasReadDeadline = c.hasReadDeadline || c.pendingBatch != nil // wake has set one
+	if c.pendingBatch == nil {
+		return
+	}
+	c.hasReadDeadline = true // wake has set one
+	if c.parser.Pending() {  // more commands have arrived meanwhile, so answer must go on after this batch
+		c.pendingBatch.endReason = nil
+	}
 }
