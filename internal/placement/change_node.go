@@ -139,6 +139,9 @@ func (r *RemoveNode) apply(m *Map) (*Map, error) {
 		return nil, ErrNoChange
 	case n == nil:
 		return nil, errNoNode
+	case m.HasReplicas(r.ID) && n.State == NodeDead:
+		return nil, errors.New("it still has replicas, until they are rebuilt on other nodes: " +
+			"add a node if there is none to spare, and run 'katakv status --wait'")
 	case m.HasReplicas(r.ID):
 		return nil, errors.New("it still has replicas: drain it first or, if its data is lost, run 'katakv dead'")
 	}

@@ -57,7 +57,7 @@ var Settings = []Setting{
 		},
 	},
 	{
-		"auto-split", "BOOL", "true unless --shards was given",
+		"auto-split", "BOOL", "true unless --shards was a number",
 		"split shards automatically by size, load and node count; see 'katakv plan splits'",
 		func(value string) (placement.Change, error) {
 			b, err := strconv.ParseBool(value)

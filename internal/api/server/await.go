@@ -38,8 +38,10 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		r.replies.unwritten = replyMemory(calls)
 	}
 	r.reads.noteServed(&calls[0])
-	if r.dismissed() && tookNothing(&calls[0].Reply) {
-		r.closing = true // without a reply: the client reconnects and waits at another node
+	// A dismissed client gets no reply: it reconnects and waits at another node. For a client that has gone, the
+	// commands behind this one must not run as if the wait had ended.
+	if tookNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
+		r.closing = true
 		return
 	}
 	if withError && calls[0].Reply.NoElements() {

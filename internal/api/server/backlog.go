@@ -67,6 +67,7 @@ func (b *backlog) drop() {
 
 // deliver sends replies. If the client does not take them at once, it reads ahead into the backlog meanwhile.
 func (c *conn) deliver(replies []byte) error {
+	c.writing.Store(false)
 	if c.push.Active() {
 		return c.push.Reply(replies)
 	}

@@ -375,6 +375,9 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 		return false
 	}
 	c.replies.release() // so that connections that wait for more room hold none
+	if !c.awaitPause(anyWrites(w.calls[i:])) {
+		return false
+	}
 	calls, callOptions, n := w.calls[i:], w.callOptions[i:], 1
 	for n < len(calls) && calls[n].Postponed() {
 		n++

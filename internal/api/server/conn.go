@@ -73,6 +73,8 @@ type conn struct {
 	closeAt atomic.Pointer[time.Time]
 	// answering is set while commands run, except for reads on the fast path.
 	answering atomic.Bool
+	// writing is set from a write's check for CLIENT PAUSE until the next command, or until replies are sent.
+	writing atomic.Bool
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -304,6 +306,7 @@ func (c *conn) useSettings(topology *router.Topology) {
 // it.
 func (c *conn) close() {
 	_ = c.net.Close()
+	c.writing.Store(false)
 	c.transaction.end()
 	c.push.Close(lingerTimeout)
 	c.server.input.tryResize(c.inputShare, 0)

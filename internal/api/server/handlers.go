@@ -81,6 +81,8 @@ var handlerNames = map[string]func(*request){
 
 	"client|capa":     (*request).OK,
 	"client|kill":     (*request).clientKill,
+	"client|pause":    (*request).clientPause,
+	"client|unpause":  (*request).clientUnpause,
 	"client|unblock":  (*request).clientUnblock,
 	"client|reply":    (*request).clientReply,
 	"client|no-evict": (*request).acceptOnOff,
@@ -144,7 +146,6 @@ func init() {
 		return monitoring.HotKeys{Context: s.ctx, Hub: s.config.Activity, Scope: s.scope(), User: r.identity.user}
 	})
 	register(pubsub.Handlers, func(r *request) *pubsub.Client { return r.push })
-	register(pauseHandlers, func(r *request) *pauses { return &r.server.pauses })
 	handlers = make(map[*command.Spec]func(*request), len(handlerNames))
 	add := func(s *command.Spec) {
 		if s.Name == "help" && s.Refusal == "" && handlerNames[s.FullName()] == nil {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/server/control"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/router"
@@ -43,14 +44,17 @@ func (p *pauses) active() bool {
 // stops.
 func (c *conn) awaitPause(writes bool) bool {
 	for {
+		c.writing.Store(writes) // before the check: either CLIENT PAUSE waits for this write, or the write sees the pause
 		p := c.server.pauses.current.Load()
 		if p == nil || !p.all && !writes {
 			return true
 		}
 		left := p.until - clock.Monotonic()
 		if left <= 0 {
+			c.server.pauses.current.CompareAndSwap(p, nil) // opens the fast path again
 			return true
 		}
+		c.writing.Store(false)
 		c.status.block(true)
 		select {
 		case <-clock.After(left):
@@ -76,25 +80,37 @@ func anyWrites(calls []router.Call) bool {
 	return false
 }
 
-var pauseHandlers = control.Handlers[*pauses]{
-	"client|pause":   (*pauses).clientPause,
-	"client|unpause": (*pauses).clientUnpause,
+// clientPause is CLIENT PAUSE timeout [WRITE | ALL]. It replies once the port's running writes have ended, so that the
+// caller sees no further change.
+func (r *request) clientPause() {
+	if !r.server.pauses.begin(&r.Request) {
+		return
+	}
+	r.writing.Store(false)
+	began := clock.Monotonic()
+	for _, c := range r.server.connections() {
+		for c.writing.Load() && c.blockingCall.Load() == nil && clock.Monotonic()-began < maxPauseWait &&
+			r.server.ctx.Err() == nil {
+			clock.SleepUnless(r.server.ctx.Done(), suspendPoll)
+		}
+	}
+	r.OK()
 }
 
-// clientPause is CLIENT PAUSE timeout [WRITE | ALL].
-func (p *pauses) clientPause(r *control.Request) {
+// begin starts the pause that a CLIENT PAUSE asks for. If the arguments are wrong, it writes the error and returns false.
+func (p *pauses) begin(r *control.Request) bool {
 	all := len(r.Args) == 3 || control.EqualFold(r.Args[3], "all")
 	if len(r.Args) > 4 || !all && !control.EqualFold(r.Args[3], "write") {
 		r.Fail("syntax error")
-		return
+		return false
 	}
 	millis, ok := parseTimeout(r, r.Args[2])
 	if !ok {
-		return
+		return false
 	}
 	if millis > maxPause.Milliseconds() {
 		r.Fail("timeout is out of range: the maximum is 24 hours")
-		return
+		return false
 	}
 	now := clock.Monotonic()
 	p.set(func(was *pause) *pause {
@@ -104,13 +120,17 @@ func (p *pauses) clientPause(r *control.Request) {
 		}
 		return next
 	})
-	r.OK()
+	return true
 }
 
-// maxPause prevents overflows in sums of times.
-const maxPause = 24 * time.Hour
+const (
+	// maxPause prevents overflows in sums of times.
+	maxPause = 24 * time.Hour
+	// maxPauseWait bounds how long CLIENT PAUSE waits for running writes. By then they have timed out.
+	maxPauseWait = katakv.DefaultRequestTimeout
+)
 
-func (p *pauses) clientUnpause(r *control.Request) {
-	p.set(func(*pause) *pause { return nil })
+func (r *request) clientUnpause() {
+	r.server.pauses.set(func(*pause) *pause { return nil })
 	r.OK()
 }

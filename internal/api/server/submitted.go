@@ -36,11 +36,14 @@ func (c *conn) trySubmit(w *workspace) bool {
 	if s.reply == nil {
 		s.ended, s.reply = make(chan struct{}, 1), c.replySubmitted
 	}
-	c.answering.Store(true) // before the check, as in awaitResume
+	c.answering.Store(true) // both before the checks, as in awaitResume and awaitPause
+	c.writing.Store(true)
 	s.batch = w
-	if c.server.suspended.Load() != nil || !c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply) {
+	if c.server.suspended.Load() != nil || c.server.pauses.current.Load() != nil ||
+		!c.server.config.Backend.TrySubmit(c.server.ctx, batch, s.reply) {
 		s.batch = nil
 		c.answering.Store(false)
+		c.writing.Store(false)
 		return false
 	}
 	return true
@@ -56,6 +59,7 @@ func (c *conn) replySubmitted() {
 		c.net.wake()
 	})
 	w := s.batch
+	c.writing.Store(false)
 	if c.server.clustered() {
 		c.redirected.note(w.calls, w.callOptions, w.topology)
 	}

@@ -1,0 +1,45 @@
+package server_test
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/memnet"
+	"github.com/katakv/katakv/internal/node/router"
+)
+
+// TestPauseAwaitsRunningWrites checks that the data no longer changes once CLIENT PAUSE has replied.
+func TestPauseAwaitsRunningWrites(t *testing.T) {
+	for _, pipeline := range []string{"INCR n", "INCR n; PING", "MULTI; INCR n; EXEC"} {
+		synctest.Test(t, func(t *testing.T) {
+			var stalled atomic.Bool
+			disk := make(chan struct{})
+			n := startNodeOn(t, memnet.Listen(), router.Forward, func(_ *server.Config, b *fakeBackend) {
+				b.before = func(context.Context, int) {
+					if stalled.Swap(false) {
+						<-disk
+					}
+				}
+			})
+			writer, operator := run(t, n.address(), "PING => +PONG"), connect(t, n.address())
+			stalled.Store(true)
+			var text strings.Builder
+			for line := range strings.SplitSeq(pipeline, "; ") {
+				text.WriteString(encode(strings.Fields(line)...))
+			}
+			writer.send(text.String())
+			synctest.Wait()
+			operator.send(encode("CLIENT", "PAUSE", "60000", "WRITE") + encode("GET", "n"))
+			synctest.Wait()
+			close(disk)
+			if paused, value := operator.next(), operator.next(); paused != "+OK" || value != `"1"` {
+				t.Errorf("%s: got %s and %s, want +OK and the written value", pipeline, paused, value)
+			}
+			operator.do("CLIENT", "UNPAUSE")
+		})
+	}
+}
