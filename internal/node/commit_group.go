@@ -11,8 +11,8 @@ const (
 	// maxGroupBytes is about fifty small commands. A larger group saves nothing more, and is better evaluated while the
 	// previous one is synced.
 	maxGroupBytes = 8 << 10
-	// maxGroupDelay bounds how long a group waits for the delivery of replies. A sync that is older defers no new group:
-	// it may be stalled, and some writes need no log entry.
+	// maxGroupDelay bounds how long a group waits for the delivery of replies. A sync that is older defers no new
+	// group: it may be stalled, and some writes need no log entry.
 	maxGroupDelay = 2 * time.Millisecond
 )
 
@@ -54,7 +54,8 @@ func (g *commitGroup) add(requests []*replica.Request, bytes int, now func() tim
 // due reports whether the group must go to the core.
 func (g *commitGroup) due(delivering bool, now time.Duration) bool {
 	syncing := g.durable < g.written && g.since-g.writtenAt < maxGroupDelay
-	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && (!delivering || now-g.since >= maxGroupDelay))
+	awaitsClients := delivering && now-g.since < maxGroupDelay
+	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && !awaitsClients)
 }
 
 // release empties the group into a core's events.

@@ -87,8 +87,8 @@ func (b *inbox) noteWritten(seq uint64) {
 	b.mu.group.written, b.mu.group.writtenAt = seq, now
 }
 
-// releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and after
-// each delivery of replies. now is by clock.Boot.
+// releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and
+// after each delivery of replies. now is by clock.Boot.
 func (b *inbox) releaseDue(now time.Duration) {
 	b.mu.Lock()
 	due := b.mu.group.due(b.delivering(), now)

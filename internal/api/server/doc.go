@@ -13,8 +13,8 @@
 // server stand between batches, so each sees the effects of what was sent before it. The replies of everything
 // that was read together leave in one write.
 //
-// Most batches take a shortcut. Reads go to Backend.TryRead. Writes go to Backend.TrySubmit, and a goroutine of the node
-// sends their replies.
+// Most batches take a shortcut. Reads go to Backend.TryRead. Writes go to Backend.TrySubmit, and a goroutine of the
+// node sends their replies.
 //
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.

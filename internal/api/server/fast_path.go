@@ -39,7 +39,8 @@ func (c *conn) tryFastPath() bool {
 		return false
 	}
 	w := takeWorkspace(c.protocol)
-	// After a batch of reads the next is likely to be like it, so its arguments go into the workspace's reusable memory.
+	// After a batch of reads the next is likely to be like it, so its arguments go into the workspace's reusable
+	// memory.
 	lent := c.fastPathHit
 	if lent {
 		if w.room == nil {
@@ -67,8 +68,8 @@ func (c *conn) tryFastPath() bool {
 
 // isSimple reports whether a batch has all the input, and only data commands that may run now.
 func (c *conn) isSimple(w *workspace) bool {
-	return errors.Is(w.endReason, resp.ErrIncomplete) && !c.parser.Pending() && len(w.calls) > 0 && len(w.errors) == 0 &&
-		!w.asksFrequency && c.server.pauses.current.Load() == nil
+	return errors.Is(w.endReason, resp.ErrIncomplete) && !c.parser.Pending() && len(w.calls) > 0 &&
+		len(w.errors) == 0 && !w.asksFrequency && c.server.pauses.current.Load() == nil
 }
 
 // tryReadBatch answers a batch that consists of reads only. It returns false if calls or replies are left in w.

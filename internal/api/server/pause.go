@@ -44,7 +44,7 @@ func (p *pauses) active() bool {
 // stops.
 func (c *conn) awaitPause(writes bool) bool {
 	for {
-		c.writing.Store(writes) // before the check: either CLIENT PAUSE waits for this write, or the write sees the pause
+		c.writing.Store(writes) // before the check: either CLIENT PAUSE waits for the write, or it sees the pause
 		p := c.server.pauses.current.Load()
 		if p == nil || !p.all && !writes {
 			return true
@@ -97,7 +97,8 @@ func (r *request) clientPause() {
 	r.OK()
 }
 
-// begin starts the pause that a CLIENT PAUSE asks for. If the arguments are wrong, it writes the error and returns false.
+// begin starts the pause that a CLIENT PAUSE asks for. If the arguments are wrong, it writes the error and returns
+// false.
 func (p *pauses) begin(r *control.Request) bool {
 	all := len(r.Args) == 3 || control.EqualFold(r.Args[3], "all")
 	if len(r.Args) > 4 || !all && !control.EqualFold(r.Args[3], "write") {

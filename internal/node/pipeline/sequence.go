@@ -64,9 +64,9 @@ func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more boo
 	return s.beginStage(&p), true
 }
 
-// SingleStage replaces the first call of Next for a batch with writes. It returns false, and leaves the calls unchanged,
-// unless one stage without a transaction has them all. Next may still return more stages, for calls that a shard has
-// not executed.
+// SingleStage replaces the first call of Next for a batch with writes. It returns false, and leaves the calls
+// unchanged, unless one stage without a transaction has them all. Next may still return more stages, for calls that a
+// shard has not executed.
 func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, ok bool) {
 	if s.needsNoPlan(topology) || topology.Map.Settings.Closed() {
 		return stage, false

@@ -7,8 +7,8 @@ const (
 	saturatedShare = 0.85
 	// spareCPUs is how many CPUs must be idle for another write thread to help.
 	spareCPUs = 1.5
-	// maxMultiSlotShare is the share of multi-slot operations up to which a split pays. Across shards each of them costs
-	// about four times as much.
+	// maxMultiSlotShare is the share of multi-slot operations up to which a split pays. Across shards each of them
+	// costs about four times as much.
 	maxMultiSlotShare = 0.05
 	// minClusterShare is the share of operations that Redis Cluster clients must send.
 	minClusterShare = 0.5
@@ -17,8 +17,8 @@ const (
 // Activity has a node's counters since its start.
 type Activity struct {
 	At time.Duration
-	// Operations counts what its replicas have answered, and MultiSlot the writes among them that may use several slots.
-	// Redirected counts the operations of clients that follow redirects to the leaders.
+	// Operations counts what its replicas have answered, and MultiSlot the writes among them that may use several
+	// slots. Redirected counts the operations of clients that follow redirects to the leaders.
 	Operations, MultiSlot, Redirected uint64
 	// CPU is the CPU time of the process, and Cores has for how long each write thread was busy.
 	CPU   time.Duration
@@ -39,7 +39,8 @@ const (
 )
 
 // DemandMeter decides whether a split would help a cluster in which every node holds all data. There a split makes
-// multi-slot commands slower for good, so the load must have lasted for a whole [Window]. The zero value is ready to use.
+// multi-slot commands slower for good, so the load must have lasted for a whole [Window]. The zero value is ready to
+// use.
 type DemandMeter struct {
 	past []Activity // the oldest first
 }

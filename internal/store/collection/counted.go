@@ -111,8 +111,8 @@ func (c *Counted) Get(key []byte) (value []byte, found bool) {
 	return c.store.Part(c.briefName(0, key))
 }
 
-// briefName is partName in memory that the next call overwrites. The bounds of a scan need partName, because its visitor
-// may use the sequence.
+// briefName is partName in memory that the next call overwrites. The bounds of a scan need partName, because its
+// visitor may use the sequence.
 func (c *Counted) briefName(level int, key []byte) []byte {
 	c.name = append(append(c.name[:0], c.firstByte+byte(level)), key...)
 	return c.name

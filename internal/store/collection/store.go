@@ -29,8 +29,8 @@ type Store interface {
 	// not write to the Store.
 	Ascend(from, to []byte, visit func(name, value []byte) bool)
 	Descend(from, to []byte, visit func(name, value []byte) bool)
-	// Last returns the first part that Descend would visit, usually without an allocation. name and value are valid until
-	// the next call of the Store.
+	// Last returns the first part that Descend would visit, usually without an allocation. name and value are valid
+	// until the next call of the Store.
 	Last(from, to []byte) (name, value []byte, found bool)
 	// Names is Ascend without the values, which do not count as read: a command may pass over many large parts.
 	Names(from, to []byte, visit func(name []byte) bool)

@@ -3,7 +3,6 @@ package scripting
 import (
 	"errors"
 	"strings"
-	"sync"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
@@ -70,18 +69,6 @@ type scriptRun struct {
 	spare []byte
 }
 
-// scriptRuns keeps the memory for arguments from one script to the next.
-var scriptRuns = sync.Pool{New: func() any { return new(scriptRun) }}
-
-func (r *scriptRun) release() {
-	args := r.op.Args[:cap(r.op.Args)]
-	if clear(args); len(args) > usualArguments {
-		args = nil
-	}
-	*r = scriptRun{op: command.Operation{Args: args[:0]}, spare: r.spare}
-	scriptRuns.Put(r)
-}
-
 // errTransactionRefused stops a script after one of its commands was refused by the transaction.
 var errTransactionRefused = errors.New("the transaction was refused")
 
@@ -95,10 +82,10 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	}
 	n, _ := syntax.ParseInt(args[scriptCount])
 	keys := args[scriptKeys : scriptKeys+n]
-	r, _ := scriptRuns.Get().(*scriptRun)
-	defer r.release()
-	r.tx, r.readOnly, r.allowOOM, r.protocol = tx, readOnly || p.ReadOnly, p.AllowOOM, 2
-	r.slot, r.database = tx.OperationSlot(), tx.Database()
+	r := &scriptRun{
+		tx: tx, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2, slot: tx.OperationSlot(),
+		database: tx.Database(),
+	}
 	if rules := tx.ScriptRules(); len(rules) > 0 {
 		if authorizerOf == nil {
 			return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "ACL checks for scripts are missing"))

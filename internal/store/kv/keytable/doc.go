@@ -1,5 +1,6 @@
 // Package keytable finds the latest write of a key among writes that are not applied yet. Unlike a Go map, a [Table]
-// copies no keys, drops its oldest entries without looking them up, and is cleared in time proportional to its contents.
+// copies no keys, drops its oldest entries without looking them up, and is cleared in time proportional to its
+// contents.
 //
 // # Concurrency
 //
