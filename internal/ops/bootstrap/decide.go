@@ -65,8 +65,8 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if settings.Replicas == 0 {
 		settings.Replicas = min(DefaultReplicas, len(nodes))
 	}
-	hasGrowth := !slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.FeatureLevel < feature.Level12 })
-	onDemand := options.Shards == AutoShards || options.Shards == 0 && len(nodes) == 1 && hasGrowth
+	alone := len(nodes) == 1 && nodes[0].FeatureLevel >= feature.Level12
+	onDemand := options.Shards == AutoShards || options.Shards == 0 && alone
 	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))
 	if onDemand {
 		shards = 1
@@ -75,8 +75,9 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Growth.Shards = onDemand && hasGrowth
-	if len(nodes) == 1 && hasGrowth && options.Replicas == 0 {
+	// Nodes at level 12 would each store such a map with a shard for each of their own write threads.
+	m.Growth.Shards = onDemand && (alone || m.FeatureLevel >= feature.ShardsOnDemand)
+	if alone && options.Replicas == 0 {
 		m.Growth.Replicas = DefaultReplicas
 	}
 	if options.User == nil {

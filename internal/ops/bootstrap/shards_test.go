@@ -1,0 +1,39 @@
+package bootstrap_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/ops/bootstrap"
+	"github.com/katakv/katakv/internal/placement"
+)
+
+func TestPlanShardsOnDemand(t *testing.T) {
+	for _, test := range []struct {
+		nodes, option int
+		level         katakv.FeatureLevel
+		shards        int
+		onDemand      bool
+	}{
+		{1, 0, feature.ShardsOnDemand, 1, true},
+		{1, 0, feature.Level11, 12, false},
+		{1, 4, feature.ShardsOnDemand, 4, false},
+		{3, 0, feature.ShardsOnDemand, 12, false},
+		{3, bootstrap.AutoShards, feature.ShardsOnDemand, 1, true},
+		{3, bootstrap.AutoShards, feature.Level12, 1, false}, // Create refuses this map
+	} {
+		nodes := make([]placement.Node, test.nodes)
+		for i := range nodes {
+			nodes[i].FeatureLevel, nodes[i].Addresses.Peer = test.level, fmt.Sprint("127.0.0.1:", 7100+i)
+		}
+		m, err := bootstrap.Plan(nodes, bootstrap.Options{Cluster: 1, Shards: test.option})
+		if err != nil {
+			t.Fatalf("%+v: %v", test, err)
+		}
+		if len(m.Shards)-1 != test.shards || m.Growth.Shards != test.onDemand || m.Settings.AutoSplit != (test.option <= 0) {
+			t.Errorf("%+v: got %d shards, %+v, %+v", test, len(m.Shards)-1, m.Growth, m.Settings)
+		}
+	}
+}
