@@ -35,7 +35,7 @@ func TestThreeNodes(t *testing.T) {
 	create := regexp.MustCompile(`command: \[(.*)\]`).FindStringSubmatch(compose)[1]
 	creator := machines[3].run(katakvImage, nil, strings.Split(create, ", ")...)
 	creator.wantExit(0)
-	harness.WantTold(t, "cluster create", creator.log(), "created: 3 nodes, 12 shards, 3 replicas")
+	harness.WantTold(t, "cluster create", creator.log(), "created: 3 nodes, 1 shard, 3 replicas")
 
 	var view adminapi.ClusterView
 	nodes[0].exec("katakv", "status", "--wait")
