@@ -44,8 +44,6 @@ type workspace struct {
 	controlArgs [][]byte
 
 	writer *resp.Writer
-	// sent is how many bytes of writer the fast path has sent already.
-	sent int
 	// room is memory for the arguments of commands on the fast path.
 	room *resp.Room
 }
@@ -69,7 +67,7 @@ func takeWorkspace(protocol int) *workspace {
 // maxBatchCommands; the writer bounds itself.
 func (w *workspace) release() {
 	w.clear()
-	w.reset()
+	w.writer.Reset()
 	workspaces.Put(w)
 }
 
@@ -83,12 +81,6 @@ func (w *workspace) clear() {
 	w.control, w.controlArgs, w.multis, w.firstArgs = nil, nil, nil, nil
 	w.topology, w.endReason, w.executed, w.asksFrequency = nil, nil, false, false
 	w.picked.clear()
-}
-
-// reset forgets the replies in the writer.
-func (w *workspace) reset() {
-	w.writer.Reset()
-	w.sent = 0
 }
 
 func (w *workspace) full() bool {
@@ -191,7 +183,7 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 		op.PerShard = op.PerShard || !op.OneSlot()
 	}
 	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
-	if err == nil && !divisible && !op.OneSlot() && !c.isAtomic(&op, topology) && !c.awaitsAnywhere(&op, topology) {
+	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.awaitsAnywhere(&op, topology) {
 		if err = c.crossSlot(); op.Once != nil && mayBlock(&op) && c.writesAnywhere(topology) {
 			err = errCrossSlotOnce
 		}

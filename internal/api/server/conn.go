@@ -163,7 +163,7 @@ func (c *conn) receive(room []byte) error {
 		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {
 			return nil // an error other than that of wake is returned by the next read
 		}
-		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.holdsInput() {
+		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer() {
 			return err
 		}
 		room = c.parser.Space(readBytes)
@@ -271,8 +271,7 @@ func (c *conn) answer() bool {
 			c.flush(w)
 			return false
 		}
-		// Control commands may send all that the writer holds, so it must not begin with bytes that were sent.
-		if (w.writer.Len() >= control.FlushBytes || w.sent > 0) && !c.flush(w) {
+		if w.writer.Len() >= control.FlushBytes && !c.flush(w) {
 			return false
 		}
 		c.replies.release()

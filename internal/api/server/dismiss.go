@@ -102,15 +102,20 @@ func (c *conn) answerTurn() bool {
 func (s *Server) Suspend() (resume func()) {
 	resumed := make(chan struct{})
 	s.suspended.Store(&resumed)
-	start := clock.Monotonic()
-	for _, c := range s.connections() {
-		for c.answering.Load() && c.blockingCall.Load() == nil && clock.Monotonic()-start < suspendTimeout {
-			clock.SleepUnless(s.ctx.Done(), suspendPoll)
-		}
-	}
+	s.awaitConnections(suspendTimeout, func(c *conn) bool { return c.answering.Load() })
 	return func() {
 		s.suspended.Store(nil)
 		close(resumed)
+	}
+}
+
+// awaitConnections waits until each connection has stopped being busy or runs a blocking command, for at most limit.
+func (s *Server) awaitConnections(limit time.Duration, busy func(*conn) bool) {
+	start := clock.Monotonic()
+	for _, c := range s.connections() {
+		for busy(c) && c.blockingCall.Load() == nil && clock.Monotonic()-start < limit && s.ctx.Err() == nil {
+			clock.SleepUnless(s.ctx.Done(), suspendPoll)
+		}
 	}
 }
 

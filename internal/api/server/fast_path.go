@@ -20,14 +20,16 @@ func (c *conn) received(n int) (room []byte) {
 	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
-	if c.submitted.batch == nil && c.holdsInput() {
+	if c.submitted.batch == nil && c.hasLargeBuffer() {
 		return nil
 	}
 	return c.parser.Space(readBytes)
 }
 
-// holdsInput reports whether the connection has a large buffer, or has had one at its last read.
-func (c *conn) holdsInput() bool { return c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0 }
+// hasLargeBuffer reports whether the connection has a large buffer, or has had one at its last read.
+func (c *conn) hasLargeBuffer() bool {
+	return c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0
+}
 
 // tryFastPath answers or submits the commands that have arrived. It returns false if answer must go on: then
 // pendingBatch holds what was parsed.
@@ -94,10 +96,10 @@ func (c *conn) sendNow(w *workspace) bool {
 	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false
 	}
-	written := w.writer.Bytes()
-	w.sent = c.net.WriteNow(written)
-	c.server.recorder.CountSent(w.sent)
-	return w.sent == len(written)
+	sent := c.net.WriteNow(w.writer.Bytes())
+	c.server.recorder.CountSent(sent)
+	w.writer.Discard(sent)
+	return w.writer.Len() == 0
 }
 
 // writeSmall writes the replies while they fit into one send. It returns false if calls are left.

@@ -27,12 +27,12 @@ func (c *conn) flush(w *workspace) bool {
 		c.status.held.unsent.Store(int64(size))
 		defer c.status.held.unsent.Store(0)
 	}
-	err := c.deliver(c.outgoing(w.writer.Bytes()[w.sent:]))
+	err := c.deliver(c.outgoing(w.writer.Bytes()))
 	if isTimeout(err) {
 		c.server.config.Logger.Warn("closed a client that does not read",
 			"client", c.net.RemoteAddr().String(), "timeout", c.server.config.WriteTimeout)
 	}
-	w.reset()
+	w.writer.Reset()
 	return err == nil
 }
 

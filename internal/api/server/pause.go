@@ -87,13 +87,7 @@ func (r *request) clientPause() {
 		return
 	}
 	r.writing.Store(false)
-	began := clock.Monotonic()
-	for _, c := range r.server.connections() {
-		for c.writing.Load() && c.blockingCall.Load() == nil && clock.Monotonic()-began < maxPauseWait &&
-			r.server.ctx.Err() == nil {
-			clock.SleepUnless(r.server.ctx.Done(), suspendPoll)
-		}
-	}
+	r.server.awaitConnections(maxPauseWait, func(c *conn) bool { return c.writing.Load() })
 	r.OK()
 }
 

@@ -23,7 +23,7 @@ type submitted struct {
 // trySubmit starts a batch with writes. It returns false if the batch must be executed by the connection's goroutine.
 func (c *conn) trySubmit(w *workspace) bool {
 	// A connection that holds a large buffer leaves the receive callback to account for it.
-	if w.publishes || c.holdsInput() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
+	if w.publishes || c.hasLargeBuffer() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isSpreadTransaction(&w.calls[0].Operation) {
 		return false
 	}

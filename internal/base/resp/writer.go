@@ -51,6 +51,9 @@ func (w *Writer) Reset() {
 	w.buf = w.buf[:0]
 }
 
+// Discard removes the first n bytes, which have been sent.
+func (w *Writer) Discard(n int) { w.buf = w.buf[:copy(w.buf, w.buf[n:])] }
+
 // Raw appends encoded replies.
 func (w *Writer) Raw(b []byte) { w.buf = append(w.buf, b...) }
 
