@@ -108,40 +108,41 @@ func (c *Cache) PrepareCached(calls []router.Call) (found, ok bool) {
 			continue
 		}
 		txn.EachScript(&calls[i].Operation, func(op *command.Operation) {
-			found, ok = true, ok && op.Writes()
-			switch name, by := scripting.ScriptOf(op); by {
-			case scripting.BySource:
-				c.remember(name)
-			case scripting.ByHash:
-				if source := c.source(name); source != nil {
-					*op = scripting.WithSource(op, source)
-				} else {
-					ok = false
-				}
-			case scripting.ByFunction:
-				ok = false
-			}
+			found, ok = true, ok && op.Writes() && c.resolveCached(op)
 		})
 	}
 	return found, ok
 }
 
-// prepareEach remembers scripts that come with their source, and puts the source in place of other names. found is true
-// if there are scripts, and read if one of them only reads.
+// resolveCached remembers a script that comes with its source, and replaces a hash by the source in the cache. It returns
+// false if the source has to be looked up.
+func (c *Cache) resolveCached(op *command.Operation) bool {
+	name, by := scripting.ScriptOf(op)
+	if by == scripting.BySource {
+		c.remember(name)
+		return true
+	}
+	if by == scripting.ByHash {
+		if source := c.source(name); source != nil {
+			*op = scripting.WithSource(op, source)
+			return true
+		}
+	}
+	return false
+}
+
+// prepareEach gives every script its source. found is true if there are scripts, and read if one of them only reads.
 func (c *Cache) prepareEach(ctx context.Context, calls []router.Call) (found, read bool, err *katakv.Error) {
 	for i := range calls {
 		txn.EachScript(&calls[i].Operation, func(op *command.Operation) {
-			found, read = true, read || !op.Writes()
+			if found, read = true, read || !op.Writes(); c.resolveCached(op) {
+				return
+			}
 			var source []byte
-			switch name, by := scripting.ScriptOf(op); by {
-			case scripting.BySource:
-				c.remember(name)
-			case scripting.ByHash:
+			if name, by := scripting.ScriptOf(op); by == scripting.ByHash {
 				source = c.findScript(ctx, name)
-			case scripting.ByFunction:
-				if err == nil {
-					source, err = c.findFunction(ctx, string(name))
-				}
+			} else if err == nil {
+				source, err = c.findFunction(ctx, string(name))
 			}
 			if source != nil {
 				*op = scripting.WithSource(op, source)
