@@ -79,6 +79,7 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 		return err
 	}
 	m.carry(c, state, &fx)
+	state.Reuse(fx.Completions)
 	if fx.More || state.HasWork() {
 		c.Wake()
 	}

@@ -21,22 +21,34 @@ func (c *Core) lendWindows() {
 	for _, m := range c.ordered {
 		total += m.WindowBytes()
 	}
-	budget := c.windowBudget()
-	c.shareWindows() // a split changes the budget
 	for _, m := range c.ordered {
-		if m.SetWindowLimit(int(int64(budget) * int64(m.WindowBytes()) / int64(max(total, 1)))) {
+		if m.SetWindowLimit(int(int64(c.windowBudget) * int64(m.WindowBytes()) / int64(max(total, 1)))) {
 			c.markDirty(m)
 		}
 	}
 }
 
-// windowBudget returns the memory for the log entries of all replicas of this core.
-func (c *Core) windowBudget() int {
-	slots := 0
-	for _, m := range c.ordered {
-		if r := m.Slots(); r != nil {
-			slots += r.Len()
+// metaWindowSlots is for how many slots the meta shard counts when the memory for log entries is divided.
+const metaWindowSlots = katakv.SlotCount / 16
+
+// budgetWindows returns the memory for the log entries of this core's replicas. The node's cores divide theirs by
+// slots, so that a lone shard gets nearly all of it.
+func (c *Core) budgetWindows() int {
+	if c.clusterMap == nil || c.cfg.Cores <= 1 {
+		return c.cfg.WindowBytes
+	}
+	var coreSlots, nodeSlots int64
+	for i := range c.clusterMap.Shards {
+		s, slots := &c.clusterMap.Shards[i], int64(metaWindowSlots)
+		if _, here := s.ReplicaOn(c.cfg.Self); !here {
+			continue
+		}
+		if s.Slots != nil {
+			slots = int64(s.Slots.Len())
+		}
+		if nodeSlots += slots; c.owns(s.ID) {
+			coreSlots += slots
 		}
 	}
-	return max(c.cfg.WindowBytes, c.cfg.WindowBytes/katakv.SlotCount*c.cfg.Cores*slots)
+	return int(int64(c.cfg.WindowBytes) * int64(c.cfg.Cores) * coreSlots / max(nodeSlots, 1))
 }

@@ -52,8 +52,7 @@ type Config struct {
 	ElectionTicks, HeartbeatTicks int
 	// WindowBytes bounds the log entries kept in memory for followers; zero means the default.
 	WindowBytes int
-	// Cores is the number of the node's cores, each of which has WindowBytes. A core with more than its share of the
-	// slots also gets the memory of the others. Zero means one.
+	// Cores is the number of the node's cores. They pool their WindowBytes, and divide them by slots. Zero means one.
 	Cores int
 	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
 	PartCacheBytes int
@@ -146,6 +145,8 @@ type Core struct {
 	// reportsWritten is what ReportWritten has set.
 	reportsWritten bool
 	dirty          []*member
+	// windowBudget is the memory for the log entries of all replicas; see budgetWindows.
+	windowBudget int
 
 	// clusterMap is the newest map, and recovered what the log held, at the start, of replicas for which the engine has
 	// no state.
@@ -239,7 +240,7 @@ func New(cfg Config) *Core {
 // event.
 func (c *Core) AddReplicas(shards []katakv.ShardID, recovered []raftlog.RecoveredReplica) error {
 	invariant.Check(len(c.members) == 0, "replicas are added once")
-	c.recovered = slices.Clone(recovered)
+	c.recovered, c.windowBudget = slices.Clone(recovered), c.cfg.WindowBytes
 	for _, shard := range shards {
 		if err := c.addReplica(shard); err != nil {
 			return err

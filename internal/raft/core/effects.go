@@ -87,6 +87,17 @@ func (c *Core) effects() Effects {
 	return fx
 }
 
+// maxReusedCompletions keeps one burst of requests from holding memory for good.
+const maxReusedCompletions = 1024
+
+// Reuse gives the memory of [Effects.Completions] back for the next pass, once nothing refers to it.
+func (c *Core) Reuse(completions []replica.Completion) {
+	if c.out.Completions == nil && cap(completions) <= maxReusedCompletions {
+		clear(completions)
+		c.out.Completions = completions[:0]
+	}
+}
+
 // outboxes collects the messages of a pass by peer and class of connection, in order of first use.
 type outboxes struct {
 	boxes []outbox

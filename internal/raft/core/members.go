@@ -193,6 +193,7 @@ func membersOf(s *placement.Shard) replica.Members {
 
 // shareWindows divides the memory for log entries evenly among the replicas.
 func (c *Core) shareWindows() {
+	c.windowBudget = c.budgetWindows()
 	share := c.windowBytes()
 	for _, m := range c.ordered {
 		m.SetWindowBytes(share)
@@ -201,7 +202,7 @@ func (c *Core) shareWindows() {
 
 // windowBytes returns the share of one replica.
 func (c *Core) windowBytes() int {
-	return max(c.windowBudget()/max(len(c.ordered), 1), minReplicaWindowBytes)
+	return max(c.windowBudget/max(len(c.ordered), 1), minReplicaWindowBytes)
 }
 
 func byShard(a, b *member) int { return cmp.Compare(a.Shard(), b.Shard()) }
