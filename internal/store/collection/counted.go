@@ -114,7 +114,7 @@ func (c *Counted) Get(key []byte) (value []byte, found bool) {
 // briefName is partName in memory that the next call overwrites. The bounds of a scan need partName, because its
 // visitor may use the sequence.
 func (c *Counted) briefName(level int, key []byte) []byte {
-	c.name = append(append(c.name[:0], c.firstByte+byte(level)), key...)
+	c.name = c.appendName(c.name[:0], level, key)
 	return c.name
 }
 
@@ -130,7 +130,11 @@ func (c *Counted) keep(data []byte) []byte {
 
 // partName returns the name of a part.
 func (c *Counted) partName(level int, key []byte) []byte {
-	return append(append(make([]byte, 0, 1+len(key)), c.firstByte+byte(level)), key...)
+	return c.appendName(make([]byte, 0, 1+len(key)), level, key)
+}
+
+func (c *Counted) appendName(dst []byte, level int, key []byte) []byte {
+	return append(append(dst, c.firstByte+byte(level)), key...)
 }
 
 func (c *Counted) ascend(level int, from, to []byte, visit func(key, value []byte) bool) {

@@ -2,6 +2,7 @@ package memtable
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/katakv/katakv/internal/base/prefetch"
@@ -80,7 +81,9 @@ func (r record) slot() uint8 { return uint8(r.order >> 56) }
 // visitSorted visits records in order, given those of bySlot. It orders them roughly without reading their cells, and
 // then a few at a time, which it prefetches.
 func visitSorted(records []record, visit func(record) bool) {
-	sortRuns(records, func(a, b record) bool { return a.slot() == b.slot() }, compareOrders)
+	for run := range runs(records, func(a, b record) bool { return a.slot() == b.slot() }) {
+		slices.SortFunc(run, compareOrders)
+	}
 	for len(records) > 0 {
 		n := min(prefetch.Group, len(records))
 		for n < len(records) && records[n].order == records[n-1].order {
@@ -114,13 +117,9 @@ func compareOrders(a, b record) int { return cmp.Compare(a.order, b.order) }
 // elements of a collection all have the same order at first. Comparing their keys would miss the CPU's cache in each
 // step, so they get the next eight bytes as their order for a while.
 func sortTies(records []record, offset int) {
-	for len(records) > 0 {
-		order, n := records[0].order, 1
-		for n < len(records) && records[n].order == order {
-			n++
-		}
-		ties := records[:n]
-		if records = records[n:]; n < minReordered || offset > maxOrderOffset {
+	for ties := range runs(records, func(a, b record) bool { return a.order == b.order }) {
+		order := ties[0].order
+		if len(ties) < minReordered || offset > maxOrderOffset {
 			slices.SortFunc(ties, compare)
 			continue
 		}
@@ -138,15 +137,19 @@ func sortTies(records []record, offset int) {
 	}
 }
 
-// sortRuns sorts each run of neighbors that are alike.
-func sortRuns(records []record, alike func(a, b record) bool, compare func(a, b record) int) {
-	for len(records) > 0 {
-		n := 1
-		for n < len(records) && alike(records[0], records[n]) {
-			n++
+// runs returns each run of neighbors that are alike.
+func runs(records []record, alike func(a, b record) bool) iter.Seq[[]record] {
+	return func(yield func([]record) bool) {
+		for rest := records; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && alike(rest[0], rest[n]) {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
 		}
-		slices.SortFunc(records[:n], compare)
-		records = records[n:]
 	}
 }
 

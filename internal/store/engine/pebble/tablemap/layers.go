@@ -1,6 +1,7 @@
 package tablemap
 
 import (
+	"iter"
 	"slices"
 	"sort"
 	"sync"
@@ -55,15 +56,11 @@ func (l *layers) get(key []byte, r *blockReader) ([]byte, memtable.State) {
 		return nil, memtable.Unknown
 	}
 	defer l.reading.RUnlock()
-	for _, layer := range l.newestFirst {
-		i := firstBehind(layer, key)
-		if i == len(layer) || string(key) < layer[i].start {
-			continue
-		}
-		if layer[i].table == nil {
+	for t := range l.covering(key) {
+		if t == nil {
 			return nil, memtable.Unknown
 		}
-		if value, state, err := layer[i].table.get(key, r); state != memtable.Unknown || err != nil {
+		if value, state, err := t.get(key, r); state != memtable.Unknown || err != nil {
 			return value, state
 		}
 	}
@@ -76,19 +73,27 @@ func (l *layers) lacks(key []byte) bool {
 		return false
 	}
 	defer l.reading.RUnlock()
-	for _, layer := range l.newestFirst {
-		i := firstBehind(layer, key)
-		if i == len(layer) || string(key) < layer[i].start {
-			continue
-		}
-		if layer[i].table == nil {
+	for t := range l.covering(key) {
+		if t == nil {
 			return false
 		}
-		if _, mayHave := layer[i].table.blockOf(key); mayHave {
+		if _, mayHave := t.blockOf(key); mayHave {
 			return false
 		}
 	}
 	return true
+}
+
+// covering returns the tables whose range has a key, the newest first. nil stands for one that only Pebble can read.
+func (l *layers) covering(key []byte) iter.Seq[*table] {
+	return func(yield func(*table) bool) {
+		for _, layer := range l.newestFirst {
+			i := firstBehind(layer, key)
+			if i < len(layer) && string(key) >= layer[i].start && !yield(layer[i].table) {
+				return
+			}
+		}
+	}
 }
 
 // retire waits for the lookups that are under way, and refuses later ones.
