@@ -96,23 +96,15 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 func (t *tx) runScript(
 	do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool),
 ) (reply command.Reply, counts bool) {
-	var reads *scripting.ReadRecorder
-	if t.op.ReportsReads {
-		reads = scripting.NewReadRecorder(t.op)
+	if t.script.run == nil {
+		t.script.run = t.runForScript
 	}
-	var limitation *katakv.Error // of the last command
-	reply, counts = do(func(op *command.Operation) (command.Reply, bool) {
-		if reads != nil {
-			reads.Record(op)
-		}
-		database := t.useDatabase(op.DB)
-		reply, ok := t.nextOrGuess(op)
-		t.database = database
-		if limitation = nil; reply.HitsLimitation() {
-			limitation = reply.Err
-		}
-		return reply, ok
-	})
+	if t.op.ReportsReads {
+		t.script.reads = scripting.NewReadRecorder(t.op)
+	}
+	reply, counts = do(t.script.run)
+	reads, limitation := t.script.reads, t.script.limitation
+	t.script = runningScript{run: t.script.run}
 	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
 	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
 		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
@@ -121,6 +113,27 @@ func (t *tx) runScript(
 		reply = reads.AddTo(reply)
 	}
 	return reply, counts
+}
+
+// runningScript is what a tx observes of a script. Scripts cannot call scripts, so there is at most one.
+type runningScript struct {
+	reads      *scripting.ReadRecorder // nil unless the operation reports reads
+	limitation *katakv.Error           // of the last command
+	// run is runForScript as a function value, which would otherwise take an allocation for each script.
+	run func(*command.Operation) (command.Reply, bool)
+}
+
+func (t *tx) runForScript(op *command.Operation) (command.Reply, bool) {
+	if t.script.reads != nil {
+		t.script.reads.Record(op)
+	}
+	database := t.useDatabase(op.DB)
+	reply, ok := t.nextOrGuess(op)
+	t.database = database
+	if t.script.limitation = nil; reply.HitsLimitation() {
+		t.script.limitation = reply.Err
+	}
+	return reply, ok
 }
 
 // ScriptRules implements [command.Tx].

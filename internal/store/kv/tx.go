@@ -44,6 +44,7 @@ type tx struct {
 	// changes counts calls that write a key.
 	changes int
 	random  random
+	script  runningScript
 
 	key []byte // buffer for engine keys
 }

@@ -220,7 +220,7 @@ func (s *State) Run(c *Chunk) (results []Value, err error) {
 
 // RunWith is Run with globals that are created within the run, so that their cost counts.
 func (s *State) RunWith(globals func() *Table, c *Chunk) ([]Value, error) {
-	return s.run(globals, func() []Value { return s.call(&Function{proto: c.main}, nil) })
+	return s.run(globals, func() []Value { return s.call(s.arena.functions.add(Function{proto: c.main}), nil) })
 }
 
 // RunFunction is RunWith for a function that an earlier run has created.

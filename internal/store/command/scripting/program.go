@@ -16,66 +16,76 @@ import (
 
 // program is what EVAL executes: a script, or a function of a library.
 type program struct {
-	run func(r *scriptRun, s *lua.State, keys, arguments [][]byte) ([]lua.Value, error)
 	command.ScriptFlags
-	// name and chunk are for error messages.
-	name  func() string
-	chunk string
+	// source and chunk are those of a script. For a function they are nil, and library and function are set.
+	source   []byte
+	chunk    *lua.Chunk
+	library  *script.Library
+	function *script.Function
 }
 
 var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write flag using *_ro command.")
 
-func newProgram(source []byte) (*program, error) {
+func newProgram(source []byte) (program, error) {
 	if name, library, ok := script.SplitCall(source); ok {
 		return functionProgram(name, library)
 	}
 	compiled, err := script.Compile(source)
 	if err != nil {
-		return nil, err
+		return program{}, err
 	}
-	return &program{
-		run: func(r *scriptRun, s *lua.State, keys, arguments [][]byte) ([]lua.Value, error) {
-			return s.RunWith(func() *lua.Table {
-				return r.globals(s, textTable(s, keys), textTable(s, arguments))
-			}, compiled.Chunk)
-		},
-		ScriptFlags: command.ScriptFlags{
-			ReadOnly: compiled.ReadOnly, MayWrite: compiled.MayWrite, AllowOOM: compiled.AllowOOM,
-		},
-		name: func() string { return script.Hash(source) }, chunk: script.ChunkName,
-	}, nil
+	return program{source: source, chunk: compiled.Chunk, ScriptFlags: command.ScriptFlags{
+		ReadOnly: compiled.ReadOnly, MayWrite: compiled.MayWrite, AllowOOM: compiled.AllowOOM,
+	}}, nil
 }
 
-// functionProgram returns a call of a function. The library is executed first, which creates the function anew.
-func functionProgram(name, source string) (*program, error) {
+// functionProgram returns a call of a function.
+func functionProgram(name, source string) (program, error) {
 	if source == "" {
-		return nil, errNoFunction
+		return program{}, errNoFunction
 	}
 	library, err := script.Load(source)
 	if err != nil {
+		return program{}, err
+	}
+	function := findFunction(library.Functions, name)
+	if function == nil {
+		return program{}, errNoFunction
+	}
+	return program{library: library, function: function, ScriptFlags: command.ScriptFlags{
+		ReadOnly: function.ReadOnly(), MayWrite: !function.ReadOnly(), AllowOOM: function.AllowOOM(),
+	}}, nil
+}
+
+func findFunction(functions []script.Function, name string) *script.Function {
+	at := slices.IndexFunc(functions, func(f script.Function) bool { return strings.EqualFold(f.Name, name) })
+	if at < 0 {
+		return nil
+	}
+	return &functions[at]
+}
+
+// run executes the program. The library of a function is executed first, which creates the function anew.
+func (p *program) run(r *scriptRun) ([]lua.Value, error) {
+	s := r.state
+	tables := func() (keys, arguments lua.Value) { return textTable(s, r.keys), textTable(s, r.argv) }
+	if p.function == nil {
+		return s.RunWith(func() *lua.Table { return r.globals(tables()) }, p.chunk)
+	}
+	registered, err := p.library.Register(s)
+	if err != nil {
 		return nil, err
 	}
-	named := func(f script.Function) bool { return strings.EqualFold(f.Name, name) }
-	at := slices.IndexFunc(library.Functions, named)
-	if at < 0 {
-		return nil, errNoFunction
+	globals := func() *lua.Table { return r.globals(lua.Nil, lua.Nil) }
+	return findFunction(registered, p.function.Name).Call(s, globals, tables)
+}
+
+// names returns what error messages call the program and its chunk.
+func (p *program) names() (name, chunk string) {
+	if p.function == nil {
+		return script.Hash(p.source), script.ChunkName
 	}
-	function := &library.Functions[at]
-	return &program{
-		run: func(r *scriptRun, s *lua.State, keys, arguments [][]byte) ([]lua.Value, error) {
-			registered, err := library.Register(s)
-			if err != nil {
-				return nil, err
-			}
-			created := &registered[slices.IndexFunc(registered, named)]
-			return created.Call(s, func() *lua.Table { return r.globals(s, lua.Nil, lua.Nil) },
-				func() (k, a lua.Value) { return textTable(s, keys), textTable(s, arguments) })
-		},
-		ScriptFlags: command.ScriptFlags{
-			ReadOnly: function.ReadOnly(), MayWrite: !function.ReadOnly(), AllowOOM: function.AllowOOM(),
-		},
-		name: func() string { return function.Name }, chunk: script.LibraryChunkName,
-	}, nil
+	return p.function.Name, script.LibraryChunkName
 }
 
 func textTable(s *lua.State, texts [][]byte) lua.Value {
@@ -103,9 +113,9 @@ func joinTexts(texts [][]byte) string {
 
 // globals returns the global variables of the script: Lua's and Redis's libraries, and KEYS and ARGV, which are nil in
 // functions.
-func (r *scriptRun) globals(state *lua.State, keys, arguments lua.Value) *lua.Table {
-	state.Host, state.Random = r, r.tx.Random
-	globals := scriptGlobals.Clone(state)
+func (r *scriptRun) globals(keys, arguments lua.Value) *lua.Table {
+	r.state.Host, r.state.Random = r, r.random
+	globals := scriptGlobals.Clone(r.state)
 	globals.Set(nil, nameKeys, keys)
 	globals.Set(nil, nameArguments, arguments)
 	globals.Set(nil, nameGlobals, lua.TableValue(globals))
@@ -131,7 +141,8 @@ func (p *program) error(state *lua.State, err error) *katakv.Error {
 	} else if !ok {
 		text = "ERR " + raised.Error()
 	}
-	text = fmt.Sprintf("%s script: %s, on @%s:%d.", text, p.name(), p.chunk, state.Line())
+	name, chunk := p.names()
+	text = fmt.Sprintf("%s script: %s, on @%s:%d.", text, name, chunk, state.Line())
 	for _, code := range []katakv.Code{
 		katakv.CodeInvalid, katakv.CodeWrongType, katakv.CodeNoPermission,
 		katakv.CodeCrossSlot, katakv.CodeFull,

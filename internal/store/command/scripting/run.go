@@ -17,7 +17,7 @@ import (
 // executed.
 var scriptLimits = lua.Limits{Steps: 40_000_000, Bytes: 128 << 20}
 
-var scriptStates = script.States{Limits: scriptLimits}
+var scriptStates = script.States[scriptRun]{Limits: scriptLimits}
 
 // scriptCallSteps is the least number of steps that a call of a command costs. It limits a script to 80,000 commands.
 const scriptCallSteps = 500
@@ -43,6 +43,11 @@ func SetAuthorizers(of func(rules []byte) Authorizer) { authorizerOf = of }
 
 // scriptRun is the state of a running script.
 type scriptRun struct {
+	scriptMemory
+	program    program
+	state      *lua.State
+	keys, argv [][]byte
+
 	tx        command.Tx
 	run       func(op *command.Operation) (command.Reply, bool)
 	authorize Authorizer
@@ -63,10 +68,17 @@ type scriptRun struct {
 	// published holds the channel and the message of each PUBLISH in turn.
 	published []command.Reply
 	matching  command.MatchBudget
+}
+
+// scriptMemory is the part of a scriptRun that the next script reuses.
+type scriptMemory struct {
 	// op is the command that is being called. Its memory is reused, but not that of its arguments: the log entry may
 	// refer to them. They are cut from spare.
 	op    command.Operation
 	spare []byte
+	// attempt and random are methods of the run as function values, each of which would take an allocation.
+	attempt func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool)
+	random  func() uint64
 }
 
 // errTransactionRefused stops a script after one of its commands was refused by the transaction.
@@ -80,27 +92,44 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	if readOnly && p.MayWrite {
 		return command.ErrorReply(errReadOnlyScript)
 	}
-	n, _ := syntax.ParseInt(args[scriptCount])
-	keys := args[scriptKeys : scriptKeys+n]
-	r := &scriptRun{
-		tx: tx, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2, slot: tx.OperationSlot(),
-		database: tx.Database(),
-	}
+	var authorize Authorizer
 	if rules := tx.ScriptRules(); len(rules) > 0 {
 		if authorizerOf == nil {
 			return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "ACL checks for scripts are missing"))
 		}
-		r.authorize = authorizerOf(rules)
+		authorize = authorizerOf(rules)
 	}
-	return tx.Attempt(func(run func(op *command.Operation) (command.Reply, bool)) (command.Reply, bool) {
-		r.run = run
-		return r.execute(p, keys, args[scriptKeys+n:])
-	})
+	n, _ := syntax.ParseInt(args[scriptCount])
+	pooled := scriptStates.Get()
+	r := &pooled.Run
+	*r = scriptRun{
+		scriptMemory: r.scriptMemory, program: p, state: pooled.State,
+		keys: args[scriptKeys : scriptKeys+n], argv: args[scriptKeys+n:],
+		tx: tx, authorize: authorize, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2,
+		slot: tx.OperationSlot(), database: tx.Database(),
+	}
+	if r.attempt == nil {
+		r.attempt, r.random = r.execute, func() uint64 { return r.tx.Random() }
+	}
+	reply := tx.Attempt(r.attempt)
+	r.end()
+	scriptStates.Put(pooled)
+	return reply
+}
+
+// end drops the references of a run, so that the pool keeps no data alive.
+func (r *scriptRun) end() {
+	args := r.op.Args[:cap(r.op.Args)]
+	if len(args) > usualArguments {
+		args = nil
+	}
+	clear(args)
+	r.op = command.Operation{Args: args}
+	*r = scriptRun{scriptMemory: r.scriptMemory}
 }
 
 // execute runs the script. It returns the reply, and whether the script's writes are to be kept.
-func (r *scriptRun) execute(p *program, keys, arguments [][]byte) (reply command.Reply, keepWrites bool) {
-	state := scriptStates.Get()
+func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) (reply command.Reply, keepWrites bool) {
 	defer func() {
 		switch v := recover(); v {
 		case nil:
@@ -109,9 +138,10 @@ func (r *scriptRun) execute(p *program, keys, arguments [][]byte) (reply command
 		default:
 			panic(v)
 		}
-		scriptStates.Put(state)
 	}()
-	results, err := p.run(r, state, keys, arguments)
+	p, state := &r.program, r.state
+	r.run = run
+	results, err := p.run(r)
 	if err != nil {
 		return command.ErrorReply(p.error(state, err)), false
 	}
