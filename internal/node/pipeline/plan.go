@@ -122,7 +122,7 @@ func (p *planner) fitsOneEntry(op *command.Operation) bool {
 
 // usesAnySlot reports whether an operation that goes to one shard needs [command.Operation.AnySlot].
 func (p *planner) usesAnySlot(op *command.Operation) bool {
-	return p.anySlot && (MayUseOtherKeys(op) && op.OneSlot() || p.order != router.Unordered && NeedsTransaction(op))
+	return p.anySlot && (p.order != router.Unordered && NeedsTransaction(op) || MayUseOtherKeys(op) && op.OneSlot())
 }
 
 // worthJoining reports whether one transaction executes calls faster than a series of stages.

@@ -53,6 +53,16 @@ func (d *deadlines) add(g *group) {
 	d.active = append(d.active, g)
 }
 
+// dropAnswered removes the answered groups at the front of the list, and passes them to dropped.
+func (d *deadlines) dropAnswered(dropped func(*group)) {
+	n := 0
+	for ; n < len(d.active) && d.active[n].state == answered; n++ {
+		dropped(d.active[n])
+	}
+	clear(d.active[:n])
+	d.active = d.active[n:]
+}
+
 // replace puts the parts of a group, which have its deadline, in its place.
 func (d *deadlines) replace(g *group, parts []*group) {
 	d.live += len(parts) - 1

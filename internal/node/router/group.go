@@ -62,6 +62,39 @@ type group struct {
 	asksFor *command.Operation
 	// began is set once the group has learned that: from then on the client waits.
 	began bool
+	// reusable is set once only deadlines.active refers to the group.
+	reusable bool
+}
+
+// wasOnlySubmitted reports whether a client's write went straight to a local core. After its completion no queue,
+// forward, wait or transaction has it.
+func (g *group) wasOnlySubmitted() bool {
+	return g.writes && !g.waits && g.batch.request == nil && g.batch.Journey == nil && g.hops == 0 &&
+		g.retryAt == 0 && g.forward == 0
+}
+
+// spareGroups are zeroed groups for reuse. A new group would be half of the memory that a small write allocates.
+type spareGroups []*group
+
+// maxSpareGroups is enough for the writes of a few log entries.
+const maxSpareGroups = 256
+
+func (s *spareGroups) take() *group {
+	last := len(*s) - 1
+	if last < 0 {
+		return new(group)
+	}
+	g := (*s)[last]
+	*s = (*s)[:last]
+	return g
+}
+
+// put takes an answered group that has left deadlines.active.
+func (s *spareGroups) put(g *group) {
+	if g.reusable && len(*s) < maxSpareGroups {
+		*g = group{}
+		*s = append(*s, g)
+	}
 }
 
 type groupState uint8

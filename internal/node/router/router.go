@@ -135,6 +135,7 @@ type Router struct {
 	waiting map[origin]*group
 	// parked are the groups in state waiting, in order of arrival.
 	parked []*group
+	spare  spareGroups
 
 	// taken counts the batches of clients, and the forwards of them, since the start.
 	taken uint64
@@ -397,9 +398,12 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 			g.served = katakv.Served{
 				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,
 			}
+			reusable := g.wasOnlySubmitted()
 			r.answerCalls(g, c.Replies)
+			g.reusable = reusable
 		}
 	}
+	r.deadlines.dropAnswered(r.spare.put)
 	r.releaseHeld()
 }
 

@@ -5,14 +5,13 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
 // split divides the operations of a batch into one group for each shard. Within a group they keep the order of the
 // batch.
 func (r *Router) split(b *Batch) []*group {
-	s := splitter{topology: r.cluster.topology, versions: r.versions, batch: b, groups: b.groups[:0]}
+	s := splitter{topology: r.cluster.topology, versions: r.versions, spare: &r.spare, batch: b, groups: b.groups[:0]}
 	calls := b.Calls
 	if b.Serial {
 		calls = r.cluster.topology.serialCalls(calls)
@@ -47,6 +46,7 @@ func (r *Router) split(b *Batch) []*group {
 type splitter struct {
 	topology *Topology
 	versions shardVersions
+	spare    *spareGroups
 	batch    *Batch
 	groups   []*group
 	// byShard has the groups by their shards once there are more than maxSearched.
@@ -91,7 +91,8 @@ func (s *splitter) include(g *group) {
 func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 	g := s.find(shard)
 	if g == nil {
-		g = &group{batch: s.batch, epoch: s.topology.Map.Epoch, request: replica.Request{Shard: shard}}
+		g = s.spare.take()
+		g.batch, g.epoch, g.request.Shard = s.batch, s.topology.Map.Epoch, shard
 		g.parts, g.request.Operations = g.first.part[:0], g.first.operation[:0]
 		s.include(g)
 	}

@@ -84,9 +84,12 @@ func (t *Topology) ShardAt(slot katakv.Slot) (*placement.Shard, katakv.NodeID) {
 
 // shardOfKeys returns the shard that owns all keys of an operation; nil: they belong to several.
 func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
+	if lone := t.loneShard(); lone != nil {
+		return lone
+	}
 	shard, _ := t.ShardAt(op.Slot())
 	// With AnySlot, the shard refuses the operation as a whole if it lacks one of the other keys.
-	if op.AnySlot || shard.Slots.Len() == katakv.SlotCount {
+	if op.AnySlot {
 		return shard
 	}
 	keys := op.NumKeys()
@@ -100,6 +103,14 @@ func (t *Topology) shardOfKeys(op *command.Operation) *placement.Shard {
 
 // InOneShard reports whether all keys of an operation belong to one shard.
 func (t *Topology) InOneShard(op *command.Operation) bool { return t.shardOfKeys(op) != nil }
+
+// loneShard returns the shard that has all slots, or nil. With it no key needs to be hashed.
+func (t *Topology) loneShard() *placement.Shard {
+	if first, _ := t.ShardAt(0); first.Slots.Len() == katakv.SlotCount {
+		return first
+	}
+	return nil
+}
 
 // Node returns the node with the id, or nil.
 func (t *Topology) Node(id katakv.NodeID) *placement.Node {
