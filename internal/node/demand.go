@@ -17,6 +17,11 @@ type demand struct {
 // limitLoadSplits removes the split points for load from a node's measurements, if the cluster has shards on demand and
 // there is no demand. The controller splits a busy shard only at such a point.
 func (n *Node) limitLoadSplits(d *demand, replicas []usage.Replica) {
+	m := n.Topology().Map
+	if !m.SplitsOnDemand() {
+		*d = demand{}
+		return
+	}
 	activity := usage.Activity{
 		At: clock.Monotonic(), CPU: clock.CPU(),
 		Operations: n.survey.total(), MultiSlot: n.survey.multiSlot.Load(), Redirected: n.traffic.redirected.Load(),
@@ -24,13 +29,9 @@ func (n *Node) limitLoadSplits(d *demand, replicas []usage.Replica) {
 	for _, l := range n.backend.Load().loops {
 		activity.Cores = append(activity.Cores, time.Duration(l.passes.sum.Load()))
 	}
-	m := n.Topology().Map
 	now := d.meter.Step(activity, usage.Resources{
 		Nodes: min(m.ActiveNodes(), m.Settings.Replicas), CPUs: runtime.GOMAXPROCS(0), Shards: len(m.Shards) - 1,
 	})
-	if !m.SplitsOnDemand() {
-		return
-	}
 	if now != d.last && now != usage.NoDemand && m.Settings.AutoSplit {
 		n.cfg.Logger.Info("more shards would help this load: a shard is split if it is busy enough", "reason", now)
 	}

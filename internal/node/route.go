@@ -117,9 +117,14 @@ func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
 		n.blocking.Run(ctx, batch)
 	default:
 		sequence := pipeline.New(batch)
-		for stage, more := sequence.Next(n.Topology()); more; stage, more = sequence.Next(n.Topology()) {
-			n.executeStage(ctx, stage)
-		}
+		n.executeStages(ctx, &sequence)
+	}
+}
+
+// executeStages executes the stages that a sequence has left.
+func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
+	for stage, more := sequence.Next(n.Topology()); more; stage, more = sequence.Next(n.Topology()) {
+		n.executeStage(ctx, stage)
 	}
 }
 

@@ -70,34 +70,40 @@ func (s *submission) answered() { s.loop.put(s) }
 
 // finish continues after the router has answered the first stage.
 func (s *submission) finish(now time.Duration) {
-	n := s.node
-	n.inflight.Release(s.bytes)
-	n.recordRefusedScripts(s.stage.Calls)
-	if stage, more := s.sequence.Next(n.Topology()); more { // a shard has postponed calls, or lacks a script's keys
+	s.node.inflight.Release(s.bytes)
+	if stage, more := s.secondStage(); more { // a shard has postponed calls, or lacks a script's keys
 		go s.runRest(stage)
 		return
 	}
 	s.deliver(now)
 }
 
-var errStagePanicked = katakv.Errorf(katakv.CodeUnknown,
+var errSubmissionPanicked = katakv.Errorf(katakv.CodeUnknown,
 	"a bug in KataKV has interrupted this pipeline; its writes may or may not have taken effect: see the node's log")
+
+// fail replaces the replies after a panic, which must not end the reply loop that other clients share.
+func (s *submission) fail() { s.stage.Refuse(errSubmissionPanicked) }
+
+func (s *submission) secondStage() (stage router.Batch, more bool) {
+	defer panics.Recover("pipeline", s.fail)
+	s.node.recordRefusedScripts(s.stage.Calls)
+	return s.sequence.Next(s.node.Topology())
+}
 
 // runRest executes the remaining stages on a goroutine of its own, since they may wait.
 func (s *submission) runRest(stage router.Batch) {
 	defer func() { s.deliver(clock.Monotonic()) }()
-	defer panics.Recover("pipeline", func() { s.stage.Refuse(errStagePanicked) })
-	for more := true; more; stage, more = s.sequence.Next(s.node.Topology()) {
-		s.node.executeStage(s.ctx, stage)
-	}
+	defer panics.Recover("pipeline", s.fail)
+	s.node.executeStage(s.ctx, stage)
+	s.node.executeStages(s.ctx, &s.sequence)
 }
 
 func (s *submission) deliver(now time.Duration) {
-	n, calls, done := s.node, s.stage.Calls, s.done
-	n.afterReplies(calls, s.scripted)
-	n.traffic.note(s.stage.Mode, calls, now-s.begun)
-	s.release()
-	done()
+	defer s.done()
+	defer s.release()
+	defer panics.Recover("pipeline", s.fail)
+	s.node.afterReplies(s.stage.Calls, s.scripted)
+	s.node.traffic.note(s.stage.Mode, s.stage.Calls, now-s.begun)
 }
 
 func (s *submission) release() {
