@@ -190,6 +190,7 @@ func (n *Node) takePart(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
 	n.machine.TakePart(liveness.Config{Boot: n.boot, Firm: t.Map.Settings.Leases()})
+	m.loops[0].inline = newInlineRunner(m.loops, m.writers, n.replyLoops.loops)
 	for _, w := range m.writers {
 		n.group.Start(func() {
 			if err := w.run(n.group.Stopped()); err != nil {

@@ -82,7 +82,11 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 		var w *logWriter
 		w = newLogWriter(log, func(core int, seq uint64) {
 			l := m.loops[core]
-			l.Put(machine.Event{Durable: l.logs.synced(w, seq)})
+			if durable := (machine.Event{Durable: l.logs.synced(w, seq)}); l.inline != nil {
+				l.inline.synced(durable)
+			} else {
+				l.Put(durable)
+			}
 		})
 		w.gate = n.Doze
 		m.writers = append(m.writers, w)

@@ -38,6 +38,15 @@ func newInbox(delivering func() bool) *inbox {
 
 // Put adds an event. It returns false if the inbox is closed. It blocks only for Raft batches, while too many wait.
 func (b *inbox) Put(e machine.Event) bool {
+	added := b.add(e)
+	if added {
+		b.Wake()
+	}
+	return added
+}
+
+// add is Put without waking the core loop.
+func (b *inbox) add(e machine.Event) bool {
 	b.mu.Lock()
 	if e.Raft != nil {
 		for b.mu.batches >= maxInboxBatches && !b.mu.closed {
@@ -55,9 +64,6 @@ func (b *inbox) Put(e machine.Event) bool {
 		b.mu.events = append(b.mu.events, e)
 	}
 	b.mu.Unlock()
-	if !closed {
-		b.Wake()
-	}
 	return !closed
 }
 
@@ -90,15 +96,20 @@ func (b *inbox) noteWritten(seq uint64) {
 // releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and
 // after each delivery of replies. now is by clock.Boot.
 func (b *inbox) releaseDue(now time.Duration) {
+	if b.release(now) {
+		b.Wake()
+	}
+}
+
+// release is releaseDue without waking the core loop. It reports whether there are new events.
+func (b *inbox) release(now time.Duration) bool {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	due := b.mu.group.due(b.delivering(), now)
 	if due {
 		b.releaseLocked()
 	}
-	b.mu.Unlock()
-	if due {
-		b.Wake()
-	}
+	return due
 }
 
 func (b *inbox) releaseLocked() {

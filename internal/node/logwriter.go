@@ -82,6 +82,13 @@ func (w *logWriter) put(core int, b *raftlog.Batch, seq uint64) {
 	notify(w.wake)
 }
 
+// hasBatches reports whether a batch waits.
+func (w *logWriter) hasBatches() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.mu.batches) > 0
+}
+
 // release queues which entries the log may delete.
 func (w *logWriter) release(r []release) {
 	w.mu.Lock()

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,11 +29,18 @@ const yields = 2
 type coreLoop struct {
 	*inbox
 	node  *Node
-	core  *core.Core
 	index int
 	logs  coreLogs
+	// inline is nil unless the log writer continues with this core's work after a sync.
+	inline *inlineRunner
 
+	// owner is held during a pass, by run or by inline.
+	owner sync.Mutex
+	core  *core.Core
 	spare []machine.Event
+	// stopped is set once no pass may run any more, and failure if the node must stop because of that.
+	stopped bool
+	failure error
 
 	// queued has how long the first event of each pass had waited, and passes how long the passes took.
 	queued, passes latencies
@@ -47,34 +55,48 @@ func (l *coreLoop) noteBusy() { l.busyUntil.Store(int64(clock.BootByNow() + repl
 func (l *coreLoop) Busy() bool { return clock.BootByNow() < time.Duration(l.busyUntil.Load()) }
 
 // run handles events until stop is closed. It returns nil then, or earlier the reason why the node must stop.
-func (l *coreLoop) run(stop <-chan struct{}) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = l.node.explainPanic(cause)
-		}
-	}()
-	for {
+func (l *coreLoop) run(stop <-chan struct{}) error {
+	for running := true; running; {
 		select {
 		case <-stop:
-			return nil
+			running = false
 		case <-l.wake:
+			for range yields {
+				runtime.Gosched()
+			}
 		}
-		for range yields {
-			runtime.Gosched()
-		}
-		var since time.Duration
-		l.spare, since = l.take(l.spare)
-		began := clock.BootByNow()
-		if len(l.spare) > 0 {
-			l.queued.note(1, began-since)
-		}
-		if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
-			return err
-		}
-		ended := clock.BootByNow()
-		l.passes.note(1, ended-began)
-		l.releaseDue(ended)
+		l.owner.Lock()
+		l.stopped = l.stopped || !running
+		running = l.pass()
+		l.owner.Unlock()
 	}
+	return l.failure
+}
+
+// pass gives the core all events that wait. It returns false if the core has stopped. The caller holds owner.
+func (l *coreLoop) pass() (running bool) {
+	if l.stopped {
+		return false
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			l.stopped, l.failure = true, l.node.explainPanic(cause)
+		}
+	}()
+	var since time.Duration
+	l.spare, since = l.take(l.spare)
+	began := clock.BootByNow()
+	if len(l.spare) > 0 {
+		l.queued.note(1, began-since)
+	}
+	if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
+		l.stopped, l.failure = true, err
+		return false
+	}
+	ended := clock.BootByNow()
+	l.passes.note(1, ended-began)
+	l.releaseDue(ended)
+	return true
 }
 
 // Submit queues requests.
@@ -108,6 +130,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.limited.note(fx.Sizes)
 	l.node.histories.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
+	l.inline.beforeAnswers()
 }
 
 // Write gives a batch to the log writer.

@@ -56,13 +56,15 @@ type replyLoop struct {
 		sync.Mutex
 		answered []*submission
 		stopped  bool
+		// claimed is set while an [inlineRunner] is about to deliver, so that put need not wake the loop.
+		claimed bool
 	}
 }
 
 // put queues a submission that the router has answered. It does not block.
 func (l *replyLoop) put(s *submission) {
 	l.mu.Lock()
-	stopped, first := l.mu.stopped, len(l.mu.answered) == 0
+	stopped, wakes := l.mu.stopped, len(l.mu.answered) == 0 && !l.mu.claimed
 	if !stopped {
 		l.mu.answered = append(l.mu.answered, s)
 		l.busy.Store(true)
@@ -70,27 +72,57 @@ func (l *replyLoop) put(s *submission) {
 	l.mu.Unlock()
 	if stopped { // like a caller of Run, it gets its answer even while the node stops
 		go s.finish(clock.Monotonic())
-	} else if first {
+	} else if wakes {
+		notify(l.wake)
+	}
+}
+
+// claim keeps the loop asleep until unclaim.
+func (l *replyLoop) claim() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.claimed = true
+}
+
+// unclaim wakes the loop if submissions are left.
+func (l *replyLoop) unclaim() {
+	l.mu.Lock()
+	left := len(l.mu.answered) > 0
+	l.mu.claimed = false
+	l.mu.Unlock()
+	if left {
 		notify(l.wake)
 	}
 }
 
 func (l *replyLoop) run(delivered func()) {
-	var answered []*submission
+	var spare []*submission
 	for stopped := false; !stopped; {
 		<-l.wake
 		l.mu.Lock()
-		answered, l.mu.answered, stopped = l.mu.answered, answered[:0], l.mu.stopped
+		stopped = l.mu.stopped // read first: nothing is queued once it is set
 		l.mu.Unlock()
-		now := clock.Monotonic()
-		for _, s := range answered {
-			s.finish(now)
-		}
-		clear(answered)
-		runtime.Gosched() // connections whose next commands have arrived submit them first
-		l.mu.Lock()
-		l.busy.Store(len(l.mu.answered) > 0)
-		l.mu.Unlock()
+		spare = l.deliver(spare)
 		delivered()
 	}
+}
+
+// deliver finishes the queued submissions. spare is empty memory for the next ones, and so is the result.
+func (l *replyLoop) deliver(spare []*submission) []*submission {
+	l.mu.Lock()
+	answered := l.mu.answered
+	l.mu.answered = spare
+	l.mu.Unlock()
+	now := clock.Monotonic()
+	for _, s := range answered {
+		s.finish(now)
+	}
+	if len(answered) > 1 {
+		runtime.Gosched() // connections whose next commands have arrived submit them first
+	}
+	l.mu.Lock()
+	l.busy.Store(len(l.mu.answered) > 0)
+	l.mu.Unlock()
+	clear(answered)
+	return answered[:0]
 }
