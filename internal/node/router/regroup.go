@@ -47,7 +47,7 @@ func (r *Router) regroup(g *group) {
 	if g.batch.Serial {
 		r.keepSerial(g)
 	}
-	s := splitter{topology: r.cluster.topology, versions: r.versions, batch: g.batch}
+	s := r.newSplitter(g.batch)
 	for i, p := range g.parts {
 		s.addAgain(p, &g.request.Operations[i])
 	}

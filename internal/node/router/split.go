@@ -11,7 +11,8 @@ import (
 // split divides the operations of a batch into one group for each shard. Within a group they keep the order of the
 // batch.
 func (r *Router) split(b *Batch) []*group {
-	s := splitter{topology: r.cluster.topology, versions: r.versions, spare: &r.spare, batch: b, groups: b.groups[:0]}
+	s := r.newSplitter(b)
+	s.groups = b.groups[:0]
 	calls := b.Calls
 	if b.Serial {
 		calls = r.cluster.topology.serialCalls(calls)
@@ -51,6 +52,10 @@ type splitter struct {
 	groups   []*group
 	// byShard has the groups by their shards once there are more than maxSearched.
 	byShard map[katakv.ShardID]*group
+}
+
+func (r *Router) newSplitter(b *Batch) splitter {
+	return splitter{topology: r.cluster.topology, versions: r.versions, spare: &r.spare, batch: b}
 }
 
 // maxSearched is the number of groups up to which a search is faster than a map. Most batches concern few shards, but
