@@ -56,7 +56,7 @@ const (
 
 	// MaxRememberedBytes bounds the ids and replies that one shard stores. At the default retention that is enough for
 	// some two thousand requests a second, and snapshots are still sent quickly. The Go client's own ids take room only
-	// for its writes in flight.
+	// for its writes in flight. With shards on demand, a shard stores this much for each twelfth of the slots.
 	MaxRememberedBytes = 256 << 20
 )
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 )
 
@@ -40,11 +39,10 @@ func (m *Map) KeptHistoryBytes() uint64 {
 // HistoryBytesOf is KeptHistoryBytes for one shard. With shards on demand, the default grows with the shard's slots, so
 // that a lone shard lets readers lag as long as the twelve of a new cluster do together.
 func (m *Map) HistoryBytesOf(s *Shard) uint64 {
-	kept := m.KeptHistoryBytes()
-	if !m.Growth.Shards || m.Settings.HistoryBytes != 0 || s.Slots == nil {
-		return kept
+	if m.Settings.HistoryBytes != 0 {
+		return m.KeptHistoryBytes()
 	}
-	return kept * uint64(max(s.Slots.Len()*smallClusterShards/katakv.SlotCount, 1))
+	return m.KeptHistoryBytes() * uint64(m.sharesOf(s))
 }
 
 // SetArchive chooses where changes and copies of all shards are archived; empty: nowhere.

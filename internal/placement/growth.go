@@ -40,6 +40,23 @@ func (m *Map) SplitsOnDemand() bool {
 	return m.Growth.Shards && m.ActiveNodes() <= max(m.Settings.Replicas, m.Growth.Replicas)
 }
 
+// sharesOf returns for how many shards of a new three-node cluster a shard stands, in budgets that are per shard.
+func (m *Map) sharesOf(s *Shard) int {
+	if !m.Growth.Shards || s.Slots == nil {
+		return 1
+	}
+	return max(s.Slots.Len()*smallClusterShards/katakv.SlotCount, 1)
+}
+
+// RequestShares returns how many times [katakv.MaxRememberedBytes] a shard may store. inherited is the most that it may
+// have got from the shard that was split, whose request ids may all have been in one slot.
+func (m *Map) RequestShares(s *Shard) (own, inherited int) {
+	if !m.Growth.Shards || m.FeatureLevel < feature.ShardsOnDemand {
+		return 1, 1
+	}
+	return m.sharesOf(s), smallClusterShards
+}
+
 // explained returns a split with its reason, if the cluster may record that.
 func (m *Map) explained(s *Shard, at katakv.Slot, reason string) SplitShard {
 	split := SplitShard{Shard: s.ID, Configured: s.Configured, At: at}

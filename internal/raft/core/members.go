@@ -174,6 +174,7 @@ func (c *Core) locate() {
 		}
 		wanted.Closed = c.clusterMap.Settings.Closed()
 		wanted.HistoryBytes, wanted.MapEpoch = c.historyBytes(s), c.clusterMap.Epoch
+		wanted.Requests.Shares, wanted.Requests.InheritedShares = c.clusterMap.RequestShares(s)
 		m.SetMembers(wanted)
 		m.ReportWritten(c.reportsWritten)
 	}

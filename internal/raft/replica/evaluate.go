@@ -124,6 +124,7 @@ func (w *writePath) propose() error {
 	w.evaluator.Events, w.evaluator.Feeds = w.target.Events, w.target.Feeds
 	w.evaluator.SplitAt, w.evaluator.Journals = 0, w.target.Journals
 	w.evaluator.Shortage = w.throttle.shortage
+	w.evaluator.SetRequestBudget(w.target.Requests)
 	if w.split.wanted() {
 		w.evaluator.SplitAt = w.target.Split.At
 	}

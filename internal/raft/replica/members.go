@@ -53,6 +53,8 @@ type Members struct {
 	Limits *placement.DatabaseLimits
 	// Closed is set if the cluster takes no writes of clients.
 	Closed bool
+	// Requests bounds the request ids that the shard stores.
+	Requests kv.RequestBudget
 	// HistoryBytes is how large the shard's history of changes may become; zero: there is none.
 	HistoryBytes uint64
 	// MapEpoch is the epoch of the map.

@@ -276,6 +276,9 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	}
 	if d.state.Memory != d.before.Memory {
 		head.Flags |= layout.EntryMemory
+		if head.Memory.Remembered > layout.MaxMemoryBytes {
+			head.Level = max(head.Level, byte(feature.ShardsOnDemand))
+		}
 	}
 	d.state.locks = d.locks
 	if d.transactions != 0 {

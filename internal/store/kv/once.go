@@ -43,15 +43,9 @@ var (
 )
 
 const (
-	// maxOwnBytes bounds what a shard remembers before it refuses requests whose ids come from nodes. Those are
-	// forgotten so soon that hardly any load gets there.
-	maxOwnBytes = katakv.MaxRememberedBytes * 3 / 2
-	// vainBytes bounds what is remembered for a blocked client that has timed out. Only those use the room above
-	// maxOwnBytes.
+	// vainBytes bounds what is remembered for a blocked client that has timed out.
 	vainBytes = 1 << 10
-	// From maxOwnReplies on, the shard remembers no replies to such requests that are over smallReplyBytes, so that
-	// there is room for the requests to which clients have given ids.
-	maxOwnReplies   = katakv.MaxRememberedBytes / 2
+	// smallReplyBytes is the size of the replies that are remembered even if the table is half full.
 	smallReplyBytes = 256
 )
 
@@ -88,9 +82,9 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
-	own, most := op.Wait != nil || op.Once.FromNode(), seq.limit()
+	own, most := op.Wait != nil || op.Once.FromNode(), e.requests.budget.forClient(&seq)
 	if op.Once.FromNode() {
-		most = maxOwnBytes
+		most = e.requests.budget.forNodes()
 	}
 	if d.state.Remembered >= most {
 		return command.ErrorReply(errFull)
@@ -153,7 +147,7 @@ func tooManyReplies(replies []command.Reply) bool {
 // The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
 // that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
-	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > layout.MaxMemoryBytes-vainBytes {
+	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > e.requests.budget.forTimeouts() {
 		return
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
@@ -221,7 +215,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 			t.refuse(errKnownRequest)
 		case !fitsRequest(&r.Reply):
 			t.refuse(errLargeReply)
-		case d.state.Remembered >= seq.limit():
+		case d.state.Remembered >= e.requests.budget.forClient(&seq):
 			t.refuse(errFull)
 		}
 		if t.refusal != nil || t.locks.inPart {

@@ -220,6 +220,34 @@ func TestMemoryOfNodesEnds(t *testing.T) {
 	}
 }
 
+func TestRequestBudgetFollowsShares(t *testing.T) {
+	const share = katakv.MaxRememberedBytes
+	lone, child := kv.RequestBudget{Shares: 12, InheritedShares: 12}, kv.RequestBudget{Shares: 1, InheritedShares: 12}
+	for name, test := range map[string]struct {
+		budget                   kv.RequestBudget
+		stored                   int64
+		takesClients, takesNodes bool
+	}{
+		"a lone shard below its limit":       {lone, 12*share - 1000, true, true},
+		"a lone shard at its limit":          {lone, 12 * share, false, true},
+		"a new shard with all of those ids":  {child, 12 * share, false, true},
+		"a shard of a cluster that is fixed": {kv.RequestBudget{}, 12 * share, false, false},
+	} {
+		e := engine.NewMemory()
+		rememberBytes(t, e, makeReplica(t, e, 1, every()), test.stored)
+		m := openState(t, e, 1)
+		evaluator, fromNode := kv.NewEvaluator(e, m), incrBy("b", 1)
+		evaluator.SetRequestBudget(test.budget)
+		fromNode.Once = command.NodeOnce(3, 1)
+		data, got := evaluate(t, evaluator, m.Meta().Applied+1, noon,
+			once("id", time.Minute, incrBy("a", 1)), fromNode, set("c", "1"))
+		applyEntry(t, kv.NewWriter(e), m, data)
+		if (got[0].Err == nil) != test.takesClients || (got[1].Err == nil) != test.takesNodes {
+			t.Errorf("%s: got %s", name, texts(got))
+		}
+	}
+}
+
 // rememberBytes makes a shard believe that it remembers so much more.
 func rememberBytes(t *testing.T, e engine.Engine, m *kv.ShardState, n int64) {
 	t.Helper()

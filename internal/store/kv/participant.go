@@ -119,7 +119,7 @@ func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot
 func (x *participant) refusePart(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
-	if x.draft.state.Remembered >= maxOwnBytes {
+	if x.draft.state.Remembered >= x.requests.budget.forNodes() {
 		x.refuse(errFull)
 		return
 	}
@@ -259,7 +259,7 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 	switch {
 	case known > 0 && known < len(shares):
 		x.refuse(errOtherRequest)
-	case known == 0 && x.draft.state.Remembered >= seq.limit():
+	case known == 0 && x.draft.state.Remembered >= x.requests.budget.forClient(&seq):
 		x.refuse(errFull)
 	}
 	return answer, known > 0 && x.refusal == nil

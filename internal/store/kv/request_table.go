@@ -13,7 +13,8 @@ import (
 // requestTable stores the replies to requests with an id, and deletes them after their retention time.
 type requestTable struct {
 	*view
-	shard katakv.ShardID
+	shard  katakv.ShardID
+	budget RequestBudget
 }
 
 // discard forgets what is stored under an id, if anything, so that the id can be used again.
@@ -72,7 +73,7 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
-		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < maxOwnReplies
+		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < q.budget.forOwnReplies()
 }
 
 // sweepDue reports whether the entry that is being made should delete forgotten requests.

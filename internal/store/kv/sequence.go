@@ -16,9 +16,6 @@ import (
 // Invariant: for the retention time after a request was executed, the shard that owns its slot has either its reply or
 // a higher watermark. A split therefore copies all records to the new shard.
 const (
-	// maxSequenceBytes is how much a shard may remember before it refuses the requests of known sequences. They hardly
-	// grow, so they continue while other ids have filled the table. The rest up to maxOwnBytes is left to nodes.
-	maxSequenceBytes = katakv.MaxRememberedBytes * 5 / 4
 	// maxExtendedBytes is the size up to which a record accepts more replies to the same request. KATA EACH adds them
 	// slot by slot, and each rewrites the record. Further ones are stored as ordinary requests.
 	maxExtendedBytes = 4 << 10
@@ -72,14 +69,6 @@ func (t *tx) sequenceOf(id []byte) sequence {
 
 // released reports whether the request is below the watermark. It may have been executed, and must not be again.
 func (s *sequence) released() bool { return s.number < s.record.Number }
-
-// limit returns how many bytes the shard may remember before it refuses the request of a client.
-func (s *sequence) limit() int64 {
-	if s.found {
-		return maxSequenceBytes
-	}
-	return katakv.MaxRememberedBytes
-}
 
 // recall returns what a slot stores about a request of the sequence s, even if its retention time is over.
 func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found bool) {

@@ -53,7 +53,8 @@ const (
 	MaxStamp = 1 << 60
 	// sweepEnd is the end (exclusive) of the values of [Meta.SweepSlot].
 	sweepEnd = 2 * katakv.SlotCount
-	// MaxMemoryBytes is the highest value of [Meta.Remembered] that an entry can hold.
+	// MaxMemoryBytes is the highest value of [Meta.Remembered] that an entry below [feature.ShardsOnDemand] can hold.
+	// Later entries can hold that of all shards together, which a restore may put into one.
 	MaxMemoryBytes = katakv.MaxRememberedBytes * 2
 )
 
@@ -128,7 +129,11 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		}
 	}
 	if e.Flags&EntryMemory != 0 {
-		e.Memory.Remembered = int64(r.Uvarint(MaxMemoryBytes))
+		most := uint64(MaxMemoryBytes)
+		if katakv.FeatureLevel(e.Level) >= feature.ShardsOnDemand {
+			most *= katakv.MaxShards
+		}
+		e.Memory.Remembered = int64(r.Uvarint(most))
 		e.Memory.SweepAt = int64(r.Uvarint(MaxStamp * 2))
 		e.Memory.SweepSlot = katakv.Slot(r.Uvarint(sweepEnd))
 	}
