@@ -50,7 +50,8 @@ func TestInfoCountsWhatClientsDo(t *testing.T) {
 	infoHas(t, c, "errorstats", "errorstat_ERR:count=4")
 	infoHas(t, c, "latencystats", `latency_percentiles_usec_incr:p50=\d+\.000,p99=\d+\.000,p99.9=\d+\.000`)
 	infoHas(t, c, "stats", "keyspace_hits:2", "keyspace_misses:2", "total_error_replies:4", "total_net_input_bytes:[1-9].*",
-		"total_net_output_bytes:[1-9].*", "total_connections_received:1")
+		"total_net_output_bytes:[1-9].*", "total_connections_received:1", "total_reads_processed:[1-9].*",
+		"total_writes_processed:[1-9].*")
 	infoHas(t, c, "keyspace", "db0:keys=2,expires=0,avg_ttl=0")
 	infoHas(t, c, "memory", "used_memory:[1-9].*", "used_memory_peak:[1-9].*", "maxmemory_policy:noeviction")
 	infoHas(t, c, "cpu", `used_cpu_user:\d+\.\d{6}`)

@@ -98,6 +98,8 @@ func (s *Info) statsInfo() []InfoField {
 		field("instantaneous_ops_per_sec", stats.rate.lastSecond(s.Recorder.now())),
 		field("total_net_input_bytes", stats.received.Load()),
 		field("total_net_output_bytes", stats.sent.Load()),
+		field("total_reads_processed", stats.reads.Load()),
+		field("total_writes_processed", stats.writes.Load()),
 		field("rejected_connections", stats.refused.Load()),
 		field("pubsub_channels", int64(hub.Number(channels.Channel))),
 		field("pubsub_patterns", int64(hub.Number(channels.Pattern))),

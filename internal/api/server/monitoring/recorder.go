@@ -67,11 +67,20 @@ func (m *Recorder) CountAccepted() { m.stats.Load().accepted.Add(1) }
 // CountRefused counts a connection beyond the limit.
 func (m *Recorder) CountRefused() { m.stats.Load().refused.Add(1) }
 
-// CountReceived counts bytes from a client.
-func (m *Recorder) CountReceived(bytes int) { m.stats.Load().received.Add(int64(bytes)) }
+// CountReceived counts a read of bytes from a client.
+func (m *Recorder) CountReceived(bytes int) {
+	stats := m.stats.Load()
+	stats.received.Add(int64(bytes))
+	stats.reads.Add(1)
+}
 
-// CountSent counts bytes to a client.
-func (m *Recorder) CountSent(bytes int) { m.stats.Load().sent.Add(int64(bytes)) }
+// CountSent counts a write of bytes to a client.
+func (m *Recorder) CountSent(bytes int) {
+	if stats := m.stats.Load(); bytes > 0 {
+		stats.sent.Add(int64(bytes))
+		stats.writes.Add(1)
+	}
+}
 
 // CountMulti counts the MULTI of a transaction in a batch, and adds its queued commands to the command rate.
 func (m *Recorder) CountMulti(now time.Time, queued int) {

@@ -20,6 +20,7 @@ type statistics struct {
 	accepted, refused atomic.Int64 // connections
 	rate              commandRate
 	received, sent    atomic.Int64 // bytes
+	reads, writes     atomic.Int64 // calls that moved those bytes
 	hits, misses      atomic.Int64
 	unexpectedErrors  atomic.Int64 // see Figures.Errors
 	// Commands, keys and channels that users were refused, and wrong passwords.
