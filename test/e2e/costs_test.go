@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -14,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/bench"
 	"github.com/katakv/katakv/internal/lab/localcluster"
@@ -24,8 +27,9 @@ import (
 // costsFile holds what operations cost when somebody last looked.
 const costsFile = "testdata/costs.txt"
 
-const costsHeader = `# What one operation costs: allocated objects, allocated bytes, and bytes in the Raft log. The first four rows add up
-# three nodes; the others are pipelines on a single node. TestCosts compares, and
+const costsHeader = `# What one operation costs: allocated objects, allocated bytes, bytes in the Raft log, and system calls on client sockets
+# and the log. The first four rows add up three nodes; the others are pipelines on a single node.
+# TestCosts compares, and
 #
 #	go test ./test/e2e -run TestCosts -rewrite
 #
@@ -44,7 +48,7 @@ const costTolerance = 0.1
 var costKinds = [...]struct {
 	name  string
 	slack float64
-}{{"allocated objects", 1}, {"allocated bytes", 64}, {"log bytes", 4}}
+}{{"allocated objects", 1}, {"allocated bytes", 64}, {"log bytes", 4}, {"system calls", 0.05}}
 
 // costPortions is in how many parts each load is measured.
 const costPortions = 3
@@ -78,7 +82,7 @@ func TestCosts(t *testing.T) {
 		for again := 0; again < costRepeats && (got.excess(budget) != "" || *manual.Rewrite && again == 0); again++ {
 			got = got.least(load.measure(t))
 		}
-		row := fmt.Sprintf("%s %.1f %.0f %.0f\n", load.name, got[0], got[1], got[2])
+		row := fmt.Sprintf("%s %.1f %.0f %.0f %.2f\n", load.name, got[0], got[1], got[2], got[3])
 		now += row
 		switch t.Log(strings.TrimSpace(row)); {
 		case *manual.Rewrite:
@@ -208,7 +212,7 @@ func commandLoads(t *testing.T) (loads []costLoad) {
 func (c cost) excess(budget cost) string {
 	for i, kind := range costKinds {
 		if c[i] > budget[i]*(1+costTolerance)+kind.slack {
-			return fmt.Sprintf("%.1f %s, more than the %.1f", c[i], kind.name, budget[i])
+			return fmt.Sprintf("%.2f %s, more than the %.2f", c[i], kind.name, budget[i])
 		}
 	}
 	return ""
@@ -222,7 +226,7 @@ func (l *costLoad) measure(t *testing.T) (each cost) {
 	if l.prepare != nil {
 		l.prepare()
 	}
-	loaded := cost{math.Inf(1), math.Inf(1), math.Inf(1)}
+	loaded := cost{math.Inf(1), math.Inf(1), math.Inf(1), math.Inf(1)}
 	idle, before, operations := loaded, totalCost(t, l.cluster), 0
 	for range costPortions {
 		start := time.Now()
@@ -256,7 +260,7 @@ func (c cost) minus(other cost) cost {
 	return c
 }
 
-// totalCost returns what all nodes have allocated and logged since they started.
+// totalCost returns what all nodes have spent since they started.
 func totalCost(t *testing.T, c *localcluster.Cluster) (sum cost) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -274,8 +278,23 @@ func totalCost(t *testing.T, c *localcluster.Cluster) (sum cost) {
 			sum[i] += value
 		}
 		sum[2] += harness.Metric(t, n, "katakv_log_written_bytes_total")
+		sum[3] += harness.Metric(t, n, "katakv_log_syncs_total") + socketCalls(t, n.Plain) + socketCalls(t, n.Cluster)
 	}
 	return sum
+}
+
+// socketCalls returns how often a port has read from its clients, and written to them.
+func socketCalls(t *testing.T, addr string) (calls float64) {
+	t.Helper()
+	client := redis.NewClient(&redis.Options{Addr: addr})
+	defer func() { _ = client.Close() }()
+	info := client.InfoMap(t.Context(), "stats")
+	for _, name := range []string{"total_reads_processed", "total_writes_processed"} {
+		n, err := strconv.ParseFloat(info.Item("Stats", name), 64)
+		check(t, errors.Join(info.Err(), err))
+		calls += n
+	}
+	return calls
 }
 
 func readCosts(t *testing.T) map[string]cost {
@@ -286,10 +305,10 @@ func readCosts(t *testing.T) map[string]cost {
 	for line := range strings.Lines(string(text)) {
 		var name string
 		var c cost
-		if _, err := fmt.Sscan(line, &name, &c[0], &c[1], &c[2]); err == nil {
+		if _, err := fmt.Sscan(line, &name, &c[0], &c[1], &c[2], &c[3]); err == nil {
 			costs[name] = c
 		} else if !strings.HasPrefix(line, "#") && !*manual.Rewrite {
-			t.Fatalf("%s: %q is not a name and three numbers: %v", costsFile, line, err)
+			t.Fatalf("%s: %q is not a name and four numbers: %v", costsFile, line, err)
 		}
 	}
 	return costs

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -185,8 +186,15 @@ func TestManyConnectionsAsInRedis(t *testing.T) {
 	}
 	want := converseAll(t, require.LatestRedis(t), nil, packets)
 	serveArgs, secure := optionalTLS(t)
-	for _, size := range []struct{ nodes, shards int }{{1, 1}, {1, 4}, {3, 1}} {
-		c := harness.Start(t, localcluster.Options{Nodes: size.nodes, Shards: size.shards, ServeArgs: serveArgs})
+	// With two CPUs the log writer delivers replies itself. With sixteen there are several cores and reply loops.
+	for _, size := range []struct{ nodes, shards, cpus int }{{1, 1, 2}, {1, 4, 2}, {3, 1, 1}, {1, 1, 16}, {3, 12, 16}} {
+		c := harness.Start(t, localcluster.Options{
+			Nodes: size.nodes, Shards: size.shards, ServeArgs: serveArgs,
+			Wrap: func(_ *localcluster.Node, cmd *exec.Cmd) error {
+				cmd.Env = append(cmd.Env, fmt.Sprint("GOMAXPROCS=", size.cpus))
+				return nil
+			},
+		})
 		for i, replies := range converseAll(t, c.Nodes[size.nodes-1].Plain, secure, packets) {
 			for j, got := range replies {
 				if got != want[i][j] && packets[i][j][0][0] != "HELLO" {

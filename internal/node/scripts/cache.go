@@ -114,8 +114,8 @@ func (c *Cache) PrepareCached(calls []router.Call) (found, ok bool) {
 	return found, ok
 }
 
-// resolveCached remembers a script that comes with its source, and replaces a hash by the source in the cache. It returns
-// false if the source has to be looked up.
+// resolveCached remembers a script that comes with its source, and replaces a hash by the source in the cache. It
+// returns false if the source has to be looked up.
 func (c *Cache) resolveCached(op *command.Operation) bool {
 	name, by := scripting.ScriptOf(op)
 	if by == scripting.BySource {
