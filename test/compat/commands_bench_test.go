@@ -22,8 +22,9 @@ import (
 
 var (
 	benchCommands = flag.Bool("bench-commands", false, "run TestCommandBenchmark")
-	benchServers  = flag.String("servers", "always,everysec,1,3,3x1",
-		"what TestCommandBenchmark compares with the first: Redis's appendfsync policy, or NODES[xSHARDS][@BINARY]")
+	benchServers  = flag.String("servers", "always,1,always+2,3x1,3",
+		"what TestCommandBenchmark compares with the first: Redis's APPENDFSYNC[+REPLICAS], or NODES[xSHARDS][@BINARY]")
+	benchCPU    = flag.Bool("cpu", false, "show CPU time relative to the first server, instead of throughput")
 	benchRows   = flag.String("rows", "", "a regular expression that selects the rows of TestCommandBenchmark")
 	benchRounds = flag.Int("rounds", 3, "how often TestCommandBenchmark measures each row")
 )
@@ -62,7 +63,33 @@ var commandRows = []commandRow{
 }
 
 // sample is one measurement of one server.
-type sample struct{ perSecond, cpuMicros float64 }
+type sample struct {
+	perSecond, cpuMicros float64
+	// leaderMicros is the share of the busiest process; zero if that was not measured, or there is only one.
+	leaderMicros float64
+}
+
+// cpuTimes returns the CPU time of each process.
+func cpuTimes(t *testing.T, pids []int) (times []time.Duration) {
+	t.Helper()
+	for i := range pids {
+		times = append(times, cpuTime(t, pids[i:i+1]))
+	}
+	return times
+}
+
+// sampleSince returns the sample for operations that began when cpuTimes returned before.
+func sampleSince(t *testing.T, to target, before []time.Duration, perSecond float64, operations int) sample {
+	t.Helper()
+	s := sample{perSecond: perSecond}
+	for i, now := range cpuTimes(t, to.pids) {
+		micros := float64((now - before[i]).Microseconds()) / float64(operations)
+		if s.cpuMicros += micros; len(before) > 1 {
+			s.leaderMicros = max(s.leaderMicros, micros)
+		}
+	}
+	return s
+}
 
 // TestCommandBenchmark is `make bench-commands`. The servers take turns in each round, so that a drift of the machine
 // affects them alike. It fails on error replies; throughput is only reported.
@@ -75,7 +102,11 @@ func TestCommandBenchmark(t *testing.T) {
 	for i, name := range names {
 		servers[i] = startBenchServer(t, name)
 	}
-	fmt.Printf("Throughput relative to the first server: median (min to max); CPU time per operation.\n\n")
+	compared := "Throughput"
+	if *benchCPU {
+		compared = "CPU time"
+	}
+	fmt.Printf("%s relative to the first server: median (min to max); CPU time per operation (of the leader).\n\n", compared)
 	fmt.Printf("| command | %s |\n|%s\n", strings.Join(names, " | "), strings.Repeat(" --- |", len(names)+1))
 	table := ratioTable{logSums: make([]float64, len(servers))}
 	for _, row := range commandRows {
@@ -118,13 +149,13 @@ func addSerially(t *testing.T, to target, queue string) sample {
 	}
 	cmd := exec.Command("node", "queues/bullmq_add.mjs", "redis://"+to.plain[0], queue, fmt.Sprint(warmUp), fmt.Sprint(jobs))
 	cmd.Stderr = t.Output()
-	before := cpuTime(t, to.pids)
+	before := cpuTimes(t, to.pids)
 	out, err := cmd.Output()
 	perSecond, malformed := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
 	if err := errors.Join(err, malformed); err != nil {
 		t.Fatal(err)
 	}
-	return sample{perSecond, float64((cpuTime(t, to.pids) - before).Microseconds()) / (warmUp + jobs)}
+	return sampleSince(t, to, before, perSecond, warmUp+jobs)
 }
 
 // incrementWatched increments a counter with WATCH, GET, MULTI and SET, and retries after each conflict.
@@ -143,7 +174,7 @@ func incrementWatched(t *testing.T, to target) sample {
 		return err
 	}
 	var running sync.WaitGroup
-	before, began := cpuTime(t, to.pids), time.Now()
+	before, began := cpuTimes(t, to.pids), time.Now()
 	for range clients {
 		running.Go(func() {
 			for done := 0; done < each; {
@@ -157,24 +188,18 @@ func incrementWatched(t *testing.T, to target) sample {
 		})
 	}
 	running.Wait()
-	elapsed, cpu := time.Since(began), cpuTime(t, to.pids)-before
+	s := sampleSince(t, to, before, clients*each/time.Since(began).Seconds(), clients*each)
 	if n, err := client.Get(ctx, key).Int(); n != clients*each {
 		t.Fatalf("the counter is %d, want %d: %v", n, clients*each, err)
 	}
-	return sample{clients * each / elapsed.Seconds(), float64(cpu.Microseconds()) / (clients * each)}
+	return s
 }
 
 // startBenchServer starts one entry of -servers.
 func startBenchServer(t *testing.T, name string) target {
-	if name == "always" || name == "everysec" {
-		address := require.LatestRedis(t, "--appendonly", "yes", "--appendfsync", name, "--auto-aof-rewrite-percentage", "0")
-		client := redis.NewClient(&redis.Options{Addr: address})
-		defer func() { _ = client.Close() }()
-		pid, err := strconv.Atoi(client.InfoMap(t.Context(), "server").Item("Server", "process_id"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return target{redis: true, plain: []string{address}, pids: []int{pid}}
+	if policy, replicas, _ := strings.Cut(name, "+"); policy == "always" || policy == "everysec" {
+		count, _ := strconv.Atoi(replicas) // none if it is empty
+		return startBenchRedis(t, policy, count)
 	}
 	size, binary, _ := strings.Cut(name, "@")
 	nodes, shards, hasShards := strings.Cut(size, "x")
@@ -186,13 +211,39 @@ func startBenchServer(t *testing.T, name string) target {
 	return to
 }
 
+// startBenchRedis starts a primary and its replicas, all with an AOF. The primary does not wait for its replicas.
+func startBenchRedis(t *testing.T, policy string, replicas int) target {
+	t.Helper()
+	to := target{redis: true}
+	args := []string{
+		"--appendonly", "yes", "--appendfsync", policy, "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
+	}
+	for i := range 1 + replicas {
+		address := require.LatestRedis(t, args...)
+		waitFor(t, address, func(client *redis.Client) bool {
+			info := client.InfoMap(t.Context())
+			pid, err := strconv.Atoi(info.Item("Server", "process_id"))
+			ready := err == nil && (i == 0 || info.Item("Replication", "master_link_status") == "up")
+			if ready {
+				to.pids = append(to.pids, pid)
+			}
+			return ready
+		})
+		if i == 0 {
+			to.plain = []string{address}
+			args = append(args, "--replicaof", "127.0.0.1", strconv.Itoa(int(split(t, address).Port)))
+		}
+	}
+	return to
+}
+
 func (r *commandRow) measure(t *testing.T, to target) sample {
 	if r.fill != "" {
 		runRedisBenchmark(t, to, "-P 64 "+r.fill)
 	}
-	before := cpuTime(t, to.pids)
+	before := cpuTimes(t, to.pids)
 	perSecond := runRedisBenchmark(t, to, fmt.Sprint("-n ", r.requests, " ", r.args))
-	return sample{perSecond, float64((cpuTime(t, to.pids) - before).Microseconds()) / float64(r.requests)}
+	return sampleSince(t, to, before, perSecond, r.requests)
 }
 
 // runRedisBenchmark returns the requests per second. The program exits with an error at the first error reply.
@@ -233,11 +284,15 @@ func startBullMQ(t *testing.T, servers []target) (measure func(server int) sampl
 	}
 	return func(server int) sample {
 		c := contestant{workers: all[server], combination: combination{inFlight: inFlight}}
+		before := cpuTimes(t, servers[server].pids)
 		c.takeTurn(t, servers[server])
 		if problems := c.queue.takeProblems(); problems != "" || c.jobs == 0 {
 			t.Fatalf("%d jobs done\n%s", c.jobs, problems)
 		}
-		return sample{c.rates[0], float64(c.cpu.Microseconds()) / float64(c.jobs)}
+		s, total := sampleSince(t, servers[server], before, c.rates[0], 1), float64(c.cpu.Microseconds())/float64(c.jobs)
+		// The turn begins with a warm-up, which c.cpu leaves out.
+		s.cpuMicros, s.leaderMicros = total, total*s.leaderMicros/s.cpuMicros
+		return s
 	}
 }
 
@@ -248,21 +303,34 @@ type ratioTable struct {
 }
 
 func (r *ratioTable) addRow(name string, measure func(server int) sample) {
-	rates, cpu := make([][]float64, len(r.logSums)), make([][]float64, len(r.logSums))
-	for round := range *benchRounds {
-		for i := range rates {
-			s := measure(i)
-			if i > 0 {
-				s.perSecond /= rates[0][round]
-			}
-			rates[i], cpu[i] = append(rates[i], s.perSecond), append(cpu[i], s.cpuMicros)
+	samples := make([][]sample, len(r.logSums))
+	for range *benchRounds {
+		for i := range samples {
+			samples[i] = append(samples[i], measure(i))
 		}
 	}
-	median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-	fmt.Printf("| %s | %.0f ops/s; %.0f µs |", name, median(rates[0]), median(cpu[0]))
-	for i := 1; i < len(rates); i++ {
-		fmt.Printf(" %.2fx (%.2f to %.2f); %.0f µs |", median(rates[i]), slices.Min(rates[i]), slices.Max(rates[i]), median(cpu[i]))
-		r.logSums[i] += math.Log(median(rates[i]))
+	fmt.Printf("| %s |", name)
+	for i := range samples {
+		var rates, ratios, cpu, leader []float64
+		for round, s := range samples[i] {
+			first := samples[0][round]
+			ratio := s.perSecond / first.perSecond
+			if *benchCPU {
+				ratio = s.cpuMicros / first.cpuMicros
+			}
+			rates, ratios = append(rates, s.perSecond), append(ratios, ratio)
+			cpu, leader = append(cpu, s.cpuMicros), append(leader, s.leaderMicros)
+		}
+		median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+		if r.logSums[i] += math.Log(median(ratios)); i == 0 {
+			fmt.Printf(" %.0f ops/s;", median(rates))
+		} else {
+			fmt.Printf(" %.2fx (%.2f to %.2f);", median(ratios), slices.Min(ratios), slices.Max(ratios))
+		}
+		if fmt.Printf(" %.0f µs", median(cpu)); median(leader) > 0 {
+			fmt.Printf(" (%.0f)", median(leader))
+		}
+		fmt.Print(" |")
 	}
 	fmt.Println()
 	r.rows++
