@@ -281,6 +281,11 @@ func startBullMQ(t *testing.T, servers []target) (measure func(server int) sampl
 		suspend(t, -w.pid)
 		t.Cleanup(func() { w.signal(syscall.SIGCONT) })
 		all[i] = w
+		for _, earlier := range all[:i] { // their jobs' locks would expire during several warm-ups
+			earlier.signal(syscall.SIGCONT)
+			earlier.await(4*inFlight, callTimeout)
+			suspend(t, -earlier.pid)
+		}
 	}
 	return func(server int) sample {
 		c := contestant{workers: all[server], combination: combination{inFlight: inFlight}}
