@@ -133,7 +133,7 @@ redis-suite:
 compat:
 	$(GO) -C test/compat test -count=1 -v -run '$(ONLY)' .
 
-## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; four minutes.
+## bench-commands: redis-benchmark and BullMQ on one and three nodes, compared with one Redis 8.8, which .ci/install installs; six minutes.
 ## ARGS selects, as in ARGS='-servers always,1,1x12,1@/path/to/katakv -rows ZADD -rounds 5'
 bench-commands:
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestCommandBenchmark . -bench-commands $(ARGS)
