@@ -30,7 +30,7 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	if err := h.start(victim); err != nil {
 		return err
 	}
-	if !h.awaitSeen(ctx, victim, witness) {
+	if !h.awaitSeen(ctx, old, victim, witness) {
 		return os.RemoveAll(old)
 	}
 	h.sleep(ctx, 0.5, 3) // the copy lacks what clients write now
@@ -49,8 +49,9 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// awaitSeen waits until witness has recorded the latest start of another node on its disk.
-func (h *injector) awaitSeen(ctx context.Context, started, witness *localcluster.Node) bool {
+// awaitSeen waits until witness has recorded, on its disk, a start of another node that a copy of that node's directory
+// lacks. The node's own directory cannot tell: on a busy machine it may not have recorded the new start yet.
+func (h *injector) awaitSeen(ctx context.Context, copied string, started, witness *localcluster.Node) bool {
 	const timeout = 20 * time.Second
 	for deadline := clock.Monotonic() + timeout; clock.Monotonic() < deadline; {
 		var identity struct {
@@ -61,9 +62,9 @@ func (h *injector) awaitSeen(ctx context.Context, started, witness *localcluster
 				Boot katakv.BootID `json:"boot"`
 			} `json:"starts"`
 		}
-		err := errors.Join(readJSON(filepath.Join(started.Data, "IDENTITY"), &identity),
+		err := errors.Join(readJSON(filepath.Join(copied, "IDENTITY"), &identity),
 			readJSON(filepath.Join(witness.Data, "PEERS"), &peers))
-		if err == nil && identity.Boot > 1 && peers.Starts[katakv.NodeID(started.ID)].Boot == identity.Boot {
+		if err == nil && peers.Starts[katakv.NodeID(started.ID)].Boot > identity.Boot {
 			return true
 		}
 		if !h.sleep(ctx, 0.05, 0.1) {
