@@ -66,9 +66,9 @@ func TestSetAndGet(t *testing.T) {
 
 func TestChanges(t *testing.T) {
 	expect(t, newStore(t), `
-		JSON.SET k $ {"n":1,"m":9223372036854775807,"s":"é","t":true,"a":[1,[2]]} => OK
+		JSON.SET k $ {"n":1,"m":-9223372036854775808,"s":"é","t":true,"a":[1,[2]]} => OK
 		PEXPIRE k 500 => 1
-		JSON.NUMINCRBY k $.* 1 => ERR numeric overflow
+		JSON.NUMINCRBY k $.* -1 => ERR numeric overflow
 		JSON.NUMINCRBY k $['n','s','n'] 1 => "[2,null,3]"
 		JSON.NUMPOWBY k n 2 => "9"
 		JSON.NUMMULTBY k n 2.0 => "18.0"

@@ -3,6 +3,7 @@ package json
 import (
 	"bytes"
 	"math"
+	"math/big"
 	"strconv"
 
 	"github.com/katakv/katakv"
@@ -52,15 +53,17 @@ func stringAppend(c call) command.Reply {
 // arithmetic is an operation on two numbers. The result is an integer if both are.
 type arithmetic struct {
 	integers func(a, b int64) (result int64, fits bool)
-	floats   func(a, b float64) float64
+	// large is for integers beyond int64. It returns nil if the result is no integer, or certainly too large.
+	large  func(a, b *big.Int) *big.Int
+	floats func(a, b float64) float64
 }
 
 var _ = commands.Add(
 	arithmeticSpec("json.numincrby", "Adds to the numbers at a path",
-		arithmetic{datatype.CheckedAdd, func(a, b float64) float64 { return a + b }}),
+		arithmetic{datatype.CheckedAdd, addLarge, func(a, b float64) float64 { return a + b }}),
 	arithmeticSpec("json.nummultby", "Multiplies the numbers at a path",
-		arithmetic{multiply, func(a, b float64) float64 { return a * b }}),
-	arithmeticSpec("json.numpowby", "Raises the numbers at a path to a power", arithmetic{power, math.Pow}),
+		arithmetic{multiply, multiplyLarge, func(a, b float64) float64 { return a * b }}),
+	arithmeticSpec("json.numpowby", "Raises the numbers at a path to a power", arithmetic{power, powerLarge, math.Pow}),
 )
 
 func arithmeticSpec(name, summary string, op arithmetic) *command.Spec {
@@ -102,17 +105,35 @@ func (op arithmetic) apply(number, operand []byte) ([]byte, *katakv.Error) {
 	}
 	a, b := value.ParseNumber(number), value.ParseNumber(operand)
 	if a.IsInt && b.IsInt {
-		result, fits := op.integers(a.Int, b.Int)
-		if !fits {
-			return nil, syntax.Invalidf("numeric overflow")
+		if result, fits := op.integers(a.Int, b.Int); fits {
+			return strconv.AppendInt(nil, result, 10), nil
 		}
-		return strconv.AppendInt(nil, result, 10), nil
+	}
+	if value.KindOf(number) == value.Integer && value.KindOf(operand) == value.Integer {
+		x, _ := new(big.Int).SetString(string(number), 10)
+		y, _ := new(big.Int).SetString(string(operand), 10)
+		if result := op.large(x, y); result != nil && (result.IsInt64() || result.IsUint64()) {
+			return result.Append(nil, 10), nil
+		}
+	}
+	if a.IsInt && b.IsInt {
+		return nil, syntax.Invalidf("numeric overflow")
 	}
 	result := op.floats(a.Float, b.Float)
 	if math.IsInf(result, 0) || math.IsNaN(result) {
 		return nil, syntax.Invalidf("result is not a number")
 	}
 	return value.AppendFloat(nil, result), nil
+}
+
+func addLarge(a, b *big.Int) *big.Int      { return a.Add(a, b) }
+func multiplyLarge(a, b *big.Int) *big.Int { return a.Mul(a, b) }
+
+func powerLarge(base, exponent *big.Int) *big.Int {
+	if exponent.Sign() < 0 || exponent.Cmp(big.NewInt(64)) >= 0 {
+		return nil
+	}
+	return base.Exp(base, exponent, nil)
 }
 
 func multiply(a, b int64) (int64, bool) {

@@ -101,6 +101,12 @@ func (c call) put(path *jsonpath.Path, text []byte, when condition) bool {
 	return when != ifPresent && c.create(path, text)
 }
 
+// canPut reports whether a path has matches, or names a member that may be created.
+func (c call) canPut(path *jsonpath.Path) bool {
+	_, name, _ := path.Split()
+	return name != nil || len(c.matches(path)) > 0
+}
+
 // create creates the document, or a member of an existing object, and reports whether it did.
 func (c call) create(path *jsonpath.Path, text []byte) bool {
 	switch parent, name, static := path.Split(); {
@@ -152,9 +158,17 @@ func setMany(tx command.Tx, args [][]byte) command.Reply {
 			documents[string(key)], keys = d, append(keys, key)
 		}
 	}
+	// A path that existed before the command is no error once an earlier triplet has removed it.
+	var calls []call
+	existed := make([]bool, len(args)/3)
 	for triplet := range slices.Chunk(args[1:], 3) {
-		if c := (call{documents[string(triplet[0])], triplet}); c.Err() == nil && c.put(c.path(1), c.value(2), always) {
-			updated = append(updated, triplet[0])
+		c := call{documents[string(triplet[0])], triplet}
+		existed[len(calls)] = len(keys) < len(existed) && c.Exists() && len(c.matches(c.path(1))) > 0
+		calls = append(calls, c)
+	}
+	for i, c := range calls {
+		if path := c.path(1); c.Err() == nil && (!existed[i] || c.canPut(path)) && c.put(path, c.value(2), always) {
+			updated = append(updated, c.args[0])
 		}
 	}
 	for _, key := range keys {
