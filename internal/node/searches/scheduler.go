@@ -11,8 +11,11 @@ import (
 const (
 	// maxTasks bounds the tasks that have begun, each with an engine snapshot. Further ones wait.
 	maxTasks = 256
-	// maxSlicing bounds the slow tasks that take turns on one CPU, since each holds its intermediate results.
-	maxSlicing = 4
+	// maxSlicing bounds the slow tasks that take turns on one CPU, and maxLong the long ones of the node, since each
+	// holds its intermediate results.
+	maxSlicing, maxLong = 4, 64
+	// longSlices is the number of time slices from which a task is long.
+	longSlices = 50
 	// timeSlice is how long a task runs before others get their turn. Most tasks end within their first one.
 	timeSlice = 5 * time.Millisecond
 	// yieldInterval is how often a task lets the cores run. Go would preempt it only after 10 ms.
@@ -22,11 +25,13 @@ const (
 )
 
 // scheduler shares the CPUs among tasks. A task's first time slice has a queue of its own, so quick tasks do not wait
-// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, rounded up, to the rest of the node.
+// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, rounded up, to the rest of the node. Long
+// ones make room for the next slow ones, and together get as many turns as one slow task on each CPU.
 // Each channel holds a token for each task that it has admitted.
 type scheduler struct {
 	processors                  int
 	tasks, quick, slicing, slow chan struct{}
+	long, longTurns             chan struct{}
 }
 
 func newScheduler() *scheduler {
@@ -35,6 +40,7 @@ func newScheduler() *scheduler {
 	return &scheduler{
 		processors: n, tasks: make(chan struct{}, maxTasks), quick: make(chan struct{}, n),
 		slicing: make(chan struct{}, slow*maxSlicing), slow: make(chan struct{}, slow),
+		long: make(chan struct{}, maxLong), longTurns: make(chan struct{}, slow),
 	}
 }
 
@@ -53,7 +59,9 @@ type task struct {
 
 	deadline, yieldAt, sliceEnd time.Duration
 	turn                        chan struct{} // quick or slow while the task has a token of that
-	isSlow                      bool          // it has a token of slicing
+	class                       chan struct{} // slicing or long once the task has a token of that
+	hasLongTurn                 bool
+	slices                      int
 	stopped                     bool
 }
 
@@ -67,8 +75,8 @@ func (s *scheduler) admit(ctx context.Context, timeout time.Duration, gone func(
 }
 
 func (t *task) end() {
-	if <-t.tasks; t.isSlow {
-		<-t.slicing
+	if <-t.tasks; t.class != nil {
+		<-t.class
 	}
 }
 
@@ -91,13 +99,36 @@ func (t *task) GoOn() bool {
 		t.yieldAt, t.sliceEnd = resumed+yieldInterval, t.sliceEnd+resumed-now
 	case t.wanted() && t.turn != nil:
 		t.endTurn()
-		if t.isSlow = t.isSlow || t.acquire(t.slicing); t.isSlow && t.acquire(t.slow) {
-			t.turn = t.slow
-		}
+		t.awaitTurn()
 	default:
 		t.beginSlice()
 	}
 	return !t.stopped
+}
+
+// awaitTurn waits for another time slice, unless the task stops.
+func (t *task) awaitTurn() {
+	class := t.slicing
+	if t.slices++; t.slices >= longSlices {
+		class = t.long
+	}
+	if class != t.class {
+		if !t.acquire(class) { // before it leaves its class, so that the number of tasks with results stays bounded
+			return
+		}
+		if t.class != nil {
+			<-t.class
+		}
+		t.class = class
+	}
+	if class == t.long {
+		if t.hasLongTurn = t.acquire(t.longTurns); !t.hasLongTurn {
+			return
+		}
+	}
+	if t.acquire(t.slow) {
+		t.turn = t.slow
+	}
 }
 
 func (t *task) wanted() bool {
@@ -114,6 +145,10 @@ func (t *task) endTurn() {
 	if t.turn != nil {
 		<-t.turn
 		t.turn = nil
+	}
+	if t.hasLongTurn {
+		<-t.longTurns
+		t.hasLongTurn = false
 	}
 }
 

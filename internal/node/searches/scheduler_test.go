@@ -38,6 +38,33 @@ func TestQuickTasksOvertakeEndlessOnes(t *testing.T) {
 	}
 }
 
+func TestSlowTasksOvertakeEndlessOnes(t *testing.T) {
+	s := newScheduler()
+	var gone atomic.Bool
+	var begun, ended sync.WaitGroup
+	for range min(cap(s.slicing)+1, maxLong) {
+		begun.Add(1)
+		endless := s.admit(t.Context(), time.Hour, gone.Load)
+		endless.slices = longSlices - 2 // spares the test a quarter of a second for each
+		ended.Go(func() { spin(endless, begun.Done) })
+	}
+	begun.Wait()
+	slow := s.admit(t.Context(), time.Minute, never)
+	slow.Run(func() {
+		for slow.slices < 10 && slow.GoOn() {
+			continue
+		}
+	})
+	if slow.end(); slow.stopped {
+		t.Error("a task of ten time slices has waited until its timeout")
+	}
+	gone.Store(true)
+	ended.Wait()
+	if held := len(s.tasks) + len(s.slicing) + len(s.slow) + len(s.long) + len(s.longTurns); held != 0 {
+		t.Errorf("%d tokens were not returned", held)
+	}
+}
+
 func TestTasksStop(t *testing.T) {
 	s := newScheduler()
 	ctx, cancel := context.WithCancel(t.Context())
