@@ -83,7 +83,8 @@ func (f *files) mapFile(number uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
+	// FUSE with direct I/O refuses shared mappings. A private one that is only read uses the page cache all the same.
+	data, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_PRIVATE)
 	if err != nil {
 		return nil, fmt.Errorf("map %s: %w", file.Name(), err)
 	}
