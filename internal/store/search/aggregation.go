@@ -19,7 +19,7 @@ type aggregation struct {
 
 func parseAggregation(r *Request) (task, error) {
 	var steps aggregate.Steps
-	p := newParser(r)
+	p, sortKeys := newParser(r), false
 	for p.more() {
 		if rest, isStep, err := steps.Take(p.rest); isStep || err != nil {
 			p.rest, p.err = rest, err
@@ -28,6 +28,8 @@ func parseAggregation(r *Request) (task, error) {
 		switch option := p.nextOption(); {
 		case option == "ADDSCORES":
 			r.match.WithScores = true
+		case option == "WITHSORTKEYS":
+			sortKeys = true
 		case option == "WITHCURSOR":
 			r.Cursor = &CursorOptions{Rows: defaultCursorRows, MaxIdle: MaxCursorIdle}
 		case option == "COUNT" && r.Cursor != nil:
@@ -43,7 +45,7 @@ func parseAggregation(r *Request) (task, error) {
 	}
 	options := aggregate.Options{
 		Dialect: p.query.Dialect, Params: p.query.Params, AddScores: r.match.WithScores, Distances: r.query.Distances,
-		MaxBytes: r.memory.Bytes,
+		MaxBytes: r.memory.Bytes, SortKeys: sortKeys,
 	}
 	if knn := r.query.KNN; knn != nil {
 		options.Nearest = &aggregate.Nearest{K: knn.K, Distance: slices.Index(options.Distances, knn.As)}
@@ -102,6 +104,10 @@ func (a *aggregation) reply(protocol int) command.Reply { return RowsReply(a.res
 func RowsReply(result aggregate.Result, protocol int) command.Reply {
 	results := newResults(protocol, result.Total)
 	for _, row := range result.Rows {
+		if row.Kind == command.ReplyArray { // see [aggregate.Options.SortKeys]
+			results.add("sortkey", row.Array[0])
+			row = row.Array[1]
+		}
 		results.add("extra_attributes", row)
 		results.endResult()
 	}

@@ -23,7 +23,7 @@ type parser struct {
 	err     error
 
 	query   query.Options
-	filters []query.Node
+	filters []func() (query.Node, error) // parsed once the dialect is known
 }
 
 func newParser(r *Request) *parser {
@@ -140,19 +140,20 @@ func (p *parser) parameters() {
 	}
 }
 
-func (p *parser) addFilter(filter query.Node, err error) {
-	p.filters = append(p.filters, filter)
-	p.check(err)
-}
-
 // finish parses the query, whose meaning depends on the options.
 func (p *parser) finish() error {
 	r := p.request
 	if p.err == nil {
 		r.query, p.err = query.Parse(string(r.args[2]), r.index, p.query)
 	}
-	if p.err == nil && p.filters != nil {
-		r.query.Root = &query.And{Children: append(p.filters, r.query.Root)}
+	var conditions []query.Node
+	for _, parse := range p.filters {
+		filter, err := parse()
+		conditions = append(conditions, filter)
+		p.check(err)
+	}
+	if p.err == nil && conditions != nil {
+		r.query.Root = &query.And{Children: append(conditions, r.query.Root)}
 	}
 	return p.err
 }

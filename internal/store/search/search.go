@@ -33,7 +33,7 @@ type search struct {
 	page   []*document
 }
 
-// column is a value of the document or, without a loader, one of the hit's distances.
+// column is a value of the document. Without a loader it is one of the hit's distances, or else its key.
 type column struct {
 	source   string
 	name     []byte
@@ -66,9 +66,15 @@ func parseSearch(r *Request) (task, error) {
 			sortName = p.word()
 			r.match.SortBy = &match.SortBy{Descending: !p.accept("asc") && p.accept("desc")}
 		case "FILTER":
-			p.addFilter(query.ParseRange(r.index, p.word(), p.word(), p.word()))
+			field, low, high := p.word(), p.word(), p.word()
+			p.filters = append(p.filters, func() (query.Node, error) {
+				return query.ParseRange(r.index, p.query.Dialect, field, low, high)
+			})
 		case "GEOFILTER":
-			p.addFilter(query.ParseCircle(r.index, p.word(), p.word(), p.word(), p.word(), p.word()))
+			field, longitude, latitude, radius, unit := p.word(), p.word(), p.word(), p.word(), p.word()
+			p.filters = append(p.filters, func() (query.Node, error) {
+				return query.ParseCircle(r.index, p.query.Dialect, field, longitude, latitude, radius, unit)
+			})
 		default:
 			p.commonOption()
 		}
@@ -136,7 +142,8 @@ func (s *search) resolveColumns(dialect int) {
 	}
 	for i := range s.columns {
 		c := &s.columns[i]
-		if c.distance = slices.Index(s.query.Distances, c.source); c.distance < 0 {
+		_, inSchema := s.index.Field(c.source)
+		if c.distance = slices.Index(s.query.Distances, c.source); c.distance < 0 && (inSchema || c.source != "__key") {
 			c.loader = s.index.NewLoader(c.source, dialect)
 		}
 	}
@@ -147,19 +154,29 @@ func (s *search) loads() bool {
 	return s.wholeHash || !s.noContent && slices.ContainsFunc(s.columns, func(c column) bool { return c.loader != nil })
 }
 
+func (s *search) valueOf(c *column, h *match.Hit, content schema.Content) (value []byte, found bool, err error) {
+	switch {
+	case c.loader == nil && c.distance < 0:
+		return h.Key, true, nil
+	case c.loader == nil:
+		distance := h.Distances[c.distance]
+		return strconv.AppendFloat(nil, distance, 'g', 12, 64), !math.IsNaN(distance), nil
+	case !s.goOn():
+		return nil, false, ErrTimeout
+	case s.wholeHash: // the alias of the sort field must not hide a field of the hash
+		if value, found = content.Field(string(c.name)); found {
+			return value, true, nil
+		}
+	}
+	return c.loader.Load(content)
+}
+
 // appendFields appends the names and values that the reply shows of a document.
-func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) (err error) {
+func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) error {
 	for _, c := range s.columns {
-		value, found := []byte(nil), false
-		if c.loader != nil {
-			if !s.goOn() {
-				return ErrTimeout
-			}
-			if value, found, err = c.loader.Load(content); err != nil {
-				return err
-			}
-		} else if found = !math.IsNaN(h.Distances[c.distance]); found {
-			value = strconv.AppendFloat(nil, h.Distances[c.distance], 'g', 12, 64)
+		value, found, err := s.valueOf(&c, h, content)
+		if err != nil {
+			return err
 		}
 		if found && len(*e) > katakv.MaxValueBytes {
 			return katakv.Errorf(katakv.CodeTooLarge,
@@ -202,7 +219,7 @@ func (s *search) reply(protocol int) command.Reply {
 func (s *search) fieldsReply(doc *document) command.Reply {
 	fields := encoder(doc.fields)
 	if !doc.loaded {
-		_ = s.appendFields(&fields, &doc.Hit, schema.Content{}) // only distances, which cannot fail
+		_ = s.appendFields(&fields, &doc.Hit, schema.Content{}) // only distances and the key, which cannot fail
 	}
 	reply := command.Reply{Kind: command.ReplyMap}
 	for d := newDecoder(fields); d.more(); {

@@ -1,9 +1,15 @@
 package aggregate
 
-import "github.com/katakv/katakv/internal/store/search/schema"
+import (
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/schema"
+)
 
 // Filter is the FILTER of an index. A nil Filter accepts all documents.
-type Filter struct{ stage stage }
+type Filter struct {
+	stage stage
+	paths []string
+}
 
 // NewFilter compiles the filter of an index, or returns nil if it has none. The filter may use @__key, the fields of
 // the schema, and all fields of a hash.
@@ -13,10 +19,28 @@ func NewFilter(ix *schema.Index) (*Filter, error) {
 	}
 	p := newPlanner(ix, Options{})
 	p.allFields = true
-	if p.filter(ix.Filter); p.err != nil {
-		return nil, p.err
+	evaluate, err := expression.CompileIndexFilter(ix.Filter, p.resolve)
+	if err != nil {
+		return nil, err
 	}
-	return &Filter{p.stage}, nil
+	f := &Filter{stage: p.stage}
+	f.stage.computations = []computation{{evaluate, none}}
+	for _, property := range p.properties {
+		path := property.name
+		if number, ok := ix.Field(path); ok {
+			path = ix.Fields[number].Path
+		}
+		f.paths = append(f.paths, path)
+	}
+	return f, nil
+}
+
+// Paths returns the hash fields or JSON paths that the filter reads.
+func (f *Filter) Paths() []string {
+	if f == nil {
+		return nil
+	}
+	return f.paths
 }
 
 // Accepts reports whether a document belongs in the index. It does not if the expression fails.

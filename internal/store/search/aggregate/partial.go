@@ -8,6 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // Shard computes the partial result of one shard.
@@ -77,6 +78,24 @@ func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 }
 
 func (p *Plan) rowReply(r *run) command.Reply {
+	properties := p.propertiesReply(r)
+	if !p.sortKeys {
+		return properties
+	}
+	var key command.Reply
+	switch v := r.row[p.sortKey]; {
+	case p.sortKey == none:
+	case v.Kind() == expression.KindNumber:
+		n, _ := v.Float()
+		key = command.BulkReply(append([]byte("#"), syntax.FormatScore(n)...))
+	case v.Kind() == expression.KindString:
+		key = command.BulkReply([]byte("$" + v.Text()))
+	}
+	r.hold(key.Bytes())
+	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{key, properties}}
+}
+
+func (p *Plan) propertiesReply(r *run) command.Reply {
 	reply := command.Reply{Kind: command.ReplyMap, Array: make([]command.Reply, 0, 2*len(p.outputs))}
 	r.hold(reply.Bytes())
 	for _, o := range p.outputs {

@@ -15,6 +15,8 @@ type Options struct {
 	Dialect   int
 	Params    map[string][]byte
 	AddScores bool
+	// SortKeys makes each row an array of its first sort key and its properties.
+	SortKeys  bool
 	Distances []string // the names of [Document.Distances]
 	Nearest   *Nearest
 	MaxBytes  int // zero means [DefaultMaxBytes]
@@ -28,9 +30,12 @@ type Nearest struct {
 
 // Plan is a compiled aggregation. All nodes derive the same plan from the same arguments.
 type Plan struct {
-	stages   []stage // at least two; the last one has no collector
-	outputs  []output
-	pairs    int     // the column with all fields of a hash, or none
+	stages  []stage // at least two; the last one has no collector
+	outputs []output
+	pairs   int // the column with all fields of a hash, or none
+	// sortKeys is [Options.SortKeys], and sortKey the column of that key, or none.
+	sortKeys bool
+	sortKey  int
 	counted  int     // the stage that yields [Result.Total] rows
 	streamed *window // the only collector, if a [Stream] can run the plan
 	maxBytes int
@@ -120,6 +125,7 @@ type property struct {
 	name        string
 	used, shown *slot
 	implicit    bool // a LOAD may replace it
+	multiValued bool // shown has all matches of a JSON path, and used the first
 }
 
 // slot gets a column on first use, so that unused fields are never loaded.
@@ -130,7 +136,7 @@ type slot struct {
 
 func newPlanner(ix *schema.Index, o Options) *planner {
 	p := &planner{ix: ix, options: o, positions: map[string]int{}}
-	p.plan.maxBytes = cmp.Or(o.MaxBytes, DefaultMaxBytes)
+	p.plan.maxBytes, p.plan.sortKeys = cmp.Or(o.MaxBytes, DefaultMaxBytes), o.SortKeys
 	p.stage.layout = &layout{sources: []source{rank: keySource}}
 	return p
 }
@@ -167,18 +173,23 @@ func (p *planner) filter(text string) {
 }
 
 func (p *planner) compile(text string) expression.Expression {
-	e, err := expression.Compile(text, p.options.Params, func(name string) (int, error) {
-		column := p.column(name)
-		return column, p.err
-	})
+	e, err := expression.Compile(text, p.options.Params, p.resolve)
 	p.fail(err)
 	return e
+}
+
+func (p *planner) resolve(name string) (int, error) {
+	column := p.column(name)
+	return column, p.err
 }
 
 func (p *planner) arrange(w window) {
 	w.keys = slices.Clone(w.keys)
 	for i := range w.keys {
 		w.keys[i].column = p.column(w.keys[i].name)
+	}
+	if len(w.keys) > 0 {
+		p.plan.sortKey = w.keys[0].column
 	}
 	p.plan.counted = len(p.plan.stages)
 	p.keep(w)
@@ -190,24 +201,36 @@ func (p *planner) keep(w window) {
 }
 
 func (p *planner) groupBy(names []string, reductions []reduction) {
-	keys := p.columns(names)
-	names, reductions = slices.Clone(names), slices.Clone(reductions)
+	// The next rows have the keys, then the results. A key with several JSON values takes two columns.
+	var keys []int
+	var next []property
+	for _, name := range names {
+		key := property{name: name, used: new(slot)}
+		keys, key.shown = append(keys, p.column(name)), key.used
+		if i, ok := p.positions[name]; ok && p.properties[i].multiValued {
+			keys, key.shown, key.multiValued = append(keys, p.place(p.properties[i].shown)), new(slot), true
+		}
+		next = append(next, key)
+	}
+	reductions = slices.Clone(reductions)
 	for i, r := range reductions {
 		reductions[i].columns = p.columns(r.properties)
-		names = append(names, r.name)
+		result := new(slot)
+		next = append(next, property{name: r.name, used: result, shown: result})
 	}
 	p.endStage(func(r *run) collector {
 		return &grouper{run: r, keys: keys, reductions: reductions, groups: map[string][]reducer{}}
 	})
 	p.stage.layout, p.properties, p.grouped = &layout{sources: []source{rank: nil}}, nil, true
+	p.plan.sortKey = none
 	clear(p.positions)
-	for _, name := range names {
-		if _, taken := p.positions[name]; taken {
-			p.fail(syntax.Invalidf("Property `%s` specified more than once", echo(name)))
+	for _, added := range next {
+		if _, taken := p.positions[added.name]; taken {
+			p.fail(syntax.Invalidf("Property `%s` specified more than once", echo(added.name)))
 		}
-		result := new(slot)
-		p.place(result)
-		p.define(name, result)
+		p.place(added.used)
+		p.place(added.shown)
+		p.declare(added)
 	}
 }
 
@@ -232,7 +255,7 @@ func (p *planner) column(name string) int {
 	loaded := p.loaded(name, name, !p.allFields)
 	loaded.implicit = true
 	if p.allFields {
-		loaded.shown = nil // the reply has all fields anyway
+		loaded.shown, loaded.multiValued = nil, false // the reply has all fields anyway
 	}
 	p.declare(loaded)
 	return p.place(loaded.used)

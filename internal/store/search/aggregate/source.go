@@ -65,16 +65,35 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	asSortKey := field.Sortable && implicit
 	loader := p.ix.NewLoader(path, p.options.Dialect)
 	used := &slot{source: textSource(loader, numeric, lower && asSortKey)}
-	shown := used
 	if p.ix.On == schema.JSON {
-		if used.source = jsonSource(loader); p.options.Dialect >= 3 { // the reply has all matches
-			shown = &slot{source: textSource(loader, false, false)}
-		}
+		used.source = jsonSource(loader)
 	}
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
 		used.source = sortKeySource(number, numeric, used.source)
 	}
-	return property{name: name, used: used, shown: shown}
+	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, false)
+	switch {
+	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
+		loaded.shown, loaded.multiValued = &slot{source: stored}, true
+	case p.ix.On == schema.JSON || numeric:
+		loaded.shown = &slot{source: exactSource(used, stored)}
+	}
+	return loaded
+}
+
+// exactSource reads a property as it is used, except for a number that would lose digits: that keeps its stored text.
+func exactSource(used *slot, stored source) source {
+	return func(r *run) (v value) {
+		if used.column != none {
+			v = r.get(used.column)
+		} else {
+			v = used.source(r)
+		}
+		if v.Rounded() {
+			return stored(r)
+		}
+		return v
+	}
 }
 
 func textSource(loader *schema.Loader, numeric, lower bool) source {

@@ -86,13 +86,18 @@ func (s *Steps) groupBy(w *words) {
 }
 
 func (s *Steps) sortBy(w *words) {
+	var keys []sortKey
+	for list := w.counted(w.of); list.more(); {
+		keys = append(keys, sortKey{name: list.markedProperty(), descending: list.descending()})
+	}
+	limited := w.take("max")
+	if keys == nil && !limited { // it neither sorts nor limits
+		return
+	}
 	if s.openWindow(); s.window.keys != nil {
 		w.fail(syntax.Invalidf("Multiple SORTBY steps are not allowed; list all properties in one SORTBY"))
 	}
-	for list := w.counted(w.of); list.more(); {
-		s.window.keys = append(s.window.keys, sortKey{name: list.markedProperty(), descending: list.descending()})
-	}
-	if w.take("max") {
+	if s.window.keys = keys; limited {
 		s.window.count = cmp.Or(w.number(), defaultSortedRows)
 	}
 }

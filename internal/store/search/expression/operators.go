@@ -1,6 +1,7 @@
 package expression
 
 import (
+	"errors"
 	"math"
 
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -39,7 +40,7 @@ var operators = []operator{
 	{"+", precedenceSum, arithmetic(func(a, b float64) float64 { return a + b })},
 	minus,
 	{"*", precedenceProduct, arithmetic(func(a, b float64) float64 { return a * b })},
-	{"/", precedenceProduct, arithmetic(divide)},
+	{"/", precedenceProduct, arithmetic(func(a, b float64) float64 { return a / b })},
 	{"%", precedenceProduct, arithmetic(math.Mod)},
 	{"^", precedencePower, arithmetic(math.Pow)},
 }
@@ -60,14 +61,6 @@ func arithmetic(f func(a, b float64) float64) operation {
 		x, y, err := numbers(a, b)
 		return Number(f(x, y)), err
 	}
-}
-
-// divide yields NaN for every division by zero, as Redis Stack does.
-func divide(a, b float64) float64 {
-	if b == 0 {
-		return math.NaN()
-	}
-	return a / b
 }
 
 // comparands returns two numbers that compare as a and b do. A value is converted if the other one is a number.
@@ -96,25 +89,48 @@ type link struct {
 	operand Expression
 }
 
-// chain applies operators from left to right.
-func chain(first Expression, links []link) Expression {
+// chain applies operators from left to right. With lenient, a comparison or a logical operand that depends on a missing
+// property is false instead of an error.
+func chain(first Expression, links []link, lenient bool) Expression {
 	if len(links) == 0 {
 		return first
 	}
 	return func(row Row) (Value, error) {
 		left, err := first(row)
-		for i := 0; i < len(links) && err == nil; i++ {
-			var right Value
-			l := links[i]
-			if l.precedence == precedenceOr && left.True() || l.precedence == precedenceAnd && !left.True() {
-				left = Boolean(left.True())
-			} else if right, err = l.operand(row); err == nil {
-				left, err = l.apply(left, right)
+		for _, l := range links {
+			forgives := lenient && l.precedence <= precedenceComparison
+			if forgives && isMissing(err) {
+				if left, err = Boolean(false), nil; l.precedence == precedenceComparison {
+					continue
+				}
+			}
+			if err != nil {
+				continue
+			}
+			if left, err = l.evaluate(row, left); forgives && isMissing(err) {
+				left, err = Boolean(false), nil
 			}
 		}
 		return left, err
 	}
 }
+
+// evaluate applies the operator. A logical one evaluates its right operand only if that matters.
+func (l link) evaluate(row Row, left Value) (Value, error) {
+	if l.precedence == precedenceOr && left.True() || l.precedence == precedenceAnd && !left.True() {
+		return Boolean(left.True()), nil
+	}
+	right, err := l.operand(row)
+	if err != nil {
+		return left, err
+	}
+	return l.apply(left, right)
+}
+
+// errMissing is the error for a missing property in a lenient expression.
+var errMissing = errors.New("a property is missing")
+
+func isMissing(err error) bool { return errors.Is(err, errMissing) }
 
 func constant(v Value) Expression { return func(Row) (Value, error) { return v, nil } }
 
@@ -132,13 +148,17 @@ func choose(condition, then, otherwise Expression) Expression {
 }
 
 // required reads a property that the row must have.
-func required(name string, column int) Expression {
+func required(name string, column int, lenient bool) Expression {
 	return func(row Row) (Value, error) {
-		v, err := row.Value(column)
-		if err == nil && v.kind == KindMissing {
-			err = syntax.Invalidf("Could not find the value for property `%s`; test it with exists() first", echo(name))
+		switch v, err := row.Value(column); {
+		case err != nil || v.kind != KindMissing:
+			return v, err
+		case lenient:
+			return v, errMissing
+		default:
+			return v, syntax.Invalidf(
+				"Could not find the value for property `%s`; test it with exists() first", echo(name))
 		}
-		return v, err
 	}
 }
 

@@ -23,10 +23,19 @@ type Expression func(Row) (Value, error)
 
 // Compile compiles an expression. column resolves the name of a property.
 func Compile(text string, params map[string][]byte, column func(name string) (int, error)) (Expression, error) {
-	if len(text) > MaxTextBytes {
+	return compile(parser{text: text, params: params, column: column})
+}
+
+// CompileIndexFilter is [Compile] for the FILTER of an index, in which a comparison with a missing property is false.
+func CompileIndexFilter(text string, column func(name string) (int, error)) (Expression, error) {
+	return compile(parser{text: text, column: column, lenient: true})
+}
+
+func compile(p parser) (Expression, error) {
+	if len(p.text) > MaxTextBytes {
 		return nil, katakv.Errorf(katakv.CodeTooLarge, "the expression is longer than %d bytes", MaxTextBytes)
 	}
-	p := parser{text: text, rest: text, params: params, column: column}
+	p.rest = p.text
 	e := p.expression(precedenceOr)
 	if p.skipSpaces(); p.rest != "" {
 		p.unexpected()
@@ -50,9 +59,10 @@ const (
 
 // parser compiles by precedence climbing. The first error discards the remaining text, which ends all loops.
 type parser struct {
-	text   string
-	params map[string][]byte
-	column func(name string) (int, error)
+	text    string
+	params  map[string][]byte
+	column  func(name string) (int, error)
+	lenient bool // see chain
 
 	rest  string
 	depth int
@@ -72,7 +82,7 @@ func (p *parser) expression(lowest int) Expression {
 	for {
 		i := slices.IndexFunc(operators, func(o operator) bool { return o.precedence >= lowest && p.take(o.symbol) })
 		if i < 0 {
-			return chain(first, links)
+			return chain(first, links, p.lenient)
 		}
 		o := &operators[i]
 		links = append(links, link{o, p.expression(min(o.precedence+1, precedencePower))})
@@ -87,11 +97,12 @@ func (p *parser) operand() Expression {
 	case p.take("!"):
 		return choose(p.expression(precedenceComparison), constant(Number(0)), constant(Number(1)))
 	case p.take("-"):
-		return chain(constant(Number(0)), []link{{&minus, p.expression(precedenceSign)}})
+		return chain(constant(Number(0)), []link{{&minus, p.expression(precedenceSign)}}, false)
 	case p.take("+"):
 		return p.expression(precedenceSign)
 	case p.take("@"):
-		return required(p.property())
+		name, column := p.property()
+		return required(name, column, p.lenient)
 	case p.take("$"):
 		name := p.name()
 		value, ok := p.params[name]

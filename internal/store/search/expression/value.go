@@ -110,6 +110,20 @@ func (v Value) Text() string {
 	}
 }
 
+// Rounded reports whether v is a number that [Value.Text] may show with fewer digits than its source had.
+func (v Value) Rounded() bool {
+	const exactIntegers = 1 << 53
+	n := v.number()
+	if v.kind != KindNumber || math.IsInf(n, 0) || math.IsNaN(n) {
+		return false
+	}
+	if n == math.Trunc(n) {
+		return math.Abs(n) >= exactIntegers
+	}
+	shown, _ := strconv.ParseFloat(v.Text(), 64)
+	return shown != n
+}
+
 // Items yields the items of a list, or else the value itself.
 func (v Value) Items(yield func(Value) bool) {
 	if v.kind != KindList {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -22,12 +23,19 @@ import (
 //	partition    shard, replica, its first slot, index ID, state
 //	state        first slot, last slot, position, horizon, backfill cursor, segments
 //	segment      file, offset, bytes, entries, has graphs, recheck, deleted entries (Roaring bitmap or empty)
-const manifestVersion = 1
+//
+// Version 2 has the same form. It is written only if an index has [schema.Index.ChangedSinceLevel12], so that the two
+// releases rebuild each other's segments of that index, and no others without need.
+const manifestVersion, changedIndexesVersion = 1, 2
 
 var errManifest = errors.New("the manifest is damaged or has an unknown version")
 
 func encodeManifest(definitions []*definition, all []saved) []byte {
-	b := layout.AppendUvarints(nil, manifestVersion, uint64(len(definitions)))
+	version := uint64(manifestVersion)
+	if slices.ContainsFunc(definitions, (*definition).ChangedSinceLevel12) {
+		version = changedIndexesVersion
+	}
+	b := layout.AppendUvarints(nil, version, uint64(len(definitions)))
 	for _, d := range definitions {
 		args := d.Args()
 		b = layout.AppendUvarints(b, d.ID, uint64(d.Database), uint64(len(args)))
@@ -84,7 +92,7 @@ func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data)))
 
 func (x *Indexer) decodeManifest(data []byte) error {
 	end := len(data) - crc32.Size
-	if end <= 0 || data[0] != manifestVersion ||
+	if end <= 0 || data[0] != manifestVersion && data[0] != changedIndexesVersion ||
 		crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return errManifest
 	}
@@ -106,6 +114,9 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		index, s := find(x.definitions, d.Uint64()), x.decodeState(d)
 		if d.Failed || index == nil {
 			return errManifest
+		}
+		if data[0] == manifestVersion && index.ChangedSinceLevel12() {
+			s = state{rebuild: true}
 		}
 		if x.replicas[shard] == nil {
 			x.addReplicaLocked(shard, id, first)

@@ -88,6 +88,7 @@ type node struct {
 	evaluators map[*slot.Range]*kv.Evaluator // a split or restart replaces the pointer
 	warnings   []error
 	resumed    int
+	readBytes  int // by the indexer
 }
 
 func newNode(t testing.TB, shards, memory int) *node {
@@ -120,7 +121,7 @@ func (n *node) crash() {
 	var err error
 	n.engine, n.applied = n.engine.Crash(), 0
 	n.Indexer, err = indexer.Open(indexer.Config{
-		Engine: n.engine, Files: n.disk, MemoryBytes: n.memory,
+		Engine: countingEngine{n.engine, &n.readBytes}, Files: n.disk, MemoryBytes: n.memory,
 		Now: func() time.Duration { return n.now }, Wake: func(indexer.Lane) {},
 		Resume: func(katakv.ShardID) { n.resumed++ }, Warn: func(err error) { n.warnings = append(n.warnings, err) },
 	})

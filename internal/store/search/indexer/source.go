@@ -32,7 +32,8 @@ type value struct {
 	*source
 	key    []byte // in the engine
 	record layout.Record
-	// nextFieldExpiry is set by content.
+	// nextFieldExpiry is set by content, and partBytes counts what Part has read.
+	partBytes       int
 	nextFieldExpiry int64
 	// invalid says why this value cannot be read, and err is an error of the engine.
 	invalid *katakv.Error
@@ -89,27 +90,40 @@ func (v *value) content(pairs [][]byte) schema.Content {
 	return schema.Content{Pairs: pairs}
 }
 
-// indexedContent is like content, but may leave out fields that the index does not use. So a write to a hash with very
-// many fields does not cost a read of all of them.
+// indexedContent is like content, but may leave out what the index does not use. So a write to a large value does not
+// cost a read of all of it. A JSON document is then read when the content is used, which may set err or invalid.
 func (v *value) indexedContent(pairs [][]byte) (c schema.Content, exists bool) {
-	const manyFields = 128
-	ix := v.index
-	if ix.On == schema.JSON || ix.Filter != "" || v.record.Size <= manyFields+len(ix.Fields) ||
-		layout.NextFieldExpiry(&v.record) != 0 {
-		c = v.content(pairs)
-		return c, len(c.Pairs)+len(c.JSON) > 0 // all fields may have expired
+	const manyFields, largeJSONBytes = 128, 32 << 10
+	switch ix := v.index; {
+	case ix.On == schema.JSON && v.record.Size > largeJSONBytes:
+		return schema.Content{Stored: v}, true
+	case ix.On == schema.Hash && v.record.Size > manyFields+len(ix.hashFields):
+		return v.usedFields(pairs)
 	}
-	names, m := []string{ix.LanguageField, ix.ScoreField}, collection.OpenMap(v)
-	for i := range ix.Fields {
-		names = append(names, ix.Fields[i].Path)
-	}
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if value, found := m.Get([]byte(name)); found {
-			pairs = append(pairs, []byte(name), value)
+	c = v.content(pairs)
+	return c, len(c.Pairs)+len(c.JSON) > 0 // all fields may have expired
+}
+
+// usedFields reads the fields of a hash that the index uses.
+func (v *value) usedFields(pairs [][]byte) (c schema.Content, exists bool) {
+	m, expires := collection.OpenMap(v), layout.NextFieldExpiry(&v.record) != 0
+	for _, name := range v.index.hashFields {
+		value, found := m.Get(name)
+		if !found {
+			continue
+		}
+		if pairs = append(pairs, name, value); expires {
+			at, _ := m.ExpireAt(name)
+			v.nextFieldExpiry = earliest(v.nextFieldExpiry, at)
 		}
 	}
-	return schema.Content{Pairs: pairs}, true
+	if exists = len(pairs) > 0 || !expires; !exists { // it is a document at least until any one field expires
+		m.AllWithExpiry(func(_, _ []byte, expireAt int64) bool {
+			exists, v.nextFieldExpiry = true, expireAt
+			return false
+		})
+	}
+	return schema.Content{Pairs: pairs}, exists
 }
 
 // Size implements [collection.Store].
@@ -143,6 +157,7 @@ func (v *value) Part(name []byte) ([]byte, bool) {
 	if !errors.Is(err, engine.ErrNotFound) {
 		v.err = errors.Join(v.err, err)
 	}
+	v.partBytes += len(data)
 	return data, err == nil
 }
 

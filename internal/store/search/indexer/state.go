@@ -25,10 +25,12 @@ import (
 // definition is an index with what the indexer derives from it.
 type definition struct {
 	*schema.Index
-	prefixes  []string // ascending; none begins with another
-	filter    *aggregate.Filter
-	invalid   error // of the filter
-	analyzers sync.Pool
+	// hashFields are the fields that the schema and the filter read.
+	hashFields [][]byte
+	prefixes   []string // ascending; none begins with another
+	filter     *aggregate.Filter
+	invalid    error // of the filter
+	analyzers  sync.Pool
 	// graphRowBytes is the heap that building graphs takes for each document; zero without HNSW fields.
 	graphRowBytes int
 }
@@ -37,6 +39,14 @@ func newDefinition(ix *schema.Index) *definition {
 	d := &definition{Index: ix}
 	d.analyzers.New = func() any { return schema.NewAnalyzer(ix) }
 	d.filter, d.invalid = aggregate.NewFilter(ix)
+	paths := append([]string{ix.LanguageField, ix.ScoreField}, d.filter.Paths()...)
+	for i := range ix.Fields {
+		paths = append(paths, ix.Fields[i].Path)
+	}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		d.hashFields = append(d.hashFields, []byte(path))
+	}
 	for _, prefix := range slices.Sorted(slices.Values(ix.Prefixes)) {
 		if n := len(d.prefixes); n == 0 || !strings.HasPrefix(prefix, d.prefixes[n-1]) {
 			d.prefixes = append(d.prefixes, prefix)

@@ -335,11 +335,8 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 		return false
 	}
 	content, exists := v.indexedContent(u.pairs[:0])
-	u.pairs, u.err = content.Pairs, v.err
-	size := len(content.JSON)
-	for _, text := range content.Pairs {
-		size += len(text)
-	}
+	u.pairs = content.Pairs
+	defer func() { u.err = errors.Join(u.err, v.err) }()
 	if u.analyzer == nil {
 		u.analyzer = u.index.analyzers.Get().(*schema.Analyzer)
 	}
@@ -347,6 +344,16 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	fingerprint, expireAt := uint64(0), earliest(v.record.ExpireAt, v.nextFieldExpiry)
 	if accepted && v.invalid == nil {
 		fingerprint = u.analyzer.Fingerprint(content)
+	}
+	size := len(content.JSON)
+	for _, text := range content.Pairs {
+		size += len(text)
+	}
+	if content.Stored != nil {
+		size = len(v.record.Payload) + v.partBytes
+	}
+	if v.invalid != nil { // the filter or the fingerprint may have found the damage
+		accepted, fingerprint = true, 0
 	}
 	if kept = u.keep(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
 		u.work += size / readShare

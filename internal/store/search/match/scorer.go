@@ -59,7 +59,7 @@ func (s *scoring) idf(field int, term []byte) float64 {
 	if s.scorer == BM25Std {
 		return math.Log(1 + (all-with+0.5)/(with+0.5))
 	}
-	return math.Logb(1 + all/with)
+	return math.Logb(1 + (all+1)/with)
 }
 
 func (s *scoring) term(idf float64, frequency uint32) float64 {

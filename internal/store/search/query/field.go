@@ -158,11 +158,26 @@ func (p *parser) tag() string {
 	if inside, found := p.quoted(); found {
 		return text.Unescape(inside)
 	}
-	// Spaces belong to the tag only if more of it follows.
+	pieces := []string{p.tagPiece()}
+	for {
+		rest := strings.TrimLeft(p.rest, text.Space)
+		if len(rest) == len(p.rest) || !strings.HasPrefix(rest, "$") && lengthUntil(rest, tagStops) == 0 {
+			return strings.Join(pieces, " ")
+		}
+		p.rest = rest
+		pieces = append(pieces, p.tagPiece())
+	}
+}
+
+const tagStops = text.Space + "{|}*$"
+
+// tagPiece parses a parameter, or the text before the next one.
+func (p *parser) tagPiece() string {
+	// Spaces belong to the piece only if more of it follows.
 	n := 0
 	for {
 		rest := strings.TrimLeft(p.rest[n:], text.Space)
-		more := lengthUntil(rest, text.Space+"{|}*$")
+		more := lengthUntil(rest, tagStops)
 		if more == 0 {
 			return p.wordOrParameter(n)
 		}

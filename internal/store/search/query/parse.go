@@ -199,7 +199,10 @@ func (p *parser) clause() Node {
 	p.limit(p.depth, MaxDepth, "levels of nesting")
 	n := p.operand()
 	p.depth--
-	if list := p.attributes(); n != nil && len(list) > 0 {
+	list := p.attributes()
+	if inner, ok := n.(*attributed); ok { // parentheses make no clause of their own, so later attributes win
+		inner.list = append(inner.list, list...)
+	} else if n != nil && len(list) > 0 {
 		return &attributed{n, list}
 	}
 	return n

@@ -144,8 +144,8 @@ func TestVectorOptions(t *testing.T) {
 }
 
 func TestFilterOptions(t *testing.T) {
-	numbers, errRange := ParseRange(index, "n", "-inf", "(0")
-	points, errCircle := ParseCircle(index, "p", "1", "2", "1", "mi")
+	numbers, errRange := ParseRange(index, 2, "n", "-inf", "(0")
+	points, errCircle := ParseCircle(index, 2, "p", "1", "2", "1", "mi")
 	got := (&Query{Root: and(numbers, points)}).Explain(index)
 	want := "INTERSECT {\n  @n:NUMERIC[-Inf -5e-324]\n  @p:GEO[1 2 1609.34 m]\n}\n"
 	if err := errors.Join(errRange, errCircle); got != want || err != nil {

@@ -10,15 +10,15 @@ import (
 )
 
 // ParseRange parses the arguments of FT.SEARCH's option FILTER.
-func ParseRange(ix *schema.Index, field, low, high string) (Node, error) {
-	p := &parser{index: ix}
+func ParseRange(ix *schema.Index, dialect int, field, low, high string) (Node, error) {
+	p := &parser{scanner: scanner{legacy: dialect < 2}, index: ix}
 	n := p.between(fieldName{name: field}, p.parseBound(low), p.parseBound(high))
 	return n, p.err
 }
 
 // ParseCircle parses the arguments of FT.SEARCH's option GEOFILTER.
-func ParseCircle(ix *schema.Index, field, longitude, latitude, radius, unit string) (Node, error) {
-	p := &parser{index: ix}
+func ParseCircle(ix *schema.Index, dialect int, field, longitude, latitude, radius, unit string) (Node, error) {
+	p := &parser{scanner: scanner{legacy: dialect < 2}, index: ix}
 	n := p.circle(fieldName{name: field}, p.parseBound(longitude), p.parseBound(latitude), p.parseBound(radius), unit)
 	return n, p.err
 }

@@ -126,7 +126,7 @@ func (p *parser) fuzzy() Node {
 // phrase splits a quoted text like that of a document. Its words are not expanded.
 func (p *parser) phrase(inside string) Node {
 	if inside == "" {
-		if len(p.scope.empty) == 0 && len(p.scope.fields) > 0 {
+		if p.scope.names != nil && len(p.scope.empty) == 0 && len(p.scope.fields) > 0 {
 			p.fail(errEmptyNotIndexed)
 		}
 		return &Term{p.scope.empty, ""}

@@ -50,7 +50,7 @@ func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 	a.reset(key)
 	var json *document.Document
 	if a.index.On == JSON {
-		json = document.OfText(c.JSON)
+		json = c.document()
 	}
 	for i := 0; i+1 < len(c.Pairs); i += 2 {
 		for _, field := range a.byPath[string(c.Pairs[i])] {

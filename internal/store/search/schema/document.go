@@ -1,11 +1,16 @@
 package schema
 
-import "github.com/katakv/katakv/internal/store/search/text"
+import (
+	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/search/text"
+)
 
 // Content is the value of a key. One of its fields is set.
 type Content struct {
 	Pairs [][]byte // a hash: name, value, name, value, ...
 	JSON  []byte   // a JSON document in canonical form
+	// Stored is a large JSON document, of which only the selected parts are read.
+	Stored collection.Store
 }
 
 // Document is what an index holds about one key.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/katakv/katakv/internal/store/datatype/json/document"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 )
 
@@ -29,7 +28,7 @@ func (a *Analyzer) Fingerprint(c Content) uint64 {
 		}
 		return sum
 	}
-	json := document.OfText(c.JSON)
+	json := c.document()
 	addMatches := func(path *jsonpath.Path) {
 		if add(nil); path != nil { // no JSON text is empty, so this separates the paths
 			for _, match := range path.Select(json) {

@@ -101,6 +101,12 @@ func (ix *Index) Field(name string) (number int, ok bool) {
 	return 0, false
 }
 
+// Extends reports whether FT.ALTER could have made the index from an earlier one.
+func (ix *Index) Extends(earlier *Index) bool {
+	words, before := ix.words(), earlier.words()
+	return ix.Database == earlier.Database && len(words) >= len(before) && slices.Equal(words[:len(before)], before)
+}
+
 // Covers reports whether a key, as clients name it, has one of the prefixes.
 func (ix *Index) Covers(key []byte) bool {
 	return slices.ContainsFunc(ix.Prefixes, func(prefix string) bool {

@@ -23,6 +23,13 @@ func (c Content) Field(name string) (value []byte, found bool) {
 	return nil, false
 }
 
+func (c Content) document() *document.Document {
+	if c.Stored != nil {
+		return document.Open(c.Stored)
+	}
+	return document.OfText(c.JSON)
+}
+
 // Loader reads one value from the content of keys, for RETURN and LOAD.
 type Loader struct {
 	hashField  string
@@ -37,7 +44,7 @@ func (ix *Index) NewLoader(nameOrPath string, dialect int) *Loader {
 	if number, ok := ix.Field(nameOrPath); ok {
 		l.hashField, l.path = ix.Fields[number].Path, ix.Fields[number].path
 	} else if ix.On == JSON && strings.HasPrefix(nameOrPath, "$") {
-		l.path, _ = jsonpath.Parse([]byte(nameOrPath))
+		l.path, _ = parseJSONPath(nameOrPath)
 	}
 	return l
 }
@@ -63,10 +70,10 @@ func (l *Loader) Load(c Content) (shown []byte, found bool, err error) {
 
 // Select returns the canonical text of each match in a JSON document, and nothing for a hash.
 func (l *Loader) Select(c Content) (matches [][]byte, err error) {
-	if l.path == nil || len(c.JSON) == 0 {
+	if l.path == nil || len(c.JSON) == 0 && c.Stored == nil {
 		return nil, nil
 	}
-	json := document.OfText(c.JSON)
+	json := c.document()
 	for _, match := range l.path.Select(json) {
 		matches = append(matches, match.Text())
 	}

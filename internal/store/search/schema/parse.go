@@ -112,11 +112,36 @@ func (ix *Index) parsePath(a *arguments, path, name string) *jsonpath.Path {
 	if ix.On != JSON {
 		return nil
 	}
-	parsed, err := jsonpath.Parse([]byte(path))
+	parsed, err := parseJSONPath(path)
 	if err != nil {
 		a.invalid("Invalid JSONPath '%s' in attribute '%s' in index '%s'", path, name, ix.Name)
 	}
 	return parsed
+}
+
+// parseJSONPath reads "$kind" as "$.kind". The JSON commands take it for a member named "$kind".
+func parseJSONPath(path string) (*jsonpath.Path, error) {
+	if lacksDot(path) {
+		path = "$." + path[1:]
+	}
+	return jsonpath.Parse([]byte(path))
+}
+
+func lacksDot(path string) bool {
+	return len(path) > 1 && path[0] == '$' && path[1] != '.' && path[1] != '['
+}
+
+// ChangedSinceLevel12 reports whether the release of feature level 12 may have indexed other documents or values. Its
+// FILTER failed as a whole on a missing property, and it had another meaning for paths such as "$kind".
+func (ix *Index) ChangedSinceLevel12() bool {
+	paths := []string{ix.LanguageField, ix.ScoreField}
+	for i := range ix.Fields {
+		paths = append(paths, ix.Fields[i].Path)
+	}
+	// Only a conjunction of comparisons is certain to be false either way. Division by zero has changed too.
+	filter := strings.ToLower(strings.ReplaceAll(ix.Filter, "!=", ""))
+	return ix.On == JSON && slices.ContainsFunc(paths, lacksDot) ||
+		strings.ContainsAny(filter, "|!/") || strings.Contains(filter, "case")
 }
 
 func (ix *Index) addFields(a *arguments) (*Index, error) {
