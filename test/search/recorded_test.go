@@ -105,6 +105,9 @@ func replay(t *testing.T, conn *client.Conn, all []recording) {
 		sent[kind]++
 		if got := asRecorded(reply); r.Error == (err != nil) && (r.Error || r.sameReply(got.([]any), want.([]any))) {
 			equal[kind]++
+		} else if err == nil && !r.Error && strings.Contains(fmt.Sprintf("%s", r.Command), "/") &&
+			r.sameReply(withoutInfinities(got.([]any)), withoutInfinities(want.([]any))) {
+			differences["division by zero"]++ // Redis Stack answered nan, and Redis 8 answers an infinity
 		} else if differences[kind+"/"+r.Group]++; differences[kind+"/"+r.Group] <= 2 && !r.Error {
 			t.Logf("%s: %q: %v\n got %.600s\nwant %.600s", dataset, r.Command, err, fmt.Sprint(got), fmt.Sprint(want))
 		}
@@ -204,4 +207,17 @@ func sameInAnyOrder[T any](a, b []T, same func(T, T) bool) bool {
 		b = slices.Delete(b, at, at+1)
 	}
 	return len(b) == 0
+}
+
+// withoutInfinities returns a copy of a reply with nan in place of each infinity.
+func withoutInfinities(reply []any) []any {
+	reply = slices.Clone(reply)
+	for i, element := range reply {
+		if nested, ok := element.([]any); ok {
+			reply[i] = withoutInfinities(nested)
+		} else if element == "inf" || element == "-inf" {
+			reply[i] = "nan"
+		}
+	}
+	return reply
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -38,12 +39,41 @@ func (x execution) fill(c *cursor) error {
 		}
 		x.cursor = c
 		x.Call = &Call{Args: c.args, Database: uint8(c.index.Database), Client: x.Client, AwaitRoom: x.AwaitRoom}
-		if _, err := x.runAvailable(c.index); err != nil {
+		_, err := x.runAvailable(c.index)
+		if coded(err) == definitions.ErrChanged {
+			var ix *schema.Index
+			if ix, err = x.successorOf(c.index); err == nil {
+				_, err = x.runAvailable(ix)
+			}
+		}
+		if err != nil {
 			return err
 		}
 		c.takeBatch()
 	}
 	return nil
+}
+
+// successorOf returns the current definition of an index, which FT.ALTER may have extended.
+func (x execution) successorOf(opened *schema.Index) (*schema.Index, error) {
+	switch ix, err := x.indexes.Lookup(x.ctx, uint8(opened.Database), opened.Name); {
+	case err != nil:
+		return nil, err
+	case ix == nil || ix.ID != opened.ID && !ix.Extends(opened):
+		return nil, definitions.ErrChanged
+	default:
+		return ix, nil
+	}
+}
+
+// readOwnCursor answers a read of one of this node's cursors. The reader names the index by its current ID.
+func (x execution) readOwnCursor(r activity.CursorRead) activity.CursorPage {
+	if c := x.cursors.find(r.ID); c != nil && c.owner.Index != r.Owner.Index {
+		if ix, err := x.successorOf(c.index); err == nil && ix.ID == r.Owner.Index {
+			r.Owner.Index = c.owner.Index
+		}
+	}
+	return x.cursors.read(r, x.fill)
 }
 
 func (x execution) cursorOwner(ix *schema.Index) activity.CursorOwner {
@@ -91,7 +121,7 @@ func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page a
 	read.ID, read.Owner = uint64(id), x.cursorOwner(ix)
 	switch t, home := x.node.Topology(), katakv.NodeID(read.ID>>randomBits); {
 	case home == t.Self:
-		page = x.cursors.read(read, x.fill)
+		page = x.readOwnCursor(read)
 	case t.Node(home) != nil:
 		if page, ok = x.hub.ReadCursor(x.ctx, home, read); !ok {
 			return page, katakv.Errorf(katakv.CodeUnknown,

@@ -137,11 +137,15 @@ func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
 	return id, nil
 }
 
+func (cs *cursors) find(id uint64) *cursor {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.open[id]
+}
+
 // read removes the next page from a cursor, after fill has computed it. It deletes the cursor after the last page.
 func (cs *cursors) read(r activity.CursorRead, fill func(*cursor) error) (page activity.CursorPage) {
-	cs.mu.Lock()
-	c := cs.open[r.ID]
-	cs.mu.Unlock()
+	c := cs.find(r.ID)
 	switch {
 	case c == nil || c.owner != r.Owner:
 		return page
@@ -182,11 +186,11 @@ func (cs *cursors) settle(id uint64, c *cursor, keep bool) {
 	}
 }
 
-func (cs *cursors) count(index uint64) (all, ofIndex int) {
+func (cs *cursors) count(isOfIndex func(*schema.Index) bool) (all, ofIndex int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, c := range cs.open {
-		if c.owner.Index == index {
+		if isOfIndex(c.index) {
 			ofIndex++
 		}
 	}

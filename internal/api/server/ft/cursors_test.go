@@ -8,6 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/search"
+	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
 func TestCursorLimitsAndExpiry(t *testing.T) {
@@ -25,7 +26,7 @@ func TestCursorLimitsAndExpiry(t *testing.T) {
 		for range maxCursors {
 			add(0)
 		}
-		if all, _ := cs.count(0); all != maxCursors {
+		if all, _ := cs.count(func(*schema.Index) bool { return false }); all != maxCursors {
 			t.Errorf("got %d cursors, want %d", all, maxCursors)
 		}
 		for range 3 { // each read restarts the idle time
@@ -46,7 +47,7 @@ func TestCursorLimitsAndExpiry(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		if all, _ := cs.count(0); all != 0 || add(cs.maxBytes) == 0 {
+		if all, _ := cs.count(func(*schema.Index) bool { return false }); all != 0 || add(cs.maxBytes) == 0 {
 			t.Errorf("%d idle cursors or their memory remain", all)
 		}
 	})

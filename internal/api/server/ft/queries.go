@@ -94,7 +94,9 @@ func (x execution) info(ix *schema.Index) (command.Reply, error) {
 			return command.Reply{}, err
 		}
 	}
-	info.Cursors, info.IndexCursors = x.cursors.count(ix.ID)
+	info.Cursors, info.IndexCursors = x.cursors.count(func(opened *schema.Index) bool {
+		return opened.Name == ix.Name && opened.Database == ix.Database
+	})
 	info.MaxCursors = maxCursors
 	return r.Reply(x.Protocol), nil
 }

@@ -40,7 +40,7 @@ func New(node Node, indexes *searches.Service, hub *activity.Hub, memoryBytes in
 	s := &Service{node: node, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
 	hub.ServeCursors(func(ctx context.Context, r activity.CursorRead) activity.CursorPage {
-		return s.cursors.read(r, execution{Service: s, Call: new(Call), ctx: ctx}.fill)
+		return execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(r)
 	})
 	return s
 }

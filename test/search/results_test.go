@@ -1,0 +1,104 @@
+package search
+
+import (
+	"testing"
+
+	"github.com/katakv/katakv/test/harness"
+)
+
+func TestFilterWithMissingFields(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		FT.CREATE either FILTER '@x==1 || @y==1' SCHEMA x NUMERIC y NUMERIC
+		FT.CREATE negated FILTER '!(@x+1==2)' SCHEMA y NUMERIC
+		FT.CREATE unequal FILTER '@x!=1' SCHEMA y NUMERIC
+		HSET a y 1 => 1
+		HSET b x 1 => 1
+		HSET c x 2 => 1
+		FT.SEARCH either * NOCONTENT => (2 a b)
+		FT.SEARCH negated * NOCONTENT => (2 a c)
+		FT.SEARCH unequal * NOCONTENT => (1 c)
+		FT.AGGREGATE either * FILTER '@x==1 || @y==1' => -Could not find the value...`)
+}
+
+func TestReturnedValues(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		FT.CREATE h PREFIX 1 h: SCHEMA n NUMERIC SORTABLE price AS cost NUMERIC
+		HSET h:1 n 1790000000123456789 price 3 cost high => 3
+		HSET h:2 n 1790000000.123456 price 2 => 2
+		HSET h:3 n 1.50 price 1 => 2
+		FT.AGGREGATE h * LOAD 1 n => (3 (n 1790000000123456789) (n 1790000000.123456) (n 1.5))
+		FT.AGGREGATE h * SORTBY 1 @n => (3 (n 1.5) (n 1790000000.123456) (n 1790000000123456789))
+		FT.SEARCH h * LIMIT 0 1 RETURN 1 __key => (3 h:1 (__key h:1))
+		FT.SEARCH h * SORTBY cost DESC LIMIT 0 1 => (3 h:1 (cost high n 1790000000123456789 price 3))
+		FT.SEARCH h * SORTBY cost LIMIT 0 1 => (3 h:3 (cost 1 n 1.50 price 1))
+		FT.CREATE j ON JSON PREFIX 1 j: SCHEMA $kind AS kind TAG $.colors[*] AS color TAG $.n AS n NUMERIC
+		JSON.SET j:1 $ {"kind":"mug","colors":["teal","rust"],"n":1790000000123456789}
+		JSON.SET j:2 $ {"kind":"cup","colors":["teal"],"n":2.5}
+		FT.SEARCH j @kind:{mug} RETURN 1 $kind => (1 j:1 ($kind mug))
+		FT.AGGREGATE j * LOAD 1 n => (2 (n 1790000000123456789) (n 2.5))
+		FT.AGGREGATE j * GROUPBY 1 @color REDUCE COUNT 0 AS c => (1 (color teal c 2))
+		FT.AGGREGATE j * GROUPBY 1 @color APPLY upper(@color) AS u DIALECT 3 => ` +
+		`(2 (color ["teal"] u TEAL) (color ["teal","rust"] u TEAL))`)
+}
+
+func TestScoresAndArithmetic(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		FT.CREATE i SCHEMA t TEXT
+		HSET a t 'river raft' => 1
+		HSET b t lake => 1
+		FT.SEARCH i lake NOCONTENT WITHSCORES SCORER TFIDF VERBATIM => (1 b 2)
+		FT.SEARCH i '((river raft)=>{$weight:5})=>{$weight:2}' NOCONTENT WITHSCORES SCORER DISMAX VERBATIM => (1 a 4)
+		FT.AGGREGATE i lake APPLY 3/0 AS p APPLY -3/0 AS m APPLY 0/0 AS z => (1 (p inf m -inf z nan))`)
+}
+
+func TestLenientSyntax(t *testing.T) {
+	d := openDialog(t, harness.Borrow(t).Nodes[0].Plain)
+	d.addItems(12, "")
+	d.run(`
+		FT.AGGREGATE items * LOAD 1 n SORTBY 0 => (12 (n 0) ... (n 9))
+		FT.AGGREGATE items * LOAD 1 n SORTBY 0 MAX 1 => (12 (n 0))
+		FT.AGGREGATE items * WITHSORTKEYS SORTBY 2 @n DESC MAX 2 => (12 #11 (n 11) #10 (n 10))
+		FT.AGGREGATE items * WITHSORTKEYS GROUPBY 0 REDUCE COUNT 0 AS c => (1 nil (c 12))
+		FT.AGGREGATE items * WITHSORTKEYS WITHCURSOR SORTBY 1 @n MAX 1 => ((12 #0 (n 0)) 0)
+		FT.SEARCH items * FILTER unknown 0 1 => (0)
+		FT.SEARCH items * FILTER unknown 0 1 DIALECT 2 => -Unknown field...
+		FT.CREATE i PREFIX 1 k: SCHEMA kind TAG t TEXT
+		HSET k:1 kind 'tea mug' t x => 2
+		FT.SEARCH i '@kind:{$x $y}' NOCONTENT PARAMS 4 x tea y mug DIALECT 2 => (1 k:1)
+		FT.SEARCH i '@kind:{cup | tea $y }' NOCONTENT PARAMS 2 y mug DIALECT 2 => (1 k:1)
+		FT.SEARCH i "" DIALECT 2 => (0)
+		FT.SEARCH i @t:"" DIALECT 2 => -Use ...INDEXEMPTY...`)
+}
+
+func TestJSONIntegersAndSkippedPaths(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		JSON.SET n $ [10000000000000000000,9223372036854775807,2]
+		JSON.NUMINCRBY n $[0,1] 7 => [10000000000000000007,9223372036854775814]
+		JSON.NUMINCRBY n $[0] -9000000000000000000 => [1000000000000000007]
+		JSON.NUMPOWBY n $[2] 63 => [9223372036854775808]
+		JSON.NUMMULTBY n $[0] 100 => -ERR numeric overflow
+		JSON.SET d $ {"box":{"list":[1]}}
+		JSON.MSET d $.box {} d $.box.list[0] 2 => nil
+		JSON.GET d => {"box":{}}
+		JSON.MSET d $.a 1 d $.box.list[0] 2 => -ERR array index out of range`)
+}
+
+func TestCursorsOutliveAlter(t *testing.T) {
+	c := harness.Borrow(t)
+	d, other := openDialog(t, c.Nodes[0].Plain), openDialog(t, c.Nodes[1].Plain)
+	const items = 3000 // several batches
+	d.addItems(items, "")
+	open := func() int64 { return d.do("FT.AGGREGATE items * LOAD 1 n WITHCURSOR COUNT 100").Elems[1].Int }
+	read, deleted, rows := open(), open(), 100
+	other.run("FT.ALTER items SCHEMA ADD padding TAG\nFT.CURSOR DEL items %d", deleted)
+	for read != 0 {
+		page := other.do("FT.CURSOR READ items %d", read).Elems
+		rows, read = rows+len(page[0].Elems)-1, page[1].Int
+	}
+	if rows != items {
+		t.Errorf("got %d rows, want %d", rows, items)
+	}
+	other.run(`FT.DROPINDEX items
+		FT.CREATE items PREFIX 1 other: SCHEMA n NUMERIC
+		FT.CURSOR READ items %d => -Cursor not found...`, open())
+}
