@@ -25,6 +25,11 @@ func isExec(args [][]byte) bool {
 	return spec == execSpec
 }
 
+// isExecOnce reports whether a command is KATA ONCE id EXEC, even with an invalid id.
+func isExecOnce(spec *command.Spec, args [][]byte) bool {
+	return spec.FullName() == "kata|once" && len(args) == spec.CommandAt+1 && isExec(args[spec.CommandAt:])
+}
+
 var errDatabases = katakv.Errorf(katakv.CodeCrossSlot,
 	"the commands and the watched keys of a transaction must be in one database: SELECT it before WATCH and MULTI")
 
@@ -34,11 +39,16 @@ var errStopping = katakv.Errorf(katakv.CodeClusterDown,
 // exec is EXEC outside a transaction, or with too many arguments.
 func (r *request) exec() {
 	if refusal := r.Spec.CheckArity(r.Args); refusal != nil {
-		r.transaction.end()
-		r.W.Error("EXECABORT Transaction discarded because of: " + refusal.Message)
+		r.abortExec(refusal)
 		return
 	}
 	r.Fail("EXEC without MULTI")
+}
+
+// abortExec rejects an EXEC. That ends the transaction, as the client expects of any reply to EXEC.
+func (r *request) abortExec(reason *katakv.Error) {
+	r.transaction.end()
+	r.W.Error("EXECABORT Transaction discarded because of: " + reason.Message)
 }
 
 // parseExec reports whether the command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY. It returns what those ask

@@ -339,13 +339,20 @@ func TestOutsideACluster(t *testing.T) {
 		{"DBSIZE", loading},
 		{"PUBLISH c m", loading},
 		{"AUTH password", loading},
+		{"MULTI", "+OK"},
+		{"INCR a", loading},
+		{"KATA ONCE id EXEC", "-EXECABORT Transaction discarded because of: " + strings.TrimPrefix(loading, "-LOADING ")},
 		{"CLUSTER KEYSLOT foo", ":12182"},
 	})
 	if got := c.do("CLUSTER", "INFO"); !strings.Contains(got, "cluster_state:fail") {
 		t.Errorf("got %s", got)
 	}
 	n.backend.setTopology(router.NewTopology(1, fakeMap([]string{n.address()}, 8), noLeader))
-	runSteps(t, c, []step{{"SET a 1", "+OK"}, {"GET a", `"1"`}})
+	runSteps(t, c, []step{{"SET a 1", "+OK"}, {"GET a", `"1"`}, {"MULTI", "+OK"}})
+	if got := c.do("KATA", "ONCE", "", "EXEC"); !strings.HasPrefix(got, "-EXECABORT") {
+		t.Errorf("EXEC with an empty id: got %s", got)
+	}
+	runSteps(t, c, []step{{"GET a", `"1"`}})
 }
 
 func TestRedirects(t *testing.T) {
