@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -14,8 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/bench"
@@ -286,12 +283,14 @@ func totalCost(t *testing.T, c *localcluster.Cluster) (sum cost) {
 // socketCalls returns how often a port has read from its clients, and written to them.
 func socketCalls(t *testing.T, addr string) (calls float64) {
 	t.Helper()
-	client := redis.NewClient(&redis.Options{Addr: addr})
-	defer func() { _ = client.Close() }()
-	info := client.InfoMap(t.Context(), "stats")
-	for _, name := range []string{"total_reads_processed", "total_writes_processed"} {
-		n, err := strconv.ParseFloat(info.Item("Stats", name), 64)
-		check(t, errors.Join(info.Err(), err))
+	conn := harness.Dial(t, addr)
+	defer func() { _ = conn.Close() }()
+	info := harness.Do(t, conn, "INFO", "stats").Text()
+	for _, name := range []string{"total_reads_processed:", "total_writes_processed:"} {
+		_, rest, _ := strings.Cut(info, name)
+		var n float64
+		_, err := fmt.Sscan(rest, &n)
+		check(t, err)
 		calls += n
 	}
 	return calls
