@@ -99,6 +99,10 @@ func (c *Core) adjustLeadership(m *member) {
 	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasRoom(m.ID()) && !m.Election.IsCandidate() &&
 		c.mayCampaignEarly(m):
 		m.Election.Campaign()
+	case known.Leader != 0 && m.silent > c.cfg.HeartbeatTicks+1 && c.suspects[c.nodeOf[known.Leader]]:
+		// A message that was still on its way when the node was suspected has made it the leader again.
+		m.Election.ForgetLeader()
+		c.campaignAtOnce(m, known.Leader)
 	case m.silent >= c.cfg.ElectionTicks+m.campaignDelay:
 		c.campaignIfNext(m)
 	case known.Leads && c.ticks%balanceTicks == 0 && c.slow[c.cfg.Self] && c.hasFastQuorum(m):

@@ -66,6 +66,28 @@ func TestSuspectedLeadersAreReplacedAtOnce(t *testing.T) {
 	}
 }
 
+func TestLateMessageOfASuspectedLeaderDelaysNoFailover(t *testing.T) {
+	h := newHarness(t, 3, 1)
+	h.elect()
+	dead := h.leader(1)
+	others := []int{(dead + 1) % 3, (dead + 2) % 3}
+	for _, i := range others {
+		h.cores[i].Suspect(h.m.Nodes[dead].ID)
+		h.among([]int{i}) // its first campaign is lost
+	}
+	h.cores[dead].Submit(h.request(1, "incr"))
+	h.settle() // the last entry of the dead leader arrives
+	for range core.DefaultElectionTicks - 1 {
+		for _, i := range others {
+			h.cores[i].Tick()
+			h.among(others)
+		}
+	}
+	if after := h.leads(); after[others[0]]+after[others[1]] != len(h.m.Shards) {
+		t.Errorf("before an election timeout the nodes lead %v shards", after)
+	}
+}
+
 func TestSuspicionOfOneNodeAloneChangesNothing(t *testing.T) {
 	h := newHarness(t, 3, 3)
 	h.elect()
