@@ -45,6 +45,8 @@ const minDrainDelay = 2 * time.Second
 
 // Run runs a node until ctx ends or the node fails.
 func Run(ctx context.Context, cfg *Config, out *Output) error {
+	// After a failure of the engine, goroutines still run. Their routine lines must not follow the caller's last words.
+	defer func() { out.level.Set(max(out.level.Level(), slog.LevelWarn)) }()
 	limitHeap(cfg.Memory())
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
 	defer stopped()
