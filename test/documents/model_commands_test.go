@@ -220,7 +220,7 @@ func (c *call) clear() string {
 	cleared := setOf(filtered(c.matches, func(n *node) bool { return len(n.children) > 0 || n.number() != 0 }))
 	for n := range cleared {
 		if n.children = nil; n.isNumber() {
-			n.assign(&node{kind: kindInteger})
+			n.assign(newInteger(0))
 		}
 	}
 	return strconv.Itoa(len(cleared))
@@ -248,8 +248,10 @@ func asRESP3(n *node) string {
 	switch n.kind {
 	case kindNull:
 		return null
-	case kindFloat:
-		return "~" + strconv.FormatFloat(n.float, 'g', -1, 64)
+	case kindFloat, kindInteger:
+		if n.kind == kindFloat || !n.integer.IsInt64() { // RESP's integers have 64 bits with a sign
+			return "~" + strconv.FormatFloat(n.number(), 'g', -1, 64)
+		}
 	case kindString:
 		return bulk(n.text)
 	case kindArray:
@@ -283,8 +285,11 @@ func (c *call) compute(exact func(z, a, b *big.Int) *big.Int, rounded func(a, b 
 		result := &node{kind: kindFloat, float: rounded(n.number(), operand.number())}
 		overflows := math.IsInf(result.float, 0)
 		if n.kind == kindInteger && operand.kind == kindInteger {
-			z := exact(new(big.Int), big.NewInt(n.integer), big.NewInt(operand.integer))
-			result, overflows = &node{kind: kindInteger, integer: z.Int64()}, !z.IsInt64()
+			if z := exact(new(big.Int), n.integer, operand.integer); z.IsInt64() || z.IsUint64() {
+				result = &node{kind: kindInteger, integer: z}
+			} else {
+				overflows = n.integer.IsInt64() // a larger integer continues as a double
+			}
 		}
 		switch n.assign(result); {
 		case overflows:

@@ -214,7 +214,7 @@ func (g generator) drawTest() (text string, holds func(*node) bool) {
 		return " == null", func(n *node) bool { return n.kind == kindNull }
 	}
 	operator := pick(g, "==", "!=", "<", "<=", ">", ">=")
-	right := pick(g, &node{kind: kindInteger, integer: g.Int64N(5) - 1}, &node{kind: kindFloat, float: pick(g, 1, 0.5)},
+	right := pick(g, newInteger(g.Int64N(5)-1), &node{kind: kindFloat, float: pick(g, 1, 0.5)},
 		&node{kind: kindString, text: "b"})
 	return operator + right.String(), func(n *node) bool {
 		ordered := n.kind == right.kind || n.isNumber() && right.isNumber()

@@ -3,6 +3,7 @@ package documents
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -27,7 +28,7 @@ const (
 type node struct {
 	kind     kind
 	boolean  bool
-	integer  int64
+	integer  *big.Int // never changed in place
 	float    float64
 	text     string
 	children []*node
@@ -35,11 +36,14 @@ type node struct {
 	name string
 }
 
+func newInteger(i int64) *node { return &node{kind: kindInteger, integer: big.NewInt(i)} }
+
 func (n *node) isNumber() bool { return n.kind == kindInteger || n.kind == kindFloat }
 
 func (n *node) number() float64 {
 	if n.kind == kindInteger {
-		return float64(n.integer)
+		rounded, _ := n.integer.Float64()
+		return rounded
 	}
 	return n.float
 }
@@ -87,7 +91,10 @@ func (n *node) equal(o *node) bool {
 	if n.kind == kindObject {
 		return !slices.ContainsFunc(n.children, func(c *node) bool { return !c.equal(o.member(c.name)) })
 	}
-	return n.boolean == o.boolean && n.integer == o.integer && n.float == o.float && n.text == o.text &&
+	if n.kind == kindInteger {
+		return n.integer.Cmp(o.integer) == 0
+	}
+	return n.boolean == o.boolean && n.float == o.float && n.text == o.text &&
 		slices.EqualFunc(n.children, o.children, (*node).equal)
 }
 
@@ -126,7 +133,7 @@ func (s style) format(n *node, depth int) string {
 	case kindBoolean:
 		return strconv.FormatBool(n.boolean)
 	case kindInteger:
-		return strconv.FormatInt(n.integer, 10)
+		return n.integer.String()
 	case kindFloat:
 		return s.formatFloat(n.float)
 	case kindString:
@@ -201,13 +208,13 @@ func (g generator) drawName() string {
 func (g generator) drawNumber() *node {
 	switch g.IntN(20) {
 	case 0:
-		return &node{kind: kindInteger, integer: pick[int64](g, math.MaxInt64, math.MinInt64, 1<<53+1)}
+		return newInteger(pick[int64](g, math.MaxInt64, math.MinInt64, 1<<53+1))
 	case 1:
 		return &node{kind: kindFloat, float: pick(g, 0.1, 1e15, 1e16, 1e-5, -1.5e-7, 5e-324, math.MaxFloat64, g.Float64())}
 	case 2, 3, 4, 5:
 		return &node{kind: kindFloat, float: float64(g.IntN(20)-8) / 4}
 	}
-	return &node{kind: kindInteger, integer: g.Int64N(8) - 2}
+	return newInteger(g.Int64N(8) - 2)
 }
 
 func (g generator) drawString(size int) *node {

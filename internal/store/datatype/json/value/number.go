@@ -93,7 +93,7 @@ func AppendFloat(dst []byte, f float64) []byte {
 	return strconv.AppendInt(dst[:at], exponent, 10) // without a plus sign or leading zero
 }
 
-// Number is a decoded number. As in Redis, an integer beyond int64 counts as a float in calculations.
+// Number is a decoded number. An integer beyond int64 is rounded to a float.
 type Number struct {
 	Float float64
 	// Int is valid if IsInt is set.
