@@ -122,8 +122,7 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			return nil
 		case refusal != nil:
 			c.rejectCommand(w, args, refusal)
-		case topology.Map == nil && !spec.Flags.Has(command.SpecLoading) &&
-			(!c.transaction.open || !isExecOnce(spec, args)):
+		case topology.Map == nil && !spec.Flags.Has(command.SpecLoading) && !c.endsTransaction(spec, args):
 			c.rejectCommand(w, args, router.ErrNoCluster)
 		case c.identity.restricted && c.denies(w, spec, args): // denies has written the error
 		case c.push.Refuses(spec):

@@ -25,11 +25,6 @@ func isExec(args [][]byte) bool {
 	return spec == execSpec
 }
 
-// isExecOnce reports whether a command is KATA ONCE id EXEC, even with an invalid id.
-func isExecOnce(spec *command.Spec, args [][]byte) bool {
-	return spec.FullName() == "kata|once" && len(args) == spec.CommandAt+1 && isExec(args[spec.CommandAt:])
-}
-
 var errDatabases = katakv.Errorf(katakv.CodeCrossSlot,
 	"the commands and the watched keys of a transaction must be in one database: SELECT it before WATCH and MULTI")
 
@@ -51,33 +46,54 @@ func (r *request) abortExec(reason *katakv.Error) {
 	r.W.Error("EXECABORT Transaction discarded because of: " + reason.Message)
 }
 
-// parseExec reports whether the command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY. It returns what those ask
-// for.
-func (r *request) parseExec() (once *command.Once, traced *journey.Journey, ok bool) {
-	spec, args := r.Spec, r.Args
+// execOptions is what KATA ONCE and KATA JOURNEY before EXEC ask for.
+type execOptions struct {
+	once   *command.Once
+	traced bool
+	// refusal is why the request id is invalid.
+	refusal *katakv.Error
+}
+
+// parseExec reports whether a command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY.
+func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool) {
 	for spec.CommandAt > 0 {
 		switch spec.FullName() {
 		case "kata|journey":
-			traced = journey.New()
+			options.traced = true
 		case "kata|once":
-			if once, _ = command.NewOnce(args[2]); once == nil {
-				return nil, nil, false
-			}
+			options.once, options.refusal = command.NewOnce(args[2])
 		default:
-			return nil, nil, false
+			return options, false
 		}
 		args = args[spec.CommandAt:]
 		next, refusal := command.Resolve(args)
 		if refusal != nil {
-			return nil, nil, false
+			return options, false
 		}
 		spec = next
 	}
-	return once, traced, spec == execSpec && len(args) == 1
+	return options, spec == execSpec && len(args) == 1
+}
+
+// endsTransaction reports whether a command is the EXEC of an open transaction.
+func (c *conn) endsTransaction(spec *command.Spec, args [][]byte) bool {
+	_, ok := parseExec(spec, args)
+	return ok && c.transaction.open
 }
 
 // executeTransaction is EXEC within a transaction. The transaction ends, whatever the result.
-func (r *request) executeTransaction(once *command.Once, traced *journey.Journey) {
+func (r *request) executeTransaction(options execOptions) {
+	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
+		options.refusal = router.ErrNoCluster
+	}
+	if options.refusal != nil {
+		r.abortExec(options.refusal)
+		return
+	}
+	var traced *journey.Journey
+	if options.traced {
+		traced = journey.New()
+	}
 	if r.push.Tracking().On() {
 		r.push.Pin(true)
 		defer r.push.Pin(false)
@@ -96,7 +112,7 @@ func (r *request) executeTransaction(once *command.Once, traced *journey.Journey
 		}
 	}
 	r.searched = r.runQueuedSearches(commands)
-	call, err := r.runTransaction(once, traced)
+	call, err := r.runTransaction(options.once, traced)
 	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {

@@ -352,6 +352,10 @@ func TestOutsideACluster(t *testing.T) {
 	if got := c.do("KATA", "ONCE", "", "EXEC"); !strings.HasPrefix(got, "-EXECABORT") {
 		t.Errorf("EXEC with an empty id: got %s", got)
 	}
+	runSteps(t, c, []step{{"GET a", `"1"`}, {"MULTI", "+OK"}})
+	if got := c.do("KATA", "JOURNEY", "KATA", "ONCE", "", "EXEC"); !strings.HasPrefix(got, "-EXECABORT") {
+		t.Errorf("a traced EXEC with an empty id: got %s", got)
+	}
 	runSteps(t, c, []step{{"GET a", `"1"`}})
 }
 

@@ -88,18 +88,8 @@ func waitsForExec(spec *command.Spec) bool {
 
 // inTransaction handles a command after MULTI: EXEC, one that is executed at once, or one to queue.
 func (r *request) inTransaction() {
-	if isExecOnce(r.Spec, r.Args) {
-		_, refusal := command.NewOnce(r.Args[2])
-		if r.Topology.Map == nil {
-			refusal = router.ErrNoCluster
-		}
-		if refusal != nil {
-			r.abortExec(refusal)
-			return
-		}
-	}
-	if once, traced, ok := r.parseExec(); ok {
-		r.executeTransaction(once, traced)
+	if options, ok := parseExec(r.Spec, r.Args); ok {
+		r.executeTransaction(options)
 		return
 	}
 	if !waitsForExec(r.Spec) {
