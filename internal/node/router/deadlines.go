@@ -59,6 +59,10 @@ func (d *deadlines) dropAnswered(dropped func(*group)) {
 	for ; n < len(d.active) && d.active[n].state == answered; n++ {
 		dropped(d.active[n])
 	}
+	d.dropFirst(n)
+}
+
+func (d *deadlines) dropFirst(n int) {
 	clear(d.active[:n])
 	d.active = d.active[n:]
 }
@@ -85,8 +89,7 @@ func (d *deadlines) expire(overdue func(*group)) {
 			overdue(g)
 		}
 	}
-	clear(d.active[:n])
-	d.active = d.active[n:]
+	d.dropFirst(n)
 }
 
 // set sets until when a group of a batch is answered, and until when its writes may be proposed.

@@ -231,6 +231,7 @@ func New(cfg Config) *Core {
 		reindexing: make(map[katakv.NodeID][]katakv.ShardID),
 		retiring:   make(map[katakv.ReplicaID]bool),
 	}
+	c.windowBudget = cfg.WindowBytes
 	c.writer.Observe(cfg.Indexes)
 	c.promises = promises{core: c, given: make(map[katakv.NodeID]wire.Session)}
 	return c
@@ -240,7 +241,7 @@ func New(cfg Config) *Core {
 // event.
 func (c *Core) AddReplicas(shards []katakv.ShardID, recovered []raftlog.RecoveredReplica) error {
 	invariant.Check(len(c.members) == 0, "replicas are added once")
-	c.recovered, c.windowBudget = slices.Clone(recovered), c.cfg.WindowBytes
+	c.recovered = slices.Clone(recovered)
 	for _, shard := range shards {
 		if err := c.addReplica(shard); err != nil {
 			return err

@@ -101,8 +101,7 @@ func (c *Core) adjustLeadership(m *member) {
 		m.Election.Campaign()
 	case known.Leader != 0 && m.silent > c.cfg.HeartbeatTicks+1 && c.suspects[c.nodeOf[known.Leader]]:
 		// A message that was still on its way when the node was suspected has made it the leader again.
-		m.Election.ForgetLeader()
-		c.campaignAtOnce(m, known.Leader)
+		c.replaceSuspected(m, known.Leader)
 	case m.silent >= c.cfg.ElectionTicks+m.campaignDelay:
 		c.campaignIfNext(m)
 	case known.Leads && c.ticks%balanceTicks == 0 && c.slow[c.cfg.Self] && c.hasFastQuorum(m):
@@ -195,10 +194,15 @@ func (c *Core) Suspect(node katakv.NodeID) {
 		if known.Leads || m.lastLeader != p.Replica || m.Election.WithholdsVote() {
 			continue
 		}
-		m.Election.ForgetLeader()
-		c.campaignAtOnce(m, p.Replica)
-		c.markDirty(m)
+		c.replaceSuspected(m, p.Replica)
 	}
+}
+
+// replaceSuspected makes a replica stop following a leader whose node is suspected, so that it votes for a successor.
+func (c *Core) replaceSuspected(m *member, leader katakv.ReplicaID) {
+	m.Election.ForgetLeader()
+	c.campaignAtOnce(m, leader)
+	c.markDirty(m)
 }
 
 // campaignAtOnce replaces a leader without waiting for an election timeout, if this replica is the successor.
