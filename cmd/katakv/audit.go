@@ -23,9 +23,10 @@ func newAuditCommand() *cobra.Command {
 		Short: "Check that replicas hold identical data",
 		Long: `Compare the checksums of a shard's replicas while they serve requests. Without an argument, audit
 every shard. A replica that differs from the majority is quarantined and replaced. The cluster also
-runs audits in the background.
+runs audits in the background. Each replica also verifies its search indexes, and replaces damaged ones.
 
-Unreachable replicas are skipped. The exit code is 1 if a replica differs or could not be compared.`,
+Unreachable replicas are skipped. The exit code is 1 if a replica differs, had a damaged search index,
+or could not be compared.`,
 		Example: `  katakv audit
   katakv audit s5 --json`,
 		Args: cobra.MaximumNArgs(1),
@@ -88,7 +89,7 @@ func auditedShards(ctx context.Context, node *httpFlags, args []string) ([]katak
 
 // summarize writes how many shards differ or were not fully compared. It returns errSilent if there are any.
 func summarize(w io.Writer, audits []*audit.Result) error {
-	differ, partial := 0, 0
+	differ, partial, damaged := 0, 0, 0
 	for _, a := range audits {
 		if a.Differs() {
 			differ++
@@ -96,6 +97,13 @@ func summarize(w io.Writer, audits []*audit.Result) error {
 		if a.Partial() {
 			partial++
 		}
+		if a.DamagedIndexes() {
+			damaged++
+		}
+	}
+	if damaged > 0 {
+		_, _ = fmt.Fprintf(w, "\nSearch indexes were damaged in %d of %d shards, and are being replaced. "+
+			"Check the disks of those nodes.\n", damaged, len(audits))
 	}
 	if differ > 0 {
 		_, _ = fmt.Fprintf(w, "\nReplicas differ in %d of %d shards. "+
@@ -107,7 +115,7 @@ func summarize(w io.Writer, audits []*audit.Result) error {
 			"start the unreachable nodes, then audit again.\n",
 			partial, len(audits))
 	}
-	if differ+partial > 0 {
+	if differ+partial+damaged > 0 {
 		return errSilent
 	}
 	return nil
@@ -125,8 +133,11 @@ func describeAudit(a *audit.Result) string {
 		}
 		return text
 	}
-	missing, differ := "", ""
+	missing, differ, damaged := "", "", ""
 	for _, r := range a.Replicas {
+		if r.DamagedIndexes {
+			damaged += " " + r.Node.String()
+		}
 		switch {
 		case r.Checksum == "":
 			missing += " " + r.Node.String()
@@ -137,6 +148,9 @@ func describeAudit(a *audit.Result) string {
 	var found []string
 	if differ != "" {
 		found = append(found, "DIFFERS from the majority, and is quarantined:"+differ)
+	}
+	if damaged != "" {
+		found = append(found, "DAMAGED search indexes on"+damaged)
 	}
 	if missing != "" {
 		found = append(found, "no checksum of"+missing)

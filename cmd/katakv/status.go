@@ -54,8 +54,8 @@ Other problems do not change it.
 A shard's size is the disk usage of one replica, excluding the last minute's writes. Rates are 30-second averages.
 
 --wait first waits until it is safe to stop another node: all shards are available, all nodes that are not declared
-dead are reachable, no replica moves are running or planned, and all replicas have caught up. If a dead node leaves a
-shard with a bare quorum, it also waits until that replica is rebuilt.`,
+dead are reachable, no replica moves are running or planned, and all replicas have caught up, also with their search
+indexes. If a dead node leaves a shard with a bare quorum, it also waits until that replica is rebuilt.`,
 		Example: `  katakv status
   katakv status --addr 10.0.0.1:7300
   katakv status --wait --timeout 5m    # between the nodes of a rolling upgrade

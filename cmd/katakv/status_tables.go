@@ -18,6 +18,8 @@ func nodeTable(view *adminapi.ClusterView) string {
 			state += ", UNREACHABLE"
 		case n.Lagging > 0:
 			state += fmt.Sprintf(", %d lagging", n.Lagging)
+		case n.Reindexing > 0:
+			state += fmt.Sprintf(", %d reindexing", n.Reindexing)
 		}
 		if n.SlowDisk != nil {
 			state += ", SLOW DISK"

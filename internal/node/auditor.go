@@ -34,6 +34,8 @@ type auditor struct {
 	log   *slog.Logger
 	turn  chan struct{} // holds one value while a checksum is computed
 	count atomic.Int32  // audits that run or wait
+	// verifyIndexes reports whether the search indexes of a replica were damaged.
+	verifyIndexes func(katakv.ShardID) bool
 
 	stats struct{ states, differences, undecided atomic.Uint64 }
 }
@@ -60,8 +62,9 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 			return
 		}
 		a.stats.states.Add(1)
+		result := internode.AuditSum{Replica: audit.Replica, Sum: sum, DamagedIndexes: a.verifyIndexes(audit.Shard)}
 		l.Put(machine.Event{Do: func(c *core.Core) error {
-			c.Audited(audit.Shard, audit.Replica, audit.Index, sum)
+			c.Audited(audit.Shard, audit.Index, result)
 			return nil
 		}})
 	})

@@ -2,11 +2,14 @@ package node
 
 import (
 	"path/filepath"
+	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/indexes"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
@@ -14,7 +17,7 @@ import (
 func (n *Node) openIndexes(m *backend) (err error) {
 	m.indexes, err = indexes.Open(indexes.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
-		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger,
+		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger, Cluster: host{n},
 		Resume: func(shard katakv.ShardID) {
 			resume := func(c *core.Core) error { c.BacklogEnded(shard); return nil }
 			m.cores[machine.CoreOf(shard, len(m.cores))].Put(machine.Event{Do: resume})
@@ -29,4 +32,23 @@ func (n *Node) reindexing() []katakv.ShardID {
 		return m.indexes.Reindexing()
 	}
 	return nil
+}
+
+// IndexSources implements [indexes.Cluster].
+func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
+	return h.machine.IndexSources(shard)
+}
+
+// ReserveBandwidth implements [indexes.Cluster].
+func (h host) ReserveBandwidth(bytes int) time.Duration { return h.sender.Reserve(bytes) }
+
+// receiveIndexTransfer keeps the connection free while a request is served.
+func (n *Node) receiveIndexTransfer(from katakv.NodeID, m *wire.IndexTransfer) {
+	n.group.Start(func() { n.backend.Load().indexes.Receive(n.ctx, from, m) })
+}
+
+// verifyIndexes verifies a replica's search indexes for an audit, and reports whether the leader should learn of damage.
+func (n *Node) verifyIndexes(shard katakv.ShardID) bool {
+	damaged := n.backend.Load().indexes.VerifyAtRate(n.group.Stopped(), shard, auditBytesPerSecond)
+	return damaged > 0 && n.Topology().Map.FeatureLevel >= feature.IndexAudit
 }

@@ -26,6 +26,8 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		n.PubSub.Receive(from, m)
 	case *wire.Activity:
 		n.Activity.Receive(from, m)
+	case *wire.IndexTransfer:
+		n.receiveIndexTransfer(from, m)
 	case *wire.WrittenRequest:
 		n.Invalidations.ReportTo(from, m.Now)
 	case *wire.WrittenReports:
@@ -60,6 +62,9 @@ func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassBulk {
 		n.sender.PeerDown(node)
 		n.receiver.PeerDown(node)
+		if m := n.backend.Load(); m != nil {
+			m.indexes.PeerDown(node)
+		}
 	}
 	n.machine.PeerDown(node, class)
 }

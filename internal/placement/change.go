@@ -58,6 +58,7 @@ type Change struct {
 
 	SetPipelineOrder    *SetPipelineOrder    `json:"setPipelineOrder,omitempty"`
 	SetMultiKeyCommands *SetMultiKeyCommands `json:"setMultiKeyCommands,omitempty"`
+	SetSearchDialect    *SetSearchDialect    `json:"setSearchDialect,omitempty"`
 
 	SetArchive      *SetArchive      `json:"setArchive,omitempty"`
 	SetArchiveKeep  *SetArchiveKeep  `json:"setArchiveKeep,omitempty"`

@@ -121,6 +121,9 @@ type Settings struct {
 	// MultiKeyCommands chooses whether commands such as MSET are atomic across shards.
 	MultiKeyCommands MultiKeyCommands `json:"multiKeyCommands,omitempty"`
 
+	// SearchDefaultDialect applies to search queries without DIALECT.
+	SearchDefaultDialect SearchDialect `json:"searchDefaultDialect,omitempty"`
+
 	// LeaderPlacement chooses whether leaders follow the clients.
 	LeaderPlacement LeaderPlacement `json:"leaderPlacement,omitempty"`
 

@@ -66,7 +66,7 @@ func (s Settings) validate() error {
 	if err := errors.Join(s.PipelineOrder.Validate(), s.MultiKeyCommands.Validate()); err != nil {
 		return err
 	}
-	if err := s.LeaderPlacement.Validate(); err != nil {
+	if err := errors.Join(s.LeaderPlacement.Validate(), s.SearchDefaultDialect.validate()); err != nil {
 		return err
 	}
 	if s.HistoryBytes != 0 && s.HistoryBytes < MinHistoryBytes {

@@ -101,6 +101,11 @@ func (a *Result) Differs() bool {
 	return a.Undecided || slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.Differs })
 }
 
+// DamagedIndexes reports whether a replica has found damage in its search indexes.
+func (a *Result) DamagedIndexes() bool {
+	return slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.DamagedIndexes })
+}
+
 // Partial reports whether some replica could not be compared.
 func (a *Result) Partial() bool {
 	return a.Problem != "" ||

@@ -124,6 +124,13 @@ var Settings = []Setting{
 		},
 	},
 	{
+		"search-default-dialect", "1|2|3|4", "1", "the syntax of search queries that have no DIALECT",
+		func(value string) (placement.Change, error) {
+			dialect, err := placement.ParseSearchDialect(value)
+			return placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: dialect}}, err
+		},
+	},
+	{
 		"notify-keyspace-events", "CLASSES", "none",
 		"keyspace notifications, as in Redis: KEA for most events, Ex for expired keys",
 		func(value string) (placement.Change, error) {

@@ -68,6 +68,10 @@ func searchMetrics(m searches.Metrics) []admin.Metric {
 		gauge("katakv_search_documents", "Documents in the indexes of the node's replicas.", m.Documents),
 		gauge("katakv_search_index_bytes", "Bytes of the indexes of the node's replicas.", m.Bytes),
 		gauge("katakv_search_backlog", "Writes that wait to be indexed, in units of one small document.", m.Backlog),
+		counter("katakv_search_index_copies_total", "Indexes of one replica that were copied from another node.", m.Copies),
+		counter("katakv_search_index_rebuilds_total",
+			"Existing indexes of one replica that were rebuilt because no node could provide a copy.", m.Rebuilds),
+		counter("katakv_search_indexes_damaged_total", "Indexes of one replica that were found damaged.", m.Damaged),
 	}
 }
 

@@ -72,6 +72,7 @@ var table = []directive{
 	{names: "maxmemory", set: single(setMaxMemory)},
 	{names: "maxmemory-policy", set: single(setEviction), note: "Except `allkeys-lrm` and `volatile-lrm`."},
 	{names: "proto-max-bulk-len", set: single(setMaxBulk), note: "At most, and by default, `64mb`."},
+	{names: "search-default-dialect", set: parameter},
 	{names: "notify-keyspace-events", set: parameter, note: "The classes `Ag$lshzxeKEtmdn`."},
 	{names: "tracking-table-max-keys", set: capped(parameters.MaxTrackedKeys, true)},
 

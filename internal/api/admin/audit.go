@@ -35,7 +35,7 @@ func newAudit(shard katakv.ShardID, report *internode.AuditReport, m *placement.
 		}
 	}
 	for _, s := range report.Sums {
-		rows[s.Replica].Checksum = fmt.Sprintf("%016x", s.Sum)
+		rows[s.Replica].Checksum, rows[s.Replica].DamagedIndexes = fmt.Sprintf("%016x", s.Sum), s.DamagedIndexes
 	}
 	for _, id := range verdict.Differ {
 		rows[id].Differs = true

@@ -206,8 +206,8 @@ func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported
 	switch user, level := auth.UserOf(ctx), b.backend.Topology().Map.FeatureLevel; {
 	case len(all) == 0:
 		return nil
-	case level < feature.Level12:
-		return command.FeatureLevelError("a search index", feature.Level12, level)
+	case level < definitions.FeatureLevel(all):
+		return command.FeatureLevelError("a search index", definitions.FeatureLevel(all), level)
 	case !user.MayRun("ft.create"):
 		written.LeftOut = append(written.LeftOut, "search indexes: "+lacks(user, "ft.create"))
 		return nil

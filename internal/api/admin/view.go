@@ -116,6 +116,9 @@ func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *machine.He
 			n.Lagging++
 		}
 	}
+	for id, n := range place {
+		n.Reindexing = health.Reindexing[id]
+	}
 }
 
 func slownessOf(s wire.Speed) *problems.Slowness {

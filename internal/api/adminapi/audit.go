@@ -22,4 +22,6 @@ type AuditReplica struct {
 	// Checksum has 16 hexadecimal digits. It is empty until the replica has reported it.
 	Checksum string `json:"checksum,omitempty"`
 	Differs  bool   `json:"differs"` // from the majority
+	// DamagedIndexes says that the replica has found damage in its search indexes, and is replacing them.
+	DamagedIndexes bool `json:"damagedIndexes,omitempty"`
 }

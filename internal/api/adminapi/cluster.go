@@ -60,6 +60,8 @@ type NodeRow struct {
 	Leads     int                 `json:"leads"`             // shards whose last known leader it is
 	Silent    bool                `json:"silent,omitempty"`  // the node that answered receives no messages from it
 	Lagging   int                 `json:"lagging,omitempty"` // replicas that lack the latest writes
+	// Reindexing counts the replicas that are copying or rebuilding search indexes, or reading recent writes into them.
+	Reindexing int `json:"reindexing,omitempty"`
 	// DiskNearlyFull says that the node had little disk space left in its latest report.
 	DiskNearlyFull bool `json:"diskNearlyFull,omitempty"`
 	// SlowDisk and SlowNetwork are present while the node is avoided because it is much slower than its peers.

@@ -9,9 +9,10 @@ import (
 )
 
 // RestartBlockers returns why no further node may be stopped yet: shards without a leader, nodes that do not answer,
-// replicas that lack the latest writes or are on dead nodes. It returns "" if there is no such reason.
+// replicas that lack the latest writes or their search indexes, or are on dead nodes. It returns "" if there is no such
+// reason.
 func (v *ClusterView) RestartBlockers() string {
-	var silent, lagging, reasons []string
+	var silent, lagging, reindexing, reasons []string
 	dead := map[katakv.NodeID]bool{}
 	for i := range v.Nodes {
 		switch n := &v.Nodes[i]; {
@@ -21,6 +22,8 @@ func (v *ClusterView) RestartBlockers() string {
 			silent = append(silent, n.ID.String())
 		case n.Lagging > 0:
 			lagging = append(lagging, n.ID.String())
+		case n.Reindexing > 0:
+			reindexing = append(reindexing, n.ID.String())
 		}
 	}
 	if v.Problem != "" {
@@ -31,6 +34,9 @@ func (v *ClusterView) RestartBlockers() string {
 	}
 	if len(lagging) > 0 {
 		reasons = append(reasons, "replicas on "+strings.Join(lagging, ", ")+" lack the latest writes")
+	}
+	if len(reindexing) > 0 {
+		reasons = append(reasons, "search indexes on "+strings.Join(reindexing, ", ")+" are not ready")
 	}
 	if slices.ContainsFunc(v.Shards, func(s ShardRow) bool { return lostItsMargin(s.Replicas, dead) }) {
 		reasons = append(reasons, "stopping another node can lose a quorum until the replicas of dead nodes "+

@@ -124,10 +124,10 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	r.recordTransaction(commands, &call)
 	if traced != nil {
-		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology) })
+		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.once) })
 		return
 	}
-	r.writeExecuted(commands, &call.Reply, topology)
+	r.writeExecuted(commands, &call.Reply, topology, options.once)
 }
 
 // runTransaction sends the data commands of the transaction to their shard, which executes them if no watched key has
@@ -203,7 +203,9 @@ func (r *request) collectTransaction() *spreadTransaction {
 
 // writeExecuted writes the replies to all commands of a transaction. Commands that are not about data, such as PING,
 // are executed only now.
-func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, topology *router.Topology) {
+func (r *request) writeExecuted(
+	commands []queuedCommand, reply *command.Reply, topology *router.Topology, once *command.Once,
+) {
 	if reply.Kind == command.ReplyNil {
 		control.WriteNilArray(r.W)
 		return
@@ -216,7 +218,7 @@ func (r *request) writeExecuted(commands []queuedCommand, reply *command.Reply, 
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
 			if isFlush(q.spec) && answers[0].Err == nil {
-				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall"), answers[0])
+				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", once), answers[0])
 			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]

@@ -14,7 +14,8 @@ var (
 	errSearchAfterWrites = katakv.Errorf(katakv.CodeUnsupported,
 		"a search cannot see the earlier writes of its transaction: send it after EXEC, or pipeline without MULTI")
 	errDefinitionInMulti = katakv.Errorf(katakv.CodeUnsupported,
-		"indexes and aliases cannot change inside a transaction: send the command outside MULTI")
+		"indexes and aliases cannot change inside a transaction, except by FT.CREATE: "+
+			"send the command outside MULTI")
 	errLargeSearches = katakv.Errorf(katakv.CodeTooLarge,
 		"the search results of this transaction exceed %d MiB: pipeline without MULTI", search.MaxReplyBytes>>20)
 )
@@ -77,7 +78,7 @@ func (r *request) checkQueuedSearch() *katakv.Error {
 	switch level := r.Topology.Map.FeatureLevel; {
 	case level < r.Spec.FeatureLevel:
 		return command.FeatureLevelError(r.Spec.FullName(), r.Spec.FeatureLevel, level)
-	case r.Spec.Flags.Has(command.SpecWrite):
+	case r.Spec.Flags.Has(command.SpecWrite) && r.Spec.Name != "ft.create": // a new index covers earlier writes too
 		return errDefinitionInMulti
 	case r.transaction.writes && ft.ReadsDocuments(r.Spec):
 		return errSearchAfterWrites

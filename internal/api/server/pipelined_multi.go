@@ -98,7 +98,7 @@ func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.T
 		control.WriteError(r.W, topology, reply.Err)
 		return
 	}
-	r.writeExecuted(queued, reply, topology)
+	r.writeExecuted(queued, reply, topology, nil)
 }
 
 var multiArgs, execArgs = [][]byte{[]byte("MULTI")}, [][]byte{[]byte("EXEC")}

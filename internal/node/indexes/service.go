@@ -38,14 +38,16 @@ type Config struct {
 	// It leaves them a part of the disk's reserve, because only merges free the space of deleted documents.
 	DiskNearlyFull func() bool
 	// Resume is [indexer.Config.Resume].
-	Resume func(katakv.ShardID)
-	Logger *slog.Logger
+	Resume  func(katakv.ShardID)
+	Cluster Cluster
+	Logger  *slog.Logger
 }
 
 // Service is the indexer of a node.
 type Service struct {
 	*indexer.Indexer
 	files       *files
+	peers       *peers
 	wake        [indexer.Lanes]chan struct{}
 	nextWarning atomic.Int64
 }
@@ -53,11 +55,12 @@ type Service struct {
 // Open loads the indexes. It starts nothing yet.
 func Open(cfg Config) (_ *Service, err error) {
 	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte)}}
+	s.peers = &peers{Cluster: cfg.Cluster, stopped: make(chan struct{}), waiting: make(map[uint64]request)}
 	for lane := range s.wake {
 		s.wake[lane] = make(chan struct{}, 1)
 	}
 	s.Indexer, err = indexer.Open(indexer.Config{
-		Engine: cfg.Engine, Files: s.files, MemoryBytes: int(cfg.MemoryBytes / heapShare),
+		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
 		NewTurn: func() indexer.Turn { return make(turn, 1) },
 		Warn: func(err error) {
@@ -85,6 +88,8 @@ func (s *Service) Run(ctx context.Context) {
 			workers.Go(func() { s.work(ctx, lane) })
 		}
 	}
+	s.scrub(ctx)
+	close(s.peers.stopped)
 	workers.Wait()
 	run(ctx, func(func() bool) { s.Flush() })
 }

@@ -41,6 +41,11 @@ type fixture struct {
 	stopWorkers func()
 }
 
+// singleNode is a cluster without other nodes.
+type singleNode struct{ indexes.Cluster }
+
+func (singleNode) IndexSources(katakv.ShardID) []katakv.NodeID { return nil }
+
 func must(t *testing.T, err error) {
 	if err != nil {
 		t.Helper()
@@ -68,7 +73,7 @@ func (f *fixture) start() {
 	var err error
 	f.Service, err = indexes.Open(indexes.Config{
 		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
-		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {},
+		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {}, Cluster: singleNode{},
 	})
 	must(f.t, err)
 	f.shard, err = kv.Open(f.engine, 1)

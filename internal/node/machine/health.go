@@ -24,6 +24,8 @@ type Health struct {
 	Down, Leaderless []katakv.ShardID
 	// Lagging are the voters that lack log entries, as reported by the leaders of their shards.
 	Lagging []wire.Lagging
+	// Reindexing counts for each node the replicas whose search indexes are not ready, though they exist elsewhere.
+	Reindexing map[katakv.NodeID]int
 	// Locked are the shards in which a transaction has locked keys for long.
 	Locked []wire.Locked
 	// Suspects are the nodes that do not answer this one.
@@ -60,11 +62,14 @@ func (m *Machine) Health() Health {
 	if t.Map == nil {
 		return Health{}
 	}
-	h := Health{Map: t.Map}
+	h := Health{Map: t.Map, Reindexing: make(map[katakv.NodeID]int)}
 	h.Suspects, _ = m.PeerStates()
 	leaders, hasRoom := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	take := func(node katakv.NodeID, g *wire.Gossip) {
 		hasRoom[node] = !g.DiskNearlyFull
+		if len(g.Reindexing) > 0 {
+			h.Reindexing[node] = len(g.Reindexing)
+		}
 		if g.Latency.Slow() {
 			h.Slow = append(h.Slow, SlowNode{Node: node, Latency: g.Latency})
 		}

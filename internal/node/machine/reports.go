@@ -28,6 +28,7 @@ func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []a
 			r.Clients, r.DiskNearlyFull, r.Slow = gossip.Clients, gossip.DiskNearlyFull, gossip.Latency.Slow()
 			r.Leaving = r.Leaving || gossip.Stopping
 			r.Leads, r.Suspects = len(gossip.Leading), len(gossip.Suspects)
+			r.IndexStamp, r.Reindexing = gossip.Indexes.Stamp, gossip.Reindexing
 		}
 	}
 	return reports

@@ -3,8 +3,10 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -127,4 +129,25 @@ func (m *Machine) Received(from katakv.NodeID, in *Incoming) bool {
 		in.Abort()
 	}
 	return ok
+}
+
+// IndexSources returns the nodes from which this one may copy the search indexes of a shard. The leader is the last,
+// because it answers the searches meanwhile.
+func (m *Machine) IndexSources(shard katakv.ShardID) (nodes []katakv.NodeID) {
+	t := m.host.Topology()
+	s := t.Map.Shard(shard)
+	if s == nil || s.Slots == nil || t.Map.FeatureLevel < feature.IndexTransfer {
+		return nil
+	}
+	suspects, _ := m.PeerStates()
+	for _, r := range s.Replicas {
+		if r.Node != t.Self && !r.Quarantined && !slices.Contains(suspects, r.Node) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	_, leader := t.ShardAt(s.Slots.First)
+	if at := slices.Index(nodes, leader); at >= 0 {
+		nodes = append(slices.Delete(nodes, at, at+1), leader)
+	}
+	return nodes
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/definitions"
@@ -70,28 +69,6 @@ func (s *Service) SetAlias(ctx context.Context, ix *schema.Index, alias string, 
 // DeleteAlias removes an alias.
 func (s *Service) DeleteAlias(ctx context.Context, database uint8, alias string) *katakv.Error {
 	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.DeleteAlias(database, alias) })
-}
-
-// DropAll removes the indexes of one database, or of all, after a flush. If this node knows of no index, the flush does
-// not depend on the shard with the definitions being available.
-func (s *Service) DropAll(ctx context.Context, database uint8, all bool) *katakv.Error {
-	if s.checkLevel() != nil {
-		return nil
-	}
-	if s.catalog.Load().Len() == 0 && !s.suspect.Load() {
-		if _, leader := s.cfg.Topology().ShardAt(slot.In(slot.Indexes, nil)); leader == 0 {
-			return nil
-		}
-		if c, err := s.current(ctx); err != nil || c.Len() == 0 {
-			return nil
-		}
-	}
-	drop := func(e *definitions.Edit) *katakv.Error { e.DropAll(database, all); return nil }
-	if err := s.update(ctx, drop); err != nil {
-		return katakv.Errorf(katakv.CodeUnknown,
-			"the keys are deleted, but search indexes may remain (%s): retry the command", err.Message)
-	}
-	return nil
 }
 
 func (s *Service) checkLevel() *katakv.Error {

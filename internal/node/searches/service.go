@@ -113,6 +113,7 @@ func (s *Service) Hear(other wire.Indexes) {
 type Metrics struct {
 	Indexes, Building         int
 	Documents, Bytes, Backlog int
+	indexer.Counts
 
 	percent uint64 // of the indexes that are being built
 }
@@ -122,6 +123,7 @@ func (s *Service) Metrics() (m Metrics) {
 	if s.cfg.Topology().Map == nil {
 		return m
 	}
+	m.Counts = s.cfg.Indexer().Counts()
 	replicas, building, unbuilt := map[uint64]int{}, map[uint64]bool{}, 0.0
 	for _, status := range s.cfg.Indexer().Status() {
 		replicas[status.Index]++

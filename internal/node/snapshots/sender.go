@@ -82,6 +82,13 @@ func (s *Sender) reserve(o *outgoing, n int) time.Duration {
 	return s.mu.limiter.Delay(clock.Monotonic(), n)
 }
 
+// Reserve returns how long to wait before sending n other bytes that share the rate limit.
+func (s *Sender) Reserve(n int) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.limiter.Delay(clock.Monotonic(), n)
+}
+
 // Sent returns how many bytes of snapshots were sent.
 func (s *Sender) Sent() uint64 {
 	s.mu.Lock()

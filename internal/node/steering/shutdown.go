@@ -66,7 +66,7 @@ func (d *Director) awaitDispensable(o ShutdownOptions) error {
 		}
 		if shutdown.Postponed && !logged {
 			logged = true
-			d.cfg.Logger.Warn("shutdown is postponed because a quorum depends on this node: "+
+			d.cfg.Logger.Warn("shutdown is postponed because a quorum depends on this node, or searches do: "+
 				"run katakv status, and restore the nodes that are down", "limit", o.QuorumWait)
 		}
 		select {

@@ -23,6 +23,10 @@ type Report struct {
 	Slow bool
 	// Leads is the number of shards that the node leads. Suspects is the number of nodes that it does not hear.
 	Leads, Suspects int
+	// IndexStamp identifies the node's search index definitions; zero means that it has none. Reindexing are the shards
+	// whose searches it cannot answer yet.
+	IndexStamp uint64
+	Reindexing []katakv.ShardID
 }
 
 // lost reports whether a node must give up its role. One node's suspicion is not enough for that.

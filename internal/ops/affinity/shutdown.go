@@ -29,7 +29,8 @@ const (
 	IntentTeardown        // the whole cluster is to stop
 )
 
-// Shutdown decides when a node that was asked to stop can do so without costing a shard its quorum.
+// Shutdown decides when a node that was asked to stop can do so without costing a shard its quorum, or its last
+// ready search index.
 //
 // A node that gossips Leaving without Postponed claims the right to stop, and its peers count it as missing. It stops
 // only if the peers that have confirmed its claim, and make none themselves, are a quorum of each of its shards. So of
@@ -89,7 +90,7 @@ func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Repor
 		}
 	}
 	switch {
-	case !Dispensable(m, reports, s.Self):
+	case !Dispensable(m, reports, s.Self) || hasAnyLastIndex(m, reports, s.Self):
 		s.Postponed, s.safe = true, 0
 	case !s.Postponed:
 		return true

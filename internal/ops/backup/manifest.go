@@ -18,12 +18,15 @@ import (
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 const (
 	// Format is the version of manifest, frames and records. It must rise with every change that older programs would
 	// misunderstand, but not for new fields that they may ignore.
-	Format = 4
+	Format = 5
+	// formatBeforeTextRules is the Format of what holds no search index with Unicode's text rules.
+	formatBeforeTextRules = 4
 	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
 	// feature level 12 would misread, no JSON document and no search index.
 	formatBeforeStaleMembers = 3
@@ -36,11 +39,19 @@ const (
 	progressPrefix = "restore-"
 )
 
+// formatOfIndexes returns the lowest format for search indexes.
+func formatOfIndexes(all []definitions.Exported) int {
+	if definitions.FeatureLevel(all) >= feature.TextRules {
+		return Format
+	}
+	return formatBeforeTextRules
+}
+
 // formatFor returns the lowest format for values that need a feature level.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
 	case level >= feature.Level12:
-		return Format
+		return formatBeforeTextRules
 	case level >= feature.Level8:
 		return formatBeforeStaleMembers
 	}

@@ -171,6 +171,10 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
+	if m.Format > formatBeforeTextRules && cluster.FeatureLevel < feature.TextRules {
+		const what = "a backup with search indexes that have TEXT_RULES 2"
+		return errors.New(command.FeatureLevelError(what, feature.TextRules, cluster.FeatureLevel).Message)
+	}
 	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.Level12 {
 		const what = "a backup with JSON documents, search indexes, or a sorted set after a very large removal,"
 		return errors.New(command.FeatureLevelError(what, feature.Level12, cluster.FeatureLevel).Message)

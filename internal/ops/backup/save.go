@@ -15,7 +15,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/patch"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -164,7 +163,7 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 		s.manifest.LeftOut = slices.Concat(extras.LeftOut, nodes.functions.LeftOut)
 	}
 	if s.manifest.Indexes != nil {
-		s.manifest.Format = formatFor(feature.Level12)
+		s.manifest.Format = formatOfIndexes(s.manifest.Indexes)
 	}
 	if err := nodes.each(s.receive); err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/command/scripting"
@@ -58,7 +57,7 @@ func SendSnapshot(views []ShardView, now time.Time, withoutFunctions string, emi
 			return err
 		}
 		if indexes != nil {
-			extras.Indexes, s.heads[i].Format = indexes, formatFor(feature.Level12)
+			extras.Indexes, s.heads[i].Format = indexes, formatOfIndexes(indexes)
 		}
 		functions, err := readFunctions(views[i].View, &s.metas[i])
 		switch {

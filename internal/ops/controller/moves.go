@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/ops/affinity"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -46,7 +47,14 @@ func (c *Controller) mayPromote(s *placement.Shard, ready []katakv.ReplicaID) bo
 	if len(targets) > 1 {
 		return c.isHeard(targets[0].Node) && c.isHeard(targets[1].Node)
 	}
-	return c.keepsMajority(s, s.Move.Source, targets[0].Node)
+	return c.keepsMajority(s, s.Move.Source, targets[0].Node) && c.keepsIndexes(s, s.Move.Source)
+}
+
+// keepsIndexes reports whether removing a replica, if there is one, leaves the shard's searches as available as they
+// are.
+func (c *Controller) keepsIndexes(s *placement.Shard, removed katakv.ReplicaID) bool {
+	r, found := s.Replica(removed)
+	return !found || s.Slots == nil || !affinity.HasLastIndex(s, c.liveness.Reports, r.Node)
 }
 
 // keepsMajority reports whether most voters of the shard are on live nodes after one replica is removed and another is

@@ -119,7 +119,7 @@ func (c *Controller) mayBegin(m *placement.Map, move *placement.BeginMove, activ
 	}
 	s := m.Shard(move.Shard)
 	source, _ := s.ReplicaOn(move.Source)
-	return c.keepsMajority(s, source.ID, 0)
+	return c.keepsMajority(s, source.ID, 0) && c.keepsIndexes(s, source.ID)
 }
 
 // activeMoves counts the moves under way.

@@ -60,6 +60,13 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 			return err
 		}
 	}
+	if len(all) > 0 && r.masters != nil {
+		problems, err := searchindex.CopyDialect(ctx, r.masters.all[0].Server, r.executorFor(all[0].Database))
+		if err != nil {
+			problems = []string{"the default search dialect: " + err.Error()}
+		}
+		leftOut = append(leftOut, problems...)
+	}
 	for _, problem := range leftOut {
 		if !slices.Contains(noted, problem) {
 			r.config.OnNote("LEFT OUT: " + problem)

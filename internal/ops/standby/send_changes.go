@@ -18,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 const (
@@ -271,6 +272,9 @@ func (b *batch) addPatch(p *patch.Patch, joined bool) {
 		slots.Last = slots.First
 	}
 	b.patch, b.needed = p.Append(b.patch[:0]), max(b.needed, p.FeatureLevel())
+	if p.DB == slot.Indexes {
+		b.needed = max(b.needed, definitions.PatchLevel(b.patch))
+	}
 	b.add(internode.StandbyStep{Kind: internode.StandbyPatch, Joined: joined, Slots: slots, Data: b.patch})
 }
 

@@ -4,12 +4,13 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // Audited reports the checksum that Effects.Audits of an earlier pass asked for.
-func (c *Core) Audited(shard katakv.ShardID, id katakv.ReplicaID, index katakv.Index, sum uint64) {
-	if m := c.members[shard]; m != nil && m.ID() == id { // else it was destroyed meanwhile
+func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.AuditSum) {
+	if m := c.members[shard]; m != nil && m.ID() == sum.Replica { // else it was destroyed meanwhile
 		m.Audit.SetChecksum(index, sum)
 		c.markDirty(m)
 	}

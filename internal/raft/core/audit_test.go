@@ -29,7 +29,7 @@ func (h *harness) carryAudits(i int, fx *core.Effects) {
 		if err := a.View.Close(); err != nil {
 			h.t.Fatal(err)
 		}
-		h.cores[i].Audited(a.Shard, a.Replica, a.Index, sum)
+		h.cores[i].Audited(a.Shard, a.Index, internode.AuditSum{Replica: a.Replica, Sum: sum})
 	}
 	h.verdicts = append(h.verdicts, fx.Verdicts...)
 	h.findings = append(h.findings, fx.Findings...)

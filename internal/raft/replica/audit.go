@@ -47,7 +47,7 @@ type Auditor struct {
 	// voters are the replicas whose checksums count. They are recorded at the start, since a replica that differs may
 	// be removed before others have answered.
 	voters []katakv.ReplicaID
-	sums   map[katakv.ReplicaID]uint64
+	sums   map[katakv.ReplicaID]internode.AuditSum
 	// view is the state at index, until the next Finish hands it out.
 	view engine.Snapshot
 	// newVerdict is a new verdict, until the next Finish hands it out; lastVerdict is the one before.
@@ -74,7 +74,7 @@ func (a *Auditor) begin(index katakv.Index, w *kv.Writer) error {
 func (a *Auditor) advance(index katakv.Index) {
 	if index > a.index {
 		a.index, a.voters = index, replicaIDs(a.raft.conf().GetVoters())
-		a.sums, a.lastVerdict = make(map[katakv.ReplicaID]uint64), internode.Verdict{}
+		a.sums, a.lastVerdict = make(map[katakv.ReplicaID]internode.AuditSum), internode.Verdict{}
 	}
 }
 
@@ -99,16 +99,16 @@ func (a *Auditor) handOut(out *Output) {
 }
 
 // SetChecksum records the checksum of this replica's state at an index, and sends it to the leader.
-func (a *Auditor) SetChecksum(index katakv.Index, sum uint64) {
-	a.noteChecksum(a.raft.id, index, sum)
+func (a *Auditor) SetChecksum(index katakv.Index, sum internode.AuditSum) {
+	a.noteChecksum(index, sum)
 	a.sendChecksum()
 }
 
 // noteChecksum records the checksum of a member, which may have applied more than this replica.
-func (a *Auditor) noteChecksum(member katakv.ReplicaID, index katakv.Index, sum uint64) {
+func (a *Auditor) noteChecksum(index katakv.Index, sum internode.AuditSum) {
 	a.advance(index)
-	if index == a.index && slices.Contains(a.voters, member) {
-		a.sums[member] = sum
+	if index == a.index && slices.Contains(a.voters, sum.Replica) {
+		a.sums[sum.Replica] = sum
 		a.updateVerdict()
 	}
 }
@@ -133,14 +133,15 @@ func (a *Auditor) report() internode.AuditReport {
 	report := internode.AuditReport{Index: a.index, Voters: a.voters}
 	for _, id := range report.Voters {
 		if sum, ok := a.sums[id]; ok {
-			report.Sums = append(report.Sums, internode.AuditSum{Replica: id, Sum: sum})
+			report.Sums = append(report.Sums, sum)
 		}
 	}
 	return report
 }
 
-// sumMark begins the context of a message that sends a checksum to the leader. The index and the checksum follow. The
-// message has the type of an answer to a question (see questions.go), which Raft never sees.
+// sumMark begins the context of a message that sends a checksum to the leader. The index and the checksum follow, and
+// one more byte if search indexes were damaged. The message has the type of an answer to a question (see questions.go),
+// which Raft never sees.
 const (
 	sumMark         = "audit"
 	sumContextBytes = len(sumMark) + 16
@@ -153,18 +154,23 @@ func (a *Auditor) sendChecksum() {
 		return
 	}
 	context := binary.BigEndian.AppendUint64([]byte(sumMark), uint64(a.index))
-	context = binary.BigEndian.AppendUint64(context, sum)
+	context = binary.BigEndian.AppendUint64(context, sum.Sum)
+	if sum.DamagedIndexes {
+		context = append(context, 1)
+	}
 	a.raft.send(raftpb.MsgReadIndexResp, uint64(a.raft.leader), &raftpb.Message{Context: context})
 }
 
 // handleChecksum handles m if it contains a member's checksum, and reports whether it did.
 func (a *Auditor) handleChecksum(m *raftpb.Message) bool {
 	context := m.GetContext()
-	if len(context) != sumContextBytes || string(context[:len(sumMark)]) != sumMark {
+	if len(context) < sumContextBytes || string(context[:len(sumMark)]) != sumMark {
 		return false
 	}
 	numbers := context[len(sumMark):]
-	a.noteChecksum(katakv.ReplicaID(m.GetFrom()),
-		katakv.Index(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]))
+	a.noteChecksum(katakv.Index(binary.BigEndian.Uint64(numbers)), internode.AuditSum{
+		Replica: katakv.ReplicaID(m.GetFrom()), Sum: binary.BigEndian.Uint64(numbers[8:]),
+		DamagedIndexes: len(context) > sumContextBytes,
+	})
 	return true
 }

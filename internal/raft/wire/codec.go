@@ -33,6 +33,7 @@ const (
 	kindActivity          kind = 20
 	kindSubscriberCounts  kind = 24
 	kindSubscriberAck     kind = 25
+	kindIndexTransfer     kind = 26
 	kindNodeStatusRequest kind = 32
 	kindNodeStatus        kind = 33
 	kindBootstrapRequest  kind = 34
@@ -94,6 +95,7 @@ var decoders = [256]func(*decoder) Message{
 	kindProbe:             decodeProbe,
 	kindProbeAnswer:       decodeProbeAnswer,
 	kindActivity:          decodeActivity,
+	kindIndexTransfer:     decodeIndexTransfer,
 	kindPublication:       decodePublication,
 	kindSubscriptionsAsk:  decodeSubscriptionsRequest,
 	kindSubscriptions:     decodeSubscriptions,

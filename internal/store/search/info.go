@@ -112,7 +112,8 @@ func (in *Info) reply(int) command.Reply {
 		count("number_of_uses", 0).
 		count("cleaning", 0).
 		count("segments", in.segments).
-		count("pending_merges", in.pendingMerges).reply()
+		count("pending_merges", in.pendingMerges).
+		count("text_rules", int(in.index.TextRules)).reply()
 }
 
 func (r record) count(name string, n int) record { return r.with(name, command.IntReply(int64(n))) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/replica"
+	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 )
 
@@ -19,7 +20,8 @@ func (h host) Audit(a *replica.Audit) {
 		c.fail(fmt.Errorf("%v audits %v at %d, and looks at its state at %d", n.id, a.Shard, a.Index, at))
 	}
 	n.after(between(c.rng, 0, 100*c.opts.Disk.MaxSync), kindAudit, func() {
-		n.tellCore(func(state *core.Core) { state.Audited(a.Shard, a.Replica, a.Index, sum) })
+		result := internode.AuditSum{Replica: a.Replica, Sum: sum}
+		n.tellCore(func(state *core.Core) { state.Audited(a.Shard, a.Index, result) })
 	})
 }
 

@@ -132,7 +132,7 @@ func (n *Node) adoptLater(step func()) {
 func (h host) Own() wire.Gossip {
 	return wire.Gossip{
 		Stopping: h.stopping, Measured: h.measured, DiskNearlyFull: h.disk.nearlyFull, Clients: h.clientLoad.gossip,
-		Reindexing: h.reindexing(), DiskReserve: h.disk.reserve,
+		Reindexing: h.reindexing(), Indexes: h.indexGossip(), DiskReserve: h.disk.reserve,
 	}
 }
 

@@ -14,7 +14,9 @@ func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 		if batch, ok := m.(*wire.RaftBatch); ok {
 			n.cluster.network.catchUps.received(n, batch)
 		}
-		if !n.receiveWritten(from, m) {
+		if transfer, ok := m.(*wire.IndexTransfer); ok {
+			n.search.receiveTransfer(from, transfer)
+		} else if !n.receiveWritten(from, m) {
 			n.machine.Receive(from, m)
 		}
 	})

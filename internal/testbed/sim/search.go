@@ -37,6 +37,7 @@ type SearchCounts struct {
 	Searches int // that succeeded
 	Jobs     [indexer.Lanes]int
 	Crashes  int // between two writes of the indexer
+	Chunks   int // responses of index transfers
 }
 
 // Search replaces the clients of a plan by those of package searchload, and adds faults of indexes. [Draw] never does.

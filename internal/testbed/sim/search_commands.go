@@ -66,7 +66,7 @@ func (s *searchNode) command(database uint8, args [][]byte) command.Reply {
 	var change func(*definitions.Edit) *katakv.Error
 	switch name, ix := string(args[0]), s.catalog.Lookup(database, string(args[1])); {
 	case name == "ft.create":
-		created, err := schema.Parse(args[1:])
+		created, err := schema.ParseNew(args[1:], s.node.router.Topology().Map.FeatureLevel)
 		if err != nil {
 			return errorReply(err)
 		}

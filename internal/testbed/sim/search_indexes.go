@@ -12,6 +12,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/core"
+	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/indexer"
@@ -33,6 +34,10 @@ type searchNode struct {
 
 	catalog         *definitions.Catalog
 	loading, loaded bool
+
+	// awaited has a function for each request of an index transfer, which takes its response.
+	awaited     map[uint64]func(response []byte)
+	lastRequest uint64
 }
 
 // indexFiles are the durable files of a node's indexes.
@@ -53,11 +58,12 @@ func (n *Node) openIndexes() (_ core.Indexes, err error) {
 	}
 	s := &searchNode{
 		tasks: tasks{node: n}, opts: c.opts.Search, files: &n.disk.indexes, catalog: &definitions.Catalog{},
-		rng: newRand(c.opts.Seed, fmt.Sprintf("indexes of %v in life %d", n.id, n.life)),
+		rng: newRand(c.opts.Seed, fmt.Sprintf("indexes of %v in life %d", n.id, n.life)), awaited: make(map[uint64]func([]byte)),
 	}
 	n.search = s
 	s.indexer, err = indexer.Open(indexer.Config{
-		Engine: preemptedEngine{n.disk.engine, s}, Files: s, MemoryBytes: s.opts.MemoryBytes, Now: s.indexerTime,
+		Engine: preemptedEngine{n.disk.engine, s}, Files: s, Peers: s,
+		MemoryBytes: s.opts.MemoryBytes, Now: s.indexerTime,
 		NewTurn: func() indexer.Turn { return &indexTurn{search: s} },
 		Wake:    func(lane indexer.Lane) { s.pollWithin(lane, 0) },
 		Resume:  func(shard katakv.ShardID) { n.tellCore(func(c *core.Core) { c.BacklogEnded(shard) }) },
@@ -78,6 +84,13 @@ func (n *Node) reindexing() []katakv.ShardID {
 		return nil
 	}
 	return n.search.indexer.Reindexing()
+}
+
+func (n *Node) indexGossip() wire.Indexes {
+	if n.search == nil {
+		return wire.Indexes{}
+	}
+	return wire.Indexes{Stamp: n.search.catalog.Stamp()}
 }
 
 func (s *searchNode) indexerTime() time.Duration { return s.node.now() * time.Duration(s.opts.Speed) }

@@ -18,7 +18,7 @@ func TestSearchesMeetJobsCrashesAndSplits(t *testing.T) {
 	p.Faults = []sim.Fault{{Name: "crash-in-indexer", Mean: 3 * time.Second}}
 	r := sim.Run(p)
 	must(t, r.Err)
-	if got := r.Search; got.Searches < 100 || got.Crashes == 0 || slices.Min(got.Jobs[:]) == 0 || r.Split == 0 || r.Moved == 0 {
+	if got := r.Search; got.Searches < 100 || got.Crashes == 0 || got.Chunks == 0 || slices.Min(got.Jobs[:]) == 0 || r.Split == 0 || r.Moved == 0 {
 		t.Errorf("got %+v with %d splits and %d moves, want some of each", got, r.Split, r.Moved)
 	}
 }

@@ -24,7 +24,7 @@ type Port struct {
 		Run(context.Context, router.Batch)
 	}
 	Now         func() time.Time
-	DropIndexes func(ctx context.Context, database uint8, all bool) *katakv.Error // may be nil
+	DropIndexes func(ctx context.Context, database uint8, all bool, once *command.Once) *katakv.Error // may be nil
 	// randomKeys counts RANDOMKEY commands. It seeds the random choice, so that simultaneous commands differ.
 	randomKeys atomic.Uint64
 }
@@ -294,17 +294,18 @@ func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"only some shards have deleted their keys (%s): retry the command", err.Message)
 	}
-	if !r.Failed(err) && !r.Failed(d.FinishFlush(all)) {
+	if !r.Failed(err) && !r.Failed(d.FinishFlush(all, nil)) {
 		r.OK()
 	}
 }
 
-// FinishFlush drops the search indexes of the database, or of all, as Redis does.
-func (d Database) FinishFlush(all bool) *katakv.Error {
+// FinishFlush drops the search indexes of the database, or of all, as Redis does. once is the request id of the
+// flush, or nil.
+func (d Database) FinishFlush(all bool, once *command.Once) *katakv.Error {
 	if d.Port.DropIndexes == nil {
 		return nil
 	}
-	return d.Port.DropIndexes(d.Port.Context, d.Number, all)
+	return d.Port.DropIndexes(d.Port.Context, d.Number, all, once)
 }
 
 func (d Database) clusterGetKeysInSlot(r *control.Request) {

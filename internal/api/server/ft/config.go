@@ -7,19 +7,20 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// setting is an option of FT.CONFIG. All are fixed, so that a query means the same on every node.
+// setting is an option of FT.CONFIG. All but the dialect, which is in the cluster map, are fixed.
 type setting struct{ name, value, advice string }
 
-const unlimited = "unlimited"
+const unlimited, defaultDialect = "unlimited", "DEFAULT_DIALECT"
 
 var settings = []setting{
 	{"CURSOR_MAX_IDLE", fmt.Sprint(search.MaxCursorIdle.Milliseconds()), "use MAXIDLE for a shorter time"},
-	{"DEFAULT_DIALECT", fmt.Sprint(search.DefaultDialect), "add DIALECT to the query"},
+	{name: defaultDialect},
 	{"MAXAGGREGATERESULTS", unlimited, "add LIMIT to the query"},
 	{"MAXSEARCHRESULTS", unlimited, "add LIMIT to the query"},
 	{"ON_TIMEOUT", "fail", "KataKV never returns partial results"},
@@ -30,6 +31,9 @@ var settings = []setting{
 func (x execution) getConfig() (command.Reply, error) {
 	reply := command.Reply{Kind: command.ReplyPairMap}
 	for _, s := range settings {
+		if s.name == defaultDialect {
+			s.value = x.dialect().String()
+		}
 		if syntax.Matches(bytes.ToUpper(x.Args[2]), []byte(s.name)) {
 			reply.Array = append(reply.Array, command.StatusReply(s.name), command.BulkReply([]byte(s.value)))
 		}
@@ -44,8 +48,39 @@ func (x execution) setConfig() (command.Reply, error) {
 		return command.Reply{}, syntax.Invalidf("Invalid option '%s': see FT.CONFIG GET *", syntax.Printable(x.Args[2]))
 	}
 	s, value := settings[at], string(x.Args[3])
+	if s.name == defaultDialect {
+		return x.setDialect(value)
+	}
 	if strings.EqualFold(value, s.value) || value == "-1" && s.value == unlimited {
 		return command.OKReply(), nil
 	}
 	return command.Reply{}, katakv.Errorf(katakv.CodeUnsupported, "%s is fixed at %s: %s", s.name, s.value, s.advice)
+}
+
+func (s *Service) dialect() placement.SearchDialect {
+	if m := s.node.Topology().Map; m != nil {
+		return m.Settings.SearchDefaultDialect
+	}
+	return 0
+}
+
+func (x execution) setDialect(value string) (command.Reply, error) {
+	dialect, err := placement.ParseSearchDialect(value)
+	if err != nil {
+		return command.Reply{}, syntax.Invalidf("%v", err)
+	}
+	change := placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: dialect}}
+	return command.OKReply(), x.settings.Change(x.ctx, change)
+}
+
+// withDialect spells out the default dialect of a query, so that all shards and all pages of a cursor use the same one
+// while the setting changes. A DIALECT of the client comes later, and overrides it.
+func (s *Service) withDialect(c *Call) [][]byte {
+	const optionsAt = 3
+	dialect := s.dialect()
+	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt ||
+		!slices.Contains([]string{"ft.search", "ft.aggregate", "ft.explain", "ft.explaincli"}, c.Spec.Name) {
+		return c.Args
+	}
+	return slices.Concat(c.Args[:optionsAt], [][]byte{[]byte("DIALECT"), []byte(dialect.String())}, c.Args[optionsAt:])
 }

@@ -18,7 +18,11 @@ import (
 
 // create is FT.CREATE.
 func (x execution) create() (command.Reply, error) {
-	ix, err := schema.Parse(x.Args[1:])
+	m := x.node.Topology().Map
+	if m == nil {
+		return command.Reply{}, router.ErrNoCluster
+	}
+	ix, err := schema.ParseNew(x.Args[1:], m.FeatureLevel)
 	if err == nil {
 		_, err = aggregate.NewFilter(ix)
 	}

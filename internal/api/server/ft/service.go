@@ -13,6 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/searches"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/schema"
@@ -25,19 +26,25 @@ type Node interface {
 	Run(context.Context, router.Batch)
 }
 
+// Settings changes the cluster map. An error is a [*katakv.Error].
+type Settings interface {
+	Change(context.Context, placement.Change) error
+}
+
 // Service executes the search commands of one node's clients.
 type Service struct {
-	node    Node
-	indexes *searches.Service
-	hub     *activity.Hub
-	classes []sizeClass
-	cursors cursors
+	node     Node
+	settings Settings
+	indexes  *searches.Service
+	hub      *activity.Hub
+	classes  []sizeClass
+	cursors  cursors
 }
 
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
 // memoryBytes is the memory of the whole node.
-func New(node Node, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
-	s := &Service{node: node, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
+func New(node Node, settings Settings, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
+	s := &Service{node: node, settings: settings, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
 	hub.ServeCursors(func(ctx context.Context, r activity.CursorRead) activity.CursorPage {
 		return execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(r)
@@ -114,6 +121,7 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	if c.Denial = c.User.Check(c.Spec, c.Args); c.Denial.Reason != access.Allowed {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
+	c.Args = s.withDialect(c)
 	for attempt := 1; ; attempt++ {
 		reply, err := handlers[c.Spec.FullName()](execution{Service: s, Call: c, ctx: ctx})
 		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {

@@ -18,8 +18,10 @@ import (
 func (c *Config) clusterParameters() []parameter {
 	events := setting("notify-keyspace-events", func(s *placement.Settings) any { return s.KeyspaceEvents.String() })
 	events.set = setKeyspaceEvents
+	dialect := setting("search-default-dialect", func(s *placement.Settings) any { return s.SearchDefaultDialect })
+	dialect.set = setSearchDialect
 	return []parameter{
-		events,
+		events, dialect,
 		setting("replicas", func(s *placement.Settings) any { return s.Replicas }),
 		setting("dead-after",
 			func(s *placement.Settings) any { return cmp.Or(s.DeadAfter, placement.DefaultDeadAfter) }),
@@ -62,6 +64,15 @@ func setKeyspaceEvents(c *change, value string) (wrong string) {
 		return err.Error()
 	}
 	c.add(placement.Change{SetKeyspaceEvents: &placement.SetKeyspaceEvents{Events: events}})
+	return ""
+}
+
+func setSearchDialect(c *change, value string) (wrong string) {
+	dialect, err := placement.ParseSearchDialect(value)
+	if err != nil {
+		return err.Error()
+	}
+	c.add(placement.Change{SetSearchDialect: &placement.SetSearchDialect{Dialect: dialect}})
 	return ""
 }
 

@@ -32,6 +32,7 @@ func canonical(ix rdb.SearchIndex) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	parsed.TextRules = 0
 	for i := range parsed.Fields {
 		f := &parsed.Fields[i]
 		f.Phonetic, f.Vector.EFRuntime, f.Vector.Epsilon = "", 0, 0
@@ -80,6 +81,9 @@ func define(ctx context.Context, do remote.Executor, ix *rdb.SearchIndex, replac
 	switch have, _ := canonical(old); {
 	case err != nil, slices.EqualFunc(have, want, bytes.Equal):
 		return "", err
+	case old.Unreadable != "" && ix.Args[0] == textRules: // the target has only one version
+		ix.Args = ix.Args[2:]
+		return define(ctx, do, ix, replace)
 	case old.Unreadable != "", old.Name != ix.Name: // there is no such index, or the name is an alias
 		return failure.Error(), nil
 	case !replace:

@@ -11,6 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
+// textRules is an option that only KataKV has. It is the first of a definition's arguments, if it is present.
+const textRules = "TEXT_RULES"
+
 // valkeyPunctuation is the default of valkey-search's PUNCTUATION.
 const valkeyPunctuation = `,.<>{}[]"':;!@#$%^&*()-+=~/\|?`
 
@@ -65,6 +68,9 @@ func parseInfo(info client.Value) rdb.SearchIndex {
 	p := properties{"LANGUAGE": remote.Field(info, "language").Text()}
 	p.add(definition.Elems)
 	args := p.options("ON")
+	if !remote.Field(info, "pending_merges").IsNull() { // KataKV, whose earlier releases have only the first version
+		args = append([]string{textRules, cmp.Or(remote.Field(info, "text_rules").Text(), "1")}, args...)
+	}
 	if prefixes := texts(remote.Field(definition, "prefixes")); len(prefixes) > 0 {
 		args = append(args, rdb.Counted("PREFIX", prefixes)...)
 	}

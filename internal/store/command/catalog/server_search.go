@@ -58,6 +58,6 @@ var _ = searchCommands.Add(
 	command.ContainerSpec("ft.config", 0, "1.0.0", "Shows the search settings"),
 	command.ServerSpec("ft.config|get", 3, command.SpecAdmin, "pattern", "1.0.0", "O(1)", "Returns search settings"),
 	command.ServerSpec("ft.config|set", 4, command.SpecAdmin, "option value", "1.0.0", "O(1)",
-		"Accepts the current value of a search setting; the settings are fixed"),
+		"Sets the default dialect; the other search settings accept only their current values"),
 	command.ServerSpec("ft.config|help", -2, 0, "", "1.0.0", "O(1)", "Lists the subcommands"),
 )

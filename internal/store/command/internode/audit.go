@@ -1,6 +1,8 @@
 package internode
 
 import (
+	"slices"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -21,6 +23,8 @@ type AuditReport struct {
 type AuditSum struct {
 	Replica katakv.ReplicaID
 	Sum     uint64
+	// DamagedIndexes means that the replica has found damage in its search indexes, and is replacing them.
+	DamagedIndexes bool
 }
 
 // Verdict is the result of an audit.
@@ -86,32 +90,44 @@ var auditReportSpec = &command.Spec{
 var _ = Commands.AddInternal(auditSpec, auditReportSpec)
 
 // Reply returns the report as a reply: an array of the index, the voters, the replicas that have answered, and their
-// checksums.
+// checksums. If any of them had damaged search indexes, those replicas follow.
 func (a *AuditReport) Reply() command.Reply {
 	reported, sums := make([]katakv.ReplicaID, len(a.Sums)), make([]command.Reply, len(a.Sums))
+	var damaged []katakv.ReplicaID
 	for i, s := range a.Sums {
-		reported[i], sums[i] = s.Replica, command.IntReply(int64(s.Sum))
+		if reported[i], sums[i] = s.Replica, command.IntReply(int64(s.Sum)); s.DamagedIndexes {
+			damaged = append(damaged, s.Replica)
+		}
 	}
-	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
+	reply := command.Reply{Kind: command.ReplyArray, Array: []command.Reply{
 		command.IntReply(int64(a.Index)), replicaIDs(a.Voters), replicaIDs(reported),
 		{Kind: command.ReplyArray, Array: sums},
 	}}
+	if damaged != nil {
+		reply.Array = append(reply.Array, replicaIDs(damaged))
+	}
+	return reply
 }
 
 // DecodeAuditReport decodes the reply to [AskAuditReport]. Any other reply is an error that wraps
 // [command.ErrMalformed].
 func DecodeAuditReport(r *command.Reply) (AuditReport, error) {
-	if r.Kind != command.ReplyArray || len(r.Array) != 4 || r.Array[0].Kind != command.ReplyInt || r.Array[0].Int < 0 {
+	if r.Kind != command.ReplyArray || len(r.Array) < 4 || r.Array[0].Kind != command.ReplyInt || r.Array[0].Int < 0 {
 		return AuditReport{}, command.Malformed("reply of kind %d is no report of an audit", r.Kind)
 	}
 	a := AuditReport{Index: katakv.Index(r.Array[0].Int)}
-	var reported []katakv.ReplicaID
+	var reported, damaged []katakv.ReplicaID
 	var err error
 	if a.Voters, err = decodeReplicaIDs(&r.Array[1]); err != nil {
 		return AuditReport{}, err
 	}
 	if reported, err = decodeReplicaIDs(&r.Array[2]); err != nil {
 		return AuditReport{}, err
+	}
+	if len(r.Array) > 4 {
+		if damaged, err = decodeReplicaIDs(&r.Array[4]); err != nil {
+			return AuditReport{}, err
+		}
 	}
 	sums := &r.Array[3]
 	if sums.Kind != command.ReplyArray || len(sums.Array) != len(reported) {
@@ -121,7 +137,7 @@ func DecodeAuditReport(r *command.Reply) (AuditReport, error) {
 		if sums.Array[i].Kind != command.ReplyInt {
 			return AuditReport{}, command.Malformed("reply of kind %d is no checksum", sums.Array[i].Kind)
 		}
-		a.Sums = append(a.Sums, AuditSum{Replica: id, Sum: uint64(sums.Array[i].Int)})
+		a.Sums = append(a.Sums, AuditSum{id, uint64(sums.Array[i].Int), slices.Contains(damaged, id)})
 	}
 	return a, nil
 }

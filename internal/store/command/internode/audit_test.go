@@ -15,6 +15,7 @@ func TestAuditReportRoundTrip(t *testing.T) {
 	for _, want := range []internode.AuditReport{
 		{Voters: []katakv.ReplicaID{1}},
 		{Index: 9, Voters: []katakv.ReplicaID{1, 2, 7}, Sums: []internode.AuditSum{{Replica: 1, Sum: 5}, {Replica: 7, Sum: 1<<64 - 1}}},
+		{Index: 9, Voters: []katakv.ReplicaID{1, 2}, Sums: []internode.AuditSum{{Replica: 1}, {Replica: 2, DamagedIndexes: true}}},
 	} {
 		reply := want.Reply()
 		decoded, _, err := command.DecodeReply(command.AppendReply(nil, &reply))

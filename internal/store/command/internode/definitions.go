@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// DefinitionsKey is the only key of the database [slot.Indexes]. It is a hash with the definitions of all search
+// DefinitionsKey is a key of the database [slot.Indexes]. It is a hash with the definitions of all search
 // indexes, whose fields package search/definitions encodes. It is absent while there are none.
 var DefinitionsKey = []byte("definitions")
 

@@ -6,7 +6,6 @@ import (
 	json "github.com/katakv/katakv/internal/store/datatype/json/value"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/search/schema"
-	"github.com/katakv/katakv/internal/store/search/text"
 )
 
 // Document is a match of the query.
@@ -64,14 +63,18 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	lower := field.Sortable && !field.Unnormalized && !numeric
 	asSortKey := field.Sortable && implicit
 	loader := p.ix.NewLoader(path, p.options.Dialect)
-	used := &slot{source: textSource(loader, numeric, lower && asSortKey)}
+	var normalize func(dst, text []byte) []byte
+	if lower && asSortKey {
+		normalize = p.ix.TextRules.AppendSortKey
+	}
+	used := &slot{source: textSource(loader, numeric, normalize)}
 	if p.ix.On == schema.JSON {
 		used.source = jsonSource(loader)
 	}
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
 		used.source = sortKeySource(number, numeric, used.source)
 	}
-	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, false)
+	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, nil)
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
 		loaded.shown, loaded.multiValued = &slot{source: stored}, true
@@ -96,14 +99,14 @@ func exactSource(used *slot, stored source) source {
 	}
 }
 
-func textSource(loader *schema.Loader, numeric, lower bool) source {
+func textSource(loader *schema.Loader, numeric bool, normalize func(dst, text []byte) []byte) source {
 	return func(r *run) value {
 		loaded, found, err := loader.Load(r.readContent())
 		if r.fail(err); !found {
 			return value{}
 		}
-		if lower {
-			loaded = text.AppendLower(nil, loaded)
+		if normalize != nil {
+			loaded = normalize(nil, loaded)
 		}
 		v := expression.String(string(loaded))
 		if numeric {

@@ -1,10 +1,12 @@
 package definitions
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -41,6 +43,28 @@ func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error
 		all = append(all, Exported{uint8(ix.Database), ix.Args(), aliases[fieldOf(ix)]})
 	}
 	return all, nil
+}
+
+// FeatureLevel returns the level that a cluster needs for some indexes.
+func FeatureLevel(all []Exported) katakv.FeatureLevel {
+	level := feature.Level12
+	for _, x := range all {
+		if ix, err := schema.Parse(x.Args); err == nil { // Import reports the others
+			level = max(level, ix.FeatureLevel())
+		}
+	}
+	return level
+}
+
+// unicodeRules is how [encode] writes the text rules that need a later feature level.
+var unicodeRules = command.AppendBytes(command.AppendBytes(nil, []byte("TEXT_RULES")), []byte("2"))
+
+// PatchLevel returns the level that a standby needs for an encoded key patch of the definitions.
+func PatchLevel(patch []byte) katakv.FeatureLevel {
+	if bytes.Contains(patch, unicodeRules) {
+		return feature.TextRules
+	}
+	return feature.Level12
 }
 
 // Import adds indexes and their aliases, and replaces those of the same names.

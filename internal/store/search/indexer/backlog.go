@@ -47,7 +47,7 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 	}
 	p.noted = max(p.noted, at)
 	wasUrgent := x.urgentLocked(p)
-	if !p.lanes[Update].failed {
+	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
 		x.addBacklogLocked(p, work)
 	}
 	if !p.lanes[Update].queued || !wasUrgent && x.urgentLocked(p) {
@@ -116,10 +116,12 @@ func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
 		p.changedAt = x.cfg.Now()
 	}
 	if complete {
-		p.tracked, p.updateAt, p.lanes[Update].failed = true, x.cfg.Now()+updateDelay, false
+		p.tracked, p.updateAt, p.lanes[Update].failures = true, x.cfg.Now()+updateDelay, 0
 	}
 	if x.publishLocked(p, s); !p.staleLocked() {
 		done = p.backlog // including commits in the snapshot that were reported after it was taken
+	} else if s.awaitsTransfer() {
+		done = p.backlog // writes must not wait for the transfer
 	}
 	resumed := x.addBacklogLocked(p, -done)
 	x.mu.Unlock()

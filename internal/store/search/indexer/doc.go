@@ -9,7 +9,8 @@
 //
 // So reading the remaining notes from any engine snapshot at or after the horizon yields exactly the documents of that
 // snapshot. [Indexer.Read] does that, and publishes the result for later queries. Background jobs only make queries
-// faster and states durable. Where an invariant cannot be proven, the partition is rebuilt.
+// faster and states durable. Where an invariant cannot be proven, the partition is copied from another replica
+// (transfer.go) or rebuilt.
 //
 // # Concurrency
 //

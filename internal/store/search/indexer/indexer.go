@@ -21,6 +21,7 @@ import (
 type Config struct {
 	Engine engine.Engine
 	Files  Files
+	Peers  Peers
 	// MemoryBytes is the heap for building and merging segments. All size limits follow from it.
 	MemoryBytes int
 	// Now reads a monotonic clock. Wake asks for a call of [Indexer.Next]. Both are called under a lock: they must
@@ -76,6 +77,7 @@ type Indexer struct {
 	backlogged atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
 	changes, listed atomic.Uint64
+	counts          struct{ copies, rebuilds, damaged atomic.Uint64 }
 
 	mu          sync.Mutex
 	definitions []*definition // by ID
@@ -84,6 +86,8 @@ type Indexer struct {
 	heapBytes   int
 	mergeBytes  int // heap reserved by long merges
 	disk        diskState
+	uploads     map[uint64]*upload // by transfer ID
+	lastUpload  uint64
 }
 
 // replica has the partitions of one replica. Indexer.mu guards all but the first three fields.
@@ -131,8 +135,8 @@ func Open(cfg Config) (*Indexer, error) {
 	}
 	x := &Indexer{
 		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),
-		heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes),
-		replicas:  make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
+		heapLimit: min(cfg.MemoryBytes/4, maxHeapBytes), uploads: make(map[uint64]*upload),
+		replicas: make(map[katakv.ShardID]*replica), disk: diskState{files: make(map[uint64]*file)},
 	}
 	if err := x.load(); err != nil {
 		return nil, err
@@ -234,7 +238,10 @@ func (x *Indexer) listReplicas() error {
 		}
 		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
 			for _, d := range x.definitions {
-				x.noteLocked(r.partitions[d.ID], m.Applied, 0)
+				p := r.partitions[d.ID]
+				x.noteLocked(p, m.Applied, 0)
+				p.updateAt, p.lanes[Update].retryAt = 0, 0 // leadership must not move here before a gap is found
+				x.enqueueLocked(p, Update)
 			}
 		}
 	}
@@ -290,13 +297,15 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	s.pieces = slices.DeleteFunc(slices.Clone(s.pieces), func(c piece) bool { return c.live() == 0 })
 	old := p.state
 	p.state, p.tracked = *s, p.tracked && !s.building()
-	if old.rebuild && old.building() {
+	if old.behindPeers() {
 		p.replica.rebuilding--
 	}
-	if s.rebuild && s.building() {
+	if s.behindPeers() {
 		p.replica.rebuilding++
 	}
-	if p.staleLocked() {
+	if p.state.awaitsTransfer() {
+		x.enqueueLocked(p, Transfer)
+	} else if p.staleLocked() {
 		x.enqueueLocked(p, Update)
 	}
 	if old.building() && !s.building() {
@@ -355,7 +364,8 @@ func (x *Indexer) partitionsLocked() iter.Seq[*partition] {
 	}
 }
 
-// Reindexing returns the shards, ascending, in which this node is building an index that other replicas probably have.
+// Reindexing returns the shards, ascending, in which this node cannot serve an index yet that other replicas probably
+// can.
 func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -366,6 +376,19 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 	}
 	slices.Sort(shards)
 	return shards
+}
+
+// Counts are events since the start, each of one index in one replica.
+type Counts struct {
+	// Copies were received from other nodes. Rebuilds are backfills of existing indexes that took more than one step.
+	Copies, Rebuilds uint64
+	// Damaged counts those that were discarded because a segment was damaged.
+	Damaged uint64
+}
+
+// Counts returns the current counts.
+func (x *Indexer) Counts() Counts {
+	return Counts{x.counts.copies.Load(), x.counts.rebuilds.Load(), x.counts.damaged.Load()}
 }
 
 // Status describes one index in one replica. It may lag behind writes.

@@ -120,7 +120,9 @@ func TestBackfillResumesAfterCrash(t *testing.T) {
 	n.flush()
 	n.settle()
 	ix := n.create(0, numbers)
-	for range 8 {
+	n.runOne(indexer.Update)
+	n.runOne(indexer.Transfer) // it finds no source
+	for range 7 {
 		n.runOne(indexer.Update)
 	}
 	n.runOne(indexer.Checkpoint)

@@ -18,6 +18,7 @@ const (
 	ShortMerge             // merges small segments in memory
 	LongMerge              // merges segments into a file, and builds vector graphs
 	Checkpoint             // makes the indexes durable, and deletes unused files
+	Transfer               // copies indexes from other nodes
 	Lanes                  // the number of lanes
 )
 
@@ -30,16 +31,30 @@ const Never = time.Duration(math.MaxInt64)
 const (
 	// updateDelay is how long notes are collected, so that a trickle of writes makes few segments.
 	updateDelay = time.Second
-	// retryDelay is the pause after a failed job.
-	retryDelay = 2 * time.Second
+	// retryDelay is the pause after a failed job. If a replica was only unavailable, the first pause is firstRetryDelay,
+	// and each further one twice as long.
+	retryDelay, firstRetryDelay = 2 * time.Second, 50 * time.Millisecond
 )
 
 // laneState is the scheduling state of a partition in one lane.
 type laneState struct {
 	queued, running bool
-	failed          bool // the last job did
+	failures        int // of the last jobs in a row
 	retryAt         time.Duration
 	merging         []piece // the inputs of a running merge
+}
+
+// end records the result of a job.
+func (l *laneState) end(now time.Duration, failed, unavailable bool) {
+	const maxDoublings = 8
+	next := laneState{queued: l.queued, retryAt: now + retryDelay}
+	if failed {
+		next.failures = l.failures + 1
+	}
+	if unavailable {
+		next.retryAt = now + min(firstRetryDelay<<min(l.failures, maxDoublings), retryDelay)
+	}
+	*l = next
 }
 
 // Next returns a job of a lane. If there is none, it returns the time at which to ask again, unless Config.Wake is
@@ -61,6 +76,9 @@ func (x *Indexer) Next(lane Lane) (job Job, at time.Duration) {
 		return nil, Never // the checkpoint wakes these lanes
 	}
 	at, queue := Never, &x.queues[lane]
+	if lane == Transfer {
+		at = x.expireUploadsLocked(now)
+	}
 	for range len(*queue) {
 		p := (*queue)[0]
 		(*queue)[0], *queue = nil, (*queue)[1:]
@@ -85,10 +103,12 @@ type task func(goOn func() bool) error
 // planLocked returns what a partition has to do now in a lane, or else when it may have.
 func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, time.Duration) {
 	switch l := &p.lanes[lane]; {
-	case p.dropped.Load() || l.running || lane == Update && !p.staleLocked():
+	case p.dropped.Load() || l.running || lane == Update && (!p.staleLocked() || p.state.awaitsTransfer()):
 		return nil, Never
-	case l.failed && now < l.retryAt:
+	case l.failures > 0 && now < l.retryAt:
 		return nil, l.retryAt
+	case lane == Transfer:
+		return x.planTransferLocked(p, now)
 	case lane != Update:
 		return x.planMergeLocked(p, lane, now)
 	case p.tracked && now < p.updateAt && !x.urgentLocked(p):
@@ -109,11 +129,11 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 }
 
 func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
-	failed := true // also after a panic
+	failed, unavailable := true, false // also after a panic
 	defer func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		p.lanes[lane] = laneState{queued: p.lanes[lane].queued, failed: failed, retryAt: x.cfg.Now() + retryDelay}
+		p.lanes[lane].end(x.cfg.Now(), failed, unavailable)
 		if failed && lane == Update {
 			x.addBacklogLocked(p, -p.backlog)
 		}
@@ -125,7 +145,7 @@ func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
 	err := x.guard(p, func() error { return work(goOn) })
 	failed = err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrStopped) &&
 		!errors.Is(err, errNoMemory)
-	if failed && !errors.Is(err, errUnavailable) {
+	if unavailable = errors.Is(err, errUnavailable); failed && !unavailable {
 		x.cfg.Warn(fmt.Errorf("index %q of %v: %w", p.index.Name, p.replica.shard, err))
 	}
 }

@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -45,20 +46,41 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 	}
 	b = layout.AppendUvarints(b, uint64(len(all)))
 	for _, p := range all {
-		s := &p.state
-		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), uint64(p.replica.first), p.index.ID,
-			uint64(s.slots.First), uint64(s.slots.Last), uint64(s.position.Index), uint64(s.horizon))
-		b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
-		for _, c := range s.pieces {
-			b = layout.AppendUvarints(b, c.file.number, uint64(c.offset), uint64(c.bytes), uint64(c.entries))
-			var deleted []byte
-			if c.Deleted != nil {
-				deleted, _ = c.Deleted.ToBytes() // writes to memory
-			}
-			b = command.AppendBytes(layout.AppendFlag(layout.AppendFlag(b, c.graph), c.recheck), deleted)
-		}
+		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), uint64(p.replica.first), p.index.ID)
+		b = appendState(b, &p.state)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, layout.Castagnoli))
+	return withChecksum(b)
+}
+
+func appendState(b []byte, s *state) []byte {
+	b = layout.AppendUvarints(b, uint64(s.slots.First), uint64(s.slots.Last), uint64(s.position.Index), uint64(s.horizon))
+	b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
+	for _, c := range s.pieces {
+		var number uint64 // only a transfer has segments without a file
+		if c.file != nil {
+			number = c.file.number
+		}
+		b = layout.AppendUvarints(b, number, uint64(c.offset), uint64(c.bytes), uint64(c.entries))
+		var deleted []byte
+		if c.Deleted != nil {
+			deleted, _ = c.Deleted.ToBytes() // writes to memory
+		}
+		b = command.AppendBytes(layout.AppendFlag(layout.AppendFlag(b, c.graph), c.recheck), deleted)
+	}
+	return b
+}
+
+// withChecksum appends the CRC-32C of data, and checked removes it.
+func withChecksum(data []byte) []byte {
+	return binary.BigEndian.AppendUint32(data, crc32.Checksum(data, layout.Castagnoli))
+}
+
+func checked(data []byte) (body []byte, ok bool) {
+	end := len(data) - crc32.Size
+	if end <= 0 || crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
+		return nil, false
+	}
+	return data[:end], true
 }
 
 // load restores the partitions. Their segments are verified on first use, so that the node starts quickly.
@@ -91,12 +113,11 @@ type manifestDecoder struct{ codec.Decoder }
 func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data))) }
 
 func (x *Indexer) decodeManifest(data []byte) error {
-	end := len(data) - crc32.Size
-	if end <= 0 || data[0] != manifestVersion && data[0] != changedIndexesVersion ||
-		crc32.Checksum(data[:end], layout.Castagnoli) != binary.BigEndian.Uint32(data[end:]) {
+	data, ok := checked(data)
+	if !ok || data[0] != manifestVersion && data[0] != changedIndexesVersion {
 		return errManifest
 	}
-	d := &manifestDecoder{codec.Decoder{Data: data[1:end]}}
+	d := &manifestDecoder{codec.Decoder{Data: data[1:]}}
 	for range d.count() {
 		id, database, args := d.Uint64(), d.Uint64(), make([][]byte, d.count())
 		for i := range args {
@@ -111,7 +132,7 @@ func (x *Indexer) decodeManifest(data []byte) error {
 	}
 	for range d.count() {
 		shard, id, first := katakv.ShardID(d.Uint64()), katakv.ReplicaID(d.Uint64()), katakv.Slot(d.Uint64())
-		index, s := find(x.definitions, d.Uint64()), x.decodeState(d)
+		index, s := find(x.definitions, d.Uint64()), x.decodeState(d, x.loadedFile)
 		if d.Failed || index == nil {
 			return errManifest
 		}
@@ -126,16 +147,18 @@ func (x *Indexer) decodeManifest(data []byte) error {
 	return nil
 }
 
-func (x *Indexer) decodeState(d *manifestDecoder) state {
-	s := state{rebuild: true} // the other replicas have probably finished a backfill meanwhile
+// loadedFile returns a file that the manifest names. A missing one is empty.
+func (x *Indexer) loadedFile(number uint64) *file {
+	x.disk.lastFile = max(x.disk.lastFile, number)
+	return cmp.Or(x.disk.files[number], &file{number: number})
+}
+
+func (x *Indexer) decodeState(d *manifestDecoder, fileOf func(number uint64) *file) state {
+	s := state{rebuild: true, catchingUp: true} // the other replicas have probably finished a backfill meanwhile
 	s.slots.First, s.slots.Last = katakv.Slot(d.Uint64()), katakv.Slot(d.Uint64())
 	s.position.Index, s.horizon, s.cursor = katakv.Index(d.Uint64()), katakv.Index(d.Uint64()), d.Bytes()
 	for range d.count() {
-		number := d.Uint64()
-		c := piece{id: x.lastPiece.Add(1), file: x.disk.files[number]}
-		if c.file == nil {
-			c.file, x.disk.lastFile = &file{number: number}, max(x.disk.lastFile, number)
-		}
+		c := piece{id: x.lastPiece.Add(1), file: fileOf(d.Uint64())}
 		c.offset, c.bytes, c.entries = int(d.Uint64()), int(d.Uint64()), int(d.Uint64())
 		c.graph, c.recheck = d.Uint64() != 0, d.Uint64() != 0
 		if deleted := d.Bytes(); len(deleted) > 0 {

@@ -77,6 +77,7 @@ type node struct {
 	memory  int
 	engine  *engine.Memory
 	disk    *disk
+	link    link
 	writer  *kv.Writer
 	shards  map[katakv.ShardID]*kv.ShardState
 	log     []entry // since the last flush
@@ -93,6 +94,7 @@ type node struct {
 
 func newNode(t testing.TB, shards, memory int) *node {
 	n := &node{t: t, memory: memory, engine: engine.NewMemory(), disk: &disk{files: map[uint64][]byte{}, writing: func() {}}}
+	n.link.relay = func(response []byte) []byte { return response }
 	b := n.engine.NewBatch()
 	for i, slots := range slot.Split(shards) {
 		layout.WriteMeta(b, katakv.ShardID(i+1), &layout.Meta{Replica: katakv.ReplicaID(i + 1), Slots: &slots, Applied: 10, AppliedTerm: 1})
@@ -121,7 +123,7 @@ func (n *node) crash() {
 	var err error
 	n.engine, n.applied = n.engine.Crash(), 0
 	n.Indexer, err = indexer.Open(indexer.Config{
-		Engine: countingEngine{n.engine, &n.readBytes}, Files: n.disk, MemoryBytes: n.memory,
+		Engine: countingEngine{n.engine, &n.readBytes}, Files: n.disk, Peers: &n.link, MemoryBytes: n.memory,
 		Now: func() time.Duration { return n.now }, Wake: func(indexer.Lane) {},
 		Resume: func(katakv.ShardID) { n.resumed++ }, Warn: func(err error) { n.warnings = append(n.warnings, err) },
 	})

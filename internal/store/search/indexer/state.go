@@ -88,7 +88,14 @@ type state struct {
 	pieces []piece
 	// backfilled is set after the first step of a backfill. rebuild is set during one that other replicas do not need.
 	backfilled, rebuild bool
+	// transferFailed means that the backfill has to continue, because no other replica could provide the index.
+	transferFailed bool
+	// catchingUp is set for a state from the manifest or from another replica, until all its notes have been read.
+	catchingUp bool
 }
+
+// behindPeers reports whether other replicas should answer the searches.
+func (s *state) behindPeers() bool { return s.rebuild && s.building() || s.catchingUp }
 
 func (s *state) started() bool  { return s.horizon != 0 }
 func (s *state) building() bool { return !s.started() || len(s.cursor) > 0 }

@@ -192,6 +192,7 @@ func (u *update) step() error {
 	}
 	u.rememberLarge()
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
+	s.catchingUp = s.catchingUp && !u.complete
 	u.x.advanced(u.p, s, done, u.complete)
 	return nil
 }

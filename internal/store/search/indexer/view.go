@@ -55,10 +55,15 @@ var (
 func (x *Indexer) Read(
 	shard katakv.ShardID, ix *schema.Index, goOn func() bool, use func(v *View, goOn func() bool) error,
 ) error {
+	return x.read(shard, ix.ID, goOn, func(u *update) error { return use(u.view(), u.goOn) })
+}
+
+// read calls use with a complete update of a partition.
+func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use func(*update) error) error {
 	if err := x.listReplicas(); err != nil {
 		return err
 	}
-	p := x.partitionOf(shard, ix.ID)
+	p := x.partitionOf(shard, id)
 	if p == nil {
 		return errUnavailable
 	}
@@ -71,7 +76,7 @@ func (x *Indexer) Read(
 		if u.meta.Step.Pending { // the segments have the old expiry times of records that are not rewritten yet
 			return errRebasing
 		}
-		return use(u.view(), u.goOn)
+		return use(u)
 	})
 	if errors.Is(err, segment.ErrDamaged) {
 		return errUnavailable
@@ -126,7 +131,8 @@ func (x *Indexer) guard(p *partition, f func() error) (err error) {
 			err = fmt.Errorf("%w: %v", segment.ErrDamaged, cause)
 		}
 		if errors.Is(err, segment.ErrDamaged) {
-			x.cfg.Warn(fmt.Errorf("rebuilding index %q of %v: %w", p.index.Name, p.replica.shard, err))
+			x.counts.damaged.Add(1)
+			x.cfg.Warn(fmt.Errorf("replacing index %q of %v: %w", p.index.Name, p.replica.shard, err))
 			x.edit(p, func(s *state) { *s = state{rebuild: true} })
 		}
 	}()

@@ -130,7 +130,7 @@ func (p *parser) tags(name fieldName) Node {
 		p.skipSpace()
 		tag, isGlob := p.globOr(p.tag)
 		if !f.CaseSensitive {
-			tag = text.Lower(tag)
+			tag = p.rules.Lower(tag)
 		}
 		switch {
 		case isGlob:

@@ -52,7 +52,8 @@ func Parse(source string, ix *schema.Index, o Options) (*Query, error) {
 
 func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	o.Language = cmp.Or(o.Language, ix.Language)
-	p := &parser{scanner: scanner{source: source, rest: source, legacy: o.Dialect < 2}, index: ix, options: o}
+	p := &parser{index: ix, options: o}
+	p.scanner = scanner{source: source, rest: source, legacy: o.Dialect < 2, rules: ix.TextRules}
 	p.scope = p.outermostScope()
 	p.addBytes(len(source))
 	var root Node
@@ -142,7 +143,7 @@ func (p *parser) scanPower() power {
 	case '(', '@':
 		return intersection
 	case atWord, '*', '%', '$':
-		n := termLength(p.rest)
+		n := p.termLength(p.rest)
 		if strings.Trim(p.rest[:n], "-.0123456789") == "" || strings.HasPrefix(p.rest[n:], "*") || p.atWildcard() {
 			return p.inDialect(intersection, pattern)
 		}

@@ -19,6 +19,7 @@ const (
 type scanner struct {
 	source string
 	legacy bool // dialect 1
+	rules  text.Rules
 
 	rest string
 	near string // the last word, for errors
@@ -66,7 +67,9 @@ func (s *scanner) peek() byte { return s.next.get(s, s.scan) }
 func (s *scanner) scan() byte {
 	for ; s.rest != ""; s.rest = s.rest[1:] {
 		switch b := s.rest[0]; {
-		case startsWord(s.rest), b == '-' && termLength(s.rest) > 0:
+		case text.SeparatorLength(s.rules, s.rest) > 0:
+			s.rest = s.rest[text.SeparatorLength(s.rules, s.rest)-1:]
+		case startsWord(s.rest), b == '-' && s.termLength(s.rest) > 0:
 			return atWord
 		case strings.IndexByte(`"|(){}[]:;-~*%`, b) >= 0, (b == '@' || b == '$') && startsWord(s.rest[1:]):
 			return b
@@ -170,20 +173,29 @@ func lengthUntil(s, stops string) int {
 }
 
 // termLength measures a word or a number. As in Redis, the sign and the fraction of a number belong to the term.
-func termLength(s string) int {
+func (s *scanner) termLength(source string) int {
 	const digits = "0123456789"
-	unsigned := strings.TrimPrefix(s, "-")
+	unsigned := strings.TrimPrefix(source, "-")
 	rest := strings.TrimLeft(unsigned, digits)
 	if len(rest) == len(unsigned) {
-		return wordLength(s)
+		return s.textWordLength(source)
 	}
 	if len(rest) > 1 && rest[0] == '.' && isDigit(rest[1]) {
 		rest = strings.TrimLeft(rest[1:], digits)
 	}
-	if startsWord(rest) {
-		return wordLength(s)
+	if startsWord(rest) && text.SeparatorLength(s.rules, rest) == 0 {
+		return s.textWordLength(source)
 	}
-	return len(s) - len(rest)
+	return len(source) - len(rest)
+}
+
+// textWordLength is like wordLength, but also ends at non-ASCII separators, which names may contain.
+func (s *scanner) textWordLength(source string) int {
+	n := text.WordBytes(s.rules, source)
+	for text.IsEscape(source[n:]) {
+		n += 2 + text.WordBytes(s.rules, source[n+2:])
+	}
+	return n
 }
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }

@@ -20,7 +20,7 @@ var (
 func (p *parser) textClause() Node {
 	s := p.scope
 	if rest, star := strings.CutPrefix(p.rest, "*"); star && s.names == nil &&
-		termLength(rest) == 0 && quotedLength(rest) == 0 && !strings.HasPrefix(rest, "$") {
+		p.termLength(rest) == 0 && quotedLength(rest) == 0 && !strings.HasPrefix(rest, "$") {
 		p.rest = rest
 		return &All{}
 	}
@@ -47,7 +47,7 @@ func (p *parser) textOperand() Node {
 		return p.phrase(inside)
 	}
 	term, isGlob := p.globOr(p.term)
-	switch term = text.Lower(term); {
+	switch term = p.rules.Lower(term); {
 	case isGlob:
 		return &Pattern{p.scope.fields, Glob(term)}
 	case term == "":
@@ -59,7 +59,7 @@ func (p *parser) textOperand() Node {
 	var run Node = &word{p.scope, term}
 	for p.legacy && p.peek() == atWord {
 		ahead := p.scanner
-		if term = text.Lower(ahead.word(termLength(p.rest))); ahead.cut("*") || p.isStopword(term) {
+		if term = p.rules.Lower(ahead.word(p.termLength(p.rest))); ahead.cut("*") || p.isStopword(term) {
 			break
 		}
 		p.scanner, run = ahead, and(run, &word{p.scope, term})
@@ -76,7 +76,7 @@ func (p *parser) term() string {
 	if inside, found := p.quoted(); found {
 		return text.Unescape(inside)
 	}
-	return p.wordOrParameter(termLength(p.rest))
+	return p.wordOrParameter(p.termLength(p.rest))
 }
 
 func (p *parser) atWildcard() bool {
@@ -115,7 +115,7 @@ func (p *parser) fuzzy() Node {
 		n.Distance++
 	}
 	p.peek()
-	n.Term = text.Lower(p.term())
+	n.Term = p.rules.Lower(p.term())
 	p.limit(len(n.Term), MaxFuzzyBytes, "bytes in a fuzzy term")
 	for range n.Distance {
 		p.expect('%')
@@ -132,7 +132,8 @@ func (p *parser) phrase(inside string) Node {
 		return &Term{p.scope.empty, ""}
 	}
 	var terms []Node
-	for w, rest := text.NextWord(nil, []byte(inside)); len(w) > 0 && p.err == nil; w, rest = text.NextWord(w, rest) {
+	next := p.rules.NextWord
+	for w, rest := next(nil, []byte(inside)); len(w) > 0 && p.err == nil; w, rest = next(w, rest) {
 		if p.addClause(); !p.isStopword(string(w)) {
 			terms = append(terms, &Term{p.scope.fields, text.Shorten(string(w))})
 		}

@@ -35,13 +35,17 @@ type Analyzer struct {
 // NewAnalyzer returns an analyzer for an index.
 func NewAnalyzer(ix *Index) *Analyzer {
 	a := &Analyzer{
-		index: ix, tokenizer: text.Tokenizer{Stopwords: ix.Stopwords}, byPath: map[string][]int{},
+		index: ix, tokenizer: ix.tokenizer(), byPath: map[string][]int{},
 		document: Document{Values: make([]Value, len(ix.Fields))}, inHash: make([][]byte, len(ix.Fields)),
 	}
 	for i := range ix.Fields {
 		a.byPath[ix.Fields[i].Path] = append(a.byPath[ix.Fields[i].Path], i)
 	}
 	return a
+}
+
+func (ix *Index) tokenizer() text.Tokenizer {
+	return text.Tokenizer{Rules: ix.TextRules, Stopwords: ix.Stopwords}
 }
 
 // Analyze returns the document of a key, which must have the index's key type. The document aliases key and c, and
@@ -82,7 +86,7 @@ func (a *Analyzer) reset(key []byte) {
 	values := a.document.Values
 	if a.size > maxRetainedBytes {
 		clear(values)
-		a.arena, a.tokenizer = nil, text.Tokenizer{Stopwords: a.index.Stopwords}
+		a.arena, a.tokenizer = nil, a.index.tokenizer()
 	}
 	for i := range values {
 		v := &values[i]
@@ -145,13 +149,13 @@ func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 		}
 		v.Points = append(v.Points, point)
 	case f.Type == Tag:
-		v.Tags = f.appendTags(v.Tags, raw)
+		v.Tags = f.appendTags(v.Tags, raw, a.index.TextRules)
 	default:
 		a.addText(f, v, raw)
 	}
 	if !v.SortKey.Valid {
 		if start := len(a.arena); f.Sortable && !f.Unnormalized {
-			a.arena = text.AppendLower(a.arena, raw)
+			a.arena = a.index.TextRules.AppendSortKey(a.arena, raw)
 			key.Text = slices.Clip(a.arena[start:])
 		}
 		v.SortKey = key
@@ -174,7 +178,7 @@ func (a *Analyzer) addText(f *Field, v *Value, raw []byte) {
 	a.document.Length = uint32(min(length, math.MaxUint32))
 }
 
-func (f *Field) appendTags(tags []string, raw []byte) []string {
+func (f *Field) appendTags(tags []string, raw []byte, rules text.Rules) []string {
 	for more := true; more; {
 		tag := raw
 		if more = f.Separator != ""; more {
@@ -182,7 +186,7 @@ func (f *Field) appendTags(tags []string, raw []byte) []string {
 			tag = bytes.Trim(tag, text.Space)
 		}
 		if !f.CaseSensitive {
-			tag = text.AppendLower(make([]byte, 0, 64), tag)
+			tag = rules.AppendLower(make([]byte, 0, 64), tag)
 		}
 		if len(tag) > 0 || f.IndexEmpty {
 			tags = append(tags, text.Shorten(string(tag)))

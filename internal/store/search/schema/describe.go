@@ -26,6 +26,9 @@ func (ix *Index) words() []string {
 	if ix.Stopwords != nil {
 		w = appendList(w, "STOPWORDS", ix.Stopwords)
 	}
+	if ix.TextRules > text.ASCIIRules { // earlier releases must be able to read the others
+		w = append(w, "TEXT_RULES", strconv.Itoa(int(ix.TextRules)))
+	}
 	w = append(appendFlags(w, ix.flags()), "SCHEMA")
 	for i := range ix.Fields {
 		f := &ix.Fields[i]

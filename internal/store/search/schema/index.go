@@ -3,6 +3,8 @@ package schema
 import (
 	"slices"
 
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 	"github.com/katakv/katakv/internal/store/search/text"
 	"github.com/katakv/katakv/internal/store/search/vector"
@@ -51,6 +53,7 @@ type Index struct {
 	Score         float64
 	ScoreField    string
 	Stopwords     text.Stopwords
+	TextRules     text.Rules
 
 	NoOffsets     bool // only reported
 	NoFields      bool // only reported
@@ -105,6 +108,14 @@ func (ix *Index) Field(name string) (number int, ok bool) {
 func (ix *Index) Extends(earlier *Index) bool {
 	words, before := ix.words(), earlier.words()
 	return ix.Database == earlier.Database && len(words) >= len(before) && slices.Equal(words[:len(before)], before)
+}
+
+// FeatureLevel returns the level that a cluster needs to read the definition.
+func (ix *Index) FeatureLevel() katakv.FeatureLevel {
+	if ix.TextRules >= text.UnicodeRules {
+		return feature.TextRules
+	}
+	return feature.Level12
 }
 
 // Covers reports whether a key, as clients name it, has one of the prefixes.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/search/text"
@@ -27,12 +29,30 @@ var (
 	phoneticMatchers = []string{"dm:en", "dm:es", "dm:fr", "dm:pt"}
 )
 
-// Parse parses the arguments of FT.CREATE, beginning with the name of the index. It keeps no reference to them.
-func Parse(args [][]byte) (*Index, error) {
+// Parse parses the arguments of FT.CREATE, beginning with the name of the index. It keeps no reference to them. Without
+// TEXT_RULES, the index has the first version, as stored definitions of earlier releases do.
+func Parse(args [][]byte) (*Index, error) { return parse(args, text.ASCIIRules) }
+
+// ParseNew is [Parse] for a new index in a cluster. Its default is the latest text rules that the cluster supports.
+func ParseNew(args [][]byte, level katakv.FeatureLevel) (*Index, error) {
+	if level >= feature.TextRules {
+		return parse(args, text.UnicodeRules)
+	}
+	ix, err := Parse(args)
+	if err == nil && ix.TextRules != text.ASCIIRules {
+		return nil, command.FeatureLevelError("TEXT_RULES 2", feature.TextRules, level)
+	}
+	return ix, err
+}
+
+func parse(args [][]byte, rules text.Rules) (*Index, error) {
 	a := &arguments{rest: args}
-	ix := &Index{Name: a.next("FT.CREATE"), Language: text.English, Score: 1}
+	ix := &Index{Name: a.next("FT.CREATE"), Language: text.English, Score: 1, TextRules: rules}
 	for a.err == nil && !a.accept("SCHEMA") {
 		ix.parseOption(a)
+	}
+	if ix.Stopwords != nil {
+		ix.Stopwords = text.NewStopwords(ix.TextRules, ix.Stopwords)
 	}
 	if len(ix.Prefixes) == 0 {
 		ix.Prefixes = []string{""}
@@ -91,7 +111,9 @@ func (ix *Index) parseOption(a *arguments) {
 	case a.accept("SCORE_FIELD"):
 		ix.ScoreField = a.next("SCORE_FIELD")
 	case a.accept("STOPWORDS"):
-		ix.Stopwords = text.NewStopwords(a.list("STOPWORDS"))
+		ix.Stopwords = append(text.Stopwords{}, a.list("STOPWORDS")...) // their case depends on TEXT_RULES
+	case a.accept("TEXT_RULES"):
+		ix.TextRules = text.Rules(a.integer("TEXT_RULES", int(text.ASCIIRules), int(text.UnicodeRules)))
 	case a.accept("INDEXALL"): // It only affects Redis's speed.
 		if !a.accept("ENABLE") && !a.accept("DISABLE") {
 			a.invalid("Bad arguments for INDEXALL: expected ENABLE or DISABLE")

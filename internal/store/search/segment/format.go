@@ -173,14 +173,14 @@ type input struct {
 	malformed  bool
 }
 
-func newInput(data []byte, goOn func() bool) (*input, error) {
+func newInput(data []byte, goOn func(bytes int) bool) (*input, error) {
 	end := len(data) - footerBytes
 	if end < 0 || string(data[end+4:end+8]) != magic {
 		return nil, fmt.Errorf("%w: no footer", ErrDamaged)
 	}
 	var checksum uint32
 	for chunk := range slices.Chunk(data[:end+12], verifyBytes) {
-		if checksum = crc32.Update(checksum, castagnoli, chunk); !goOn() {
+		if checksum = crc32.Update(checksum, castagnoli, chunk); !goOn(len(chunk)) {
 			return nil, ErrStopped
 		}
 	}

@@ -22,7 +22,7 @@ type MergeOptions struct {
 func Merge(w io.Writer, sources []Live, options MergeOptions, goOn func() bool) (moved [][]uint32, err error) {
 	for _, source := range sources {
 		// A mapped file may have been damaged since it was opened. Its bytes must not get a new checksum.
-		if _, err := newInput(source.data, goOn); err != nil {
+		if _, err := newInput(source.data, func(int) bool { return goOn() }); err != nil {
 			return nil, err
 		}
 	}

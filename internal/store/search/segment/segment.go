@@ -32,7 +32,7 @@ func Open(ix *schema.Index, data []byte) (*Segment, error) { return OpenPolling(
 
 // OpenPolling is [Open] with a call of poll after each part that it has read, so that mapped pages can be released.
 func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
-	in, err := newInput(data, func() bool { poll(); return true })
+	in, err := newInput(data, func(int) bool { poll(); return true })
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +67,12 @@ func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
 	}
 	s.failed = s.dictionaries[flagDictionary].lookup(failedFlag)
 	return s, nil
+}
+
+// Verify checks the checksum again. It calls goOn with the size of each part that it has read.
+func (s *Segment) Verify(goOn func(bytes int) bool) error {
+	_, err := newInput(s.data, goOn)
+	return err
 }
 
 // Index returns the definition that the segment was opened with.

@@ -1,22 +1,27 @@
 package text
 
 import (
+	"slices"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/cases"
 )
 
 // Lower returns text in lower case. It keeps bytes that are not UTF-8, so that binary tags stay distinct.
-func Lower(text string) string { return string(AppendLower(make([]byte, 0, 64), []byte(text))) }
+func (r Rules) Lower(text string) string {
+	return string(r.AppendLower(make([]byte, 0, 64), []byte(text)))
+}
 
-// AppendLower appends the result of [Lower] to dst.
-func AppendLower(dst, text []byte) []byte {
+// AppendLower appends the result of [Rules.Lower] to dst.
+func (r Rules) AppendLower(dst, text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		b := text[i]
 		if 'A' <= b && b <= 'Z' {
 			b += 'a' - 'A'
 		} else if b >= utf8.RuneSelf {
-			if r, size := utf8.DecodeRune(text[i:]); size > 1 {
-				dst = utf8.AppendRune(dst, lowerRune(r))
+			if c, size := utf8.DecodeRune(text[i:]); size > 1 {
+				dst = r.appendLowerRune(dst, c)
 				i += size - 1
 				continue
 			}
@@ -26,9 +31,21 @@ func AppendLower(dst, text []byte) []byte {
 	return dst
 }
 
-func lowerRune(r rune) rune {
-	if r == 'ς' { // Σ has two lower-case forms, which must match each other.
-		return 'σ'
+func (r Rules) appendLowerRune(dst []byte, c rune) []byte {
+	switch {
+	case c == 'ς': // Σ has two lower-case forms, which must match each other.
+		c = 'σ'
+	case c == 'İ' && r >= UnicodeRules: // No other lower case has two characters in all languages.
+		return append(dst, "i\u0307"...)
 	}
-	return unicode.ToLower(r)
+	return utf8.AppendRune(dst, unicode.ToLower(c))
+}
+
+// AppendSortKey appends the form in which text is sorted and grouped. Unicode's case folding makes "fuss" of "Fuß".
+func (r Rules) AppendSortKey(dst, text []byte) []byte {
+	beyondASCII := func(b byte) bool { return b >= utf8.RuneSelf }
+	if r < UnicodeRules || !slices.ContainsFunc(text, beyondASCII) || !utf8.Valid(text) {
+		return r.AppendLower(dst, text)
+	}
+	return append(dst, cases.Fold().Bytes(text)...)
 }

@@ -1,7 +1,7 @@
 // Package text turns text into index terms, following Redis: it splits words, lowers their case, drops stop words,
 // and adds stems and phonetic codes.
 //
-// Terms are stored in segments. A change to any rule here requires that existing indexes be rebuilt.
+// Terms are stored in segments. A change to any rule here needs a new version of [Rules].
 //
 // # Concurrency
 //

@@ -12,10 +12,10 @@ var defaultStopwords = strings.Fields("a an and are as at be but by for if in in
 	"the their then there these they this to was will with")
 
 // NewStopwords returns a custom list, which may be empty.
-func NewStopwords(words []string) Stopwords {
+func NewStopwords(r Rules, words []string) Stopwords {
 	s := make(Stopwords, len(words))
 	for i, word := range words {
-		s[i] = Lower(word)
+		s[i] = r.Lower(word)
 	}
 	slices.Sort(s)
 	return slices.Compact(s)

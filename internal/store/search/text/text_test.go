@@ -35,6 +35,27 @@ func TestTokens(t *testing.T) {
 	}
 }
 
+func TestRulesDiffer(t *testing.T) {
+	for _, c := range []struct{ text, ascii, unicode string }{
+		{"“Up” l’an", "1:“up” 2:l’an", "1:up 2:l"},
+		{"x\u00a0y\u200bz", "1:x\u00a0y\u200bz", "1:x 2:y 3:z"},
+		{"北京，上海。", "1:北京，上海。", "1:北京 2:上海"},
+		{"x‿y 5€ \xe2\x80 —", "1:x‿y 2:5€ 3:\xe2\x80 4:—", "1:x‿y 2:5€ 3:\xe2\x80"},
+		{"İL Fuß", "1:il 2:fuß", "1:i\u0307l 2:fuß"},
+	} {
+		for rules, want := range map[Rules]string{0: c.ascii, ASCIIRules: c.ascii, UnicodeRules: c.unicode} {
+			if got := tokenize(&Tokenizer{Rules: rules, Language: English}, c.text); got != want {
+				t.Errorf("%q under rules %d: got %q, want %q", c.text, rules, got, want)
+			}
+		}
+	}
+	for text, want := range map[string]string{"Fuß": "fuss", "ΟΔΟΣ": "οδοσ", "A\xffß": "a\xffß", "Up": "up"} {
+		if got := UnicodeRules.AppendSortKey([]byte("-"), []byte(text)); string(got) != "-"+want {
+			t.Errorf("the sort key of %q: got %q, want %q", text, got[1:], want)
+		}
+	}
+}
+
 func TestCacheFollowsLanguageAndIsBounded(t *testing.T) {
 	tokenizer := &Tokenizer{Language: English}
 	tokenize(tokenizer, "Häuser")
@@ -54,7 +75,7 @@ func TestStopwords(t *testing.T) {
 	if !slices.IsSorted(defaultStopwords) {
 		t.Error("the default list is not sorted")
 	}
-	if NewStopwords(nil).Contains("the") || !NewStopwords([]string{"z", "Der"}).Contains("der") {
+	if NewStopwords(ASCIIRules, nil).Contains("the") || !NewStopwords(ASCIIRules, []string{"z", "Der"}).Contains("der") {
 		t.Error("a custom list does not replace the default")
 	}
 }

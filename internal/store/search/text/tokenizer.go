@@ -9,6 +9,7 @@ const (
 
 // Tokenizer splits the texts of one index into tokens. It caches stems, and does not allocate for a cached word.
 type Tokenizer struct {
+	Rules     Rules
 	Stopwords Stopwords
 	// Language may change between texts.
 	Language Language
@@ -29,7 +30,7 @@ type entry struct {
 // Append appends the words of a text to tokens, with stems and phonetic codes if requested.
 func (t *Tokenizer) Append(tokens []Token, text []byte, stems, phonetic bool) []Token {
 	for {
-		if t.buffer, text = NextWord(t.buffer, text); len(t.buffer) == 0 {
+		if t.buffer, text = t.Rules.NextWord(t.buffer, text); len(t.buffer) == 0 {
 			return tokens
 		}
 		e := t.cache[string(t.buffer)]

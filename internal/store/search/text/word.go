@@ -12,7 +12,7 @@ const MaxTermBytes = 4096
 // Space has the bytes that are trimmed from tags.
 const Space = " \t\n\v\f\r"
 
-// IsWordByte reports whether b is part of a word without being escaped. Only ASCII characters separate words.
+// IsWordByte reports whether b is part of a word without being escaped. See also [SeparatorLength].
 func IsWordByte(b byte) bool { return (b|0x20)-'a' < 26 || b-'0' < 10 || b == '_' || b >= 0x80 }
 
 // IsEscape reports whether text begins with a backslash that escapes punctuation or white space.
@@ -41,22 +41,18 @@ func Unescape(text string) string {
 
 // NextWord returns the first word of text, unescaped and in lower case, and the text after it. The word overwrites
 // buffer, and is empty if there is none.
-func NextWord(buffer, text []byte) (word, rest []byte) {
+func (r Rules) NextWord(buffer, text []byte) (word, rest []byte) {
 	word = buffer[:0]
 	for len(text) > 0 {
-		n := 0
-		for n < len(text) && IsWordByte(text[n]) {
-			n++
-		}
-		switch {
+		switch n := WordBytes(r, text); {
 		case n > 0:
-			word, text = AppendLower(word, text[:n]), text[n:]
+			word, text = r.AppendLower(word, text[:n]), text[n:]
 		case IsEscape(text):
 			word, text = append(word, text[1]), text[2:]
 		case len(word) == 0 || text[0] == '\\':
-			text = text[1:]
+			text = text[max(1, SeparatorLength(r, text)):]
 		default:
-			return word, text[1:]
+			return word, text
 		}
 	}
 	return word, nil

@@ -1,0 +1,13 @@
+package feature
+
+// IndexTransfer lets a replica copy a search index from another replica instead of building it.
+const IndexTransfer = Level13
+
+// IndexAudit adds to a replica's audit checksum whether its search indexes were damaged.
+const IndexAudit = Level13
+
+// TextRules lets a search index have Unicode's rules for words and case.
+const TextRules = Level13
+
+// SearchDialect adds the default dialect of search queries to the cluster map.
+const SearchDialect = Level13

@@ -1,0 +1,106 @@
+package indexes
+
+import (
+	"context"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+const (
+	// serveTimeout bounds the indexing of recent writes before a transfer. The next request continues it.
+	serveTimeout = 2 * time.Second
+	// responseTimeout also allows for a slow disk, and for the rate limit.
+	responseTimeout = 10 * time.Second
+)
+
+// Cluster is the node's access to other nodes.
+type Cluster interface {
+	// IndexSources is [indexer.Peers.Sources].
+	IndexSources(katakv.ShardID) []katakv.NodeID
+	// Send does not block. It returns false if the message was dropped.
+	Send(to katakv.NodeID, m wire.Message) bool
+	// ReserveBandwidth returns how long to wait before sending so many bytes of a replica's copy.
+	ReserveBandwidth(bytes int) time.Duration
+}
+
+// peers implements [indexer.Peers].
+type peers struct {
+	Cluster
+	stopped chan struct{}
+
+	mu      sync.Mutex
+	lastID  uint64
+	waiting map[uint64]request
+}
+
+type request struct {
+	to       katakv.NodeID
+	response chan []byte // has room for one
+}
+
+// Sources implements [indexer.Peers].
+func (p *peers) Sources(shard katakv.ShardID) []katakv.NodeID { return p.IndexSources(shard) }
+
+// Ask implements [indexer.Peers].
+func (p *peers) Ask(node katakv.NodeID, body []byte) []byte {
+	response := make(chan []byte, 1)
+	p.mu.Lock()
+	p.lastID++
+	id := p.lastID
+	p.waiting[id] = request{node, response}
+	p.mu.Unlock()
+	defer p.complete(node, id, nil)
+	if !p.Send(node, &wire.IndexTransfer{ID: id, Body: body}) {
+		return nil
+	}
+	select {
+	case body := <-response:
+		return body
+	case <-clock.After(responseTimeout):
+	case <-p.stopped:
+	}
+	return nil
+}
+
+func (p *peers) complete(from katakv.NodeID, id uint64, body []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r, found := p.waiting[id]; found && r.to == from {
+		delete(p.waiting, id)
+		r.response <- body
+	}
+}
+
+// PeerDown ends the requests to a node whose connection has broken.
+func (s *Service) PeerDown(node katakv.NodeID) {
+	p := s.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, r := range p.waiting {
+		if r.to == node {
+			delete(p.waiting, id)
+			close(r.response)
+		}
+	}
+}
+
+// Receive handles a message of an index transfer. It blocks only for a request, until ctx ends at the latest.
+func (s *Service) Receive(ctx context.Context, from katakv.NodeID, m *wire.IndexTransfer) {
+	if m.Response {
+		s.peers.complete(from, m.ID, m.Body)
+		return
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
+	defer panics.Recover("search index transfer", nil)
+	deadline := clock.Monotonic() + serveTimeout
+	body := s.Serve(m.Body, func() bool { return ctx.Err() == nil && clock.Monotonic() < deadline })
+	if clock.SleepUnless(ctx.Done(), s.peers.ReserveBandwidth(len(body))) {
+		s.peers.Send(from, &wire.IndexTransfer{ID: m.ID, Response: true, Body: body}) // or the target asks again
+	}
+}

@@ -1,0 +1,38 @@
+package indexes
+
+import (
+	"context"
+	"runtime/debug"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/pace"
+	"github.com/katakv/katakv/internal/base/panics"
+)
+
+const (
+	// scrubInterval is the pause between two passes over all segments.
+	scrubInterval = 5 * time.Minute
+	// scrubBytesPerSecond takes little of a disk's bandwidth, and verifies 28 GiB in an hour.
+	scrubBytesPerSecond = 8 << 20
+)
+
+// scrub verifies all segments again and again, until ctx ends. Without it, only a merge or a restart would find damage.
+func (s *Service) scrub(ctx context.Context) {
+	for clock.SleepUnless(ctx.Done(), scrubInterval) {
+		for _, shard := range s.Shards() {
+			s.VerifyAtRate(ctx.Done(), shard, scrubBytesPerSecond)
+		}
+	}
+}
+
+// VerifyAtRate is [indexer.Indexer.Verify] with a rate limit. It ends early if stop is closed.
+func (s *Service) VerifyAtRate(stop <-chan struct{}, shard katakv.ShardID, bytesPerSecond int) (damaged int) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a mapped file can be truncated or unreadable
+	defer panics.Recover("search index verification", nil)
+	limiter := pace.Limiter{BytesPerSecond: bytesPerSecond}
+	return s.Verify(shard, func(bytes int) bool {
+		return clock.SleepUnless(stop, limiter.Delay(clock.Monotonic(), bytes))
+	})
+}

@@ -1,0 +1,84 @@
+package searches
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/definitions"
+)
+
+// flushesKey is a sorted set of the flushes with a request id that have dropped their indexes, by time. It takes the
+// place of keys with a TTL, which internal databases cannot have.
+var flushesKey = []byte("flushes")
+
+// DropAll removes the indexes of one database, or of all, after a flush. once is the flush's request id, or nil.
+//
+// A retry of the request gets the stored reply and deletes no keys. It must finish an interrupted drop, but must not
+// drop the indexes that were created after the first attempt had ended. So flushesKey records that end.
+func (s *Service) DropAll(ctx context.Context, database uint8, all bool, once *command.Once) *katakv.Error {
+	if s.checkLevel() != nil {
+		return nil
+	}
+	if once == nil || !s.definitionsHaveLeader() {
+		return s.dropAll(ctx, database, all)
+	}
+	ask := func(name string, args ...[]byte) command.Reply {
+		op := command.New(name, append([][]byte{flushesKey}, args...)...)
+		op.DB = slot.Indexes
+		return s.asker(ctx)(op)
+	}
+	now, flush := clock.Wall(), fmt.Appendf(nil, "%d %t %s", database, all, once.ID)
+	retention := cmp.Or(s.cfg.Topology().Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
+	if err := ask("zremrangebyscore", []byte("-inf"), score(now.Add(-retention))).Err; err != nil {
+		return errIndexesRemain(err)
+	}
+	switch finished := ask("zrank", flush); {
+	case finished.Err != nil:
+		return errIndexesRemain(finished.Err)
+	case finished.Kind == command.ReplyInt:
+		return nil
+	}
+	if err := s.dropAll(ctx, database, all); err != nil {
+		return err
+	}
+	if err := ask("zadd", score(now), flush).Err; err != nil {
+		return errIndexesRemain(err)
+	}
+	return nil
+}
+
+func (s *Service) definitionsHaveLeader() bool {
+	_, leader := s.cfg.Topology().ShardAt(slot.In(slot.Indexes, nil))
+	return leader != 0
+}
+
+// dropAll does not depend on the shard with the definitions being available, if this node knows of no index.
+func (s *Service) dropAll(ctx context.Context, database uint8, all bool) *katakv.Error {
+	if s.catalog.Load().Len() == 0 && !s.suspect.Load() {
+		if !s.definitionsHaveLeader() {
+			return nil
+		}
+		if c, err := s.current(ctx); err != nil || c.Len() == 0 {
+			return nil
+		}
+	}
+	drop := func(e *definitions.Edit) *katakv.Error { e.DropAll(database, all); return nil }
+	if err := s.update(ctx, drop); err != nil {
+		return errIndexesRemain(err)
+	}
+	return nil
+}
+
+func errIndexesRemain(cause *katakv.Error) *katakv.Error {
+	return katakv.Errorf(katakv.CodeUnknown,
+		"the keys are deleted, but search indexes may remain (%s): retry the command", cause.Message)
+}
+
+func score(t time.Time) []byte { return strconv.AppendInt(nil, t.UnixMilli(), 10) }

@@ -1,0 +1,56 @@
+package searchindex
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+)
+
+const (
+	dialectParameter = "search-default-dialect"
+	// valkeyDialect is the only dialect of valkey-search.
+	valkeyDialect = "2"
+)
+
+// CopyDialect gives the target the source's default dialect, unless that is 1 or unknown. It returns what it had to
+// leave out.
+func CopyDialect(ctx context.Context, source remote.Server, target remote.Executor) (leftOut []string, err error) {
+	dialect, err := readDialect(ctx, source)
+	if err != nil || dialect == "" || dialect == "1" {
+		return nil, err
+	}
+	if _, err = target(ctx, "FT.CONFIG", "SET", "DEFAULT_DIALECT", dialect); refused(err) {
+		return []string{fmt.Sprintf("the default search dialect %s: %v", dialect, err)}, nil
+	}
+	return nil, err
+}
+
+func readDialect(ctx context.Context, server remote.Server) (string, error) {
+	conn, err := server.Dial(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = conn.Close() }()
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		return "", err
+	}
+	if info["valkey_version"] != "" && !info.IsKataKV() {
+		return valkeyDialect, nil
+	}
+	reply, err := conn.Do(ctx, "CONFIG", "GET", dialectParameter)
+	if err == nil && len(reply.Elems) == 2 {
+		return reply.Elems[1].Text(), nil
+	}
+	if err == nil || refused(err) { // Redis Stack has only this command
+		reply, err = conn.Do(ctx, "FT.CONFIG", "GET", "DEFAULT_DIALECT")
+	}
+	switch {
+	case refused(err):
+		return "", nil
+	case err == nil && len(reply.Elems) == 1 && len(reply.Elems[0].Elems) == 2:
+		return reply.Elems[0].Elems[1].Text(), nil
+	}
+	return "", err
+}

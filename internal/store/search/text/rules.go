@@ -1,0 +1,39 @@
+package text
+
+import (
+	"unicode"
+	"unicode/utf8"
+)
+
+// Rules is a version of the rules that split words and map case. An index keeps its version, because segments store the
+// results. The zero value acts as [ASCIIRules].
+type Rules uint8
+
+const (
+	// ASCIIRules are those of Redis: only ASCII characters separate words. Each character has a one-character lower case.
+	ASCIIRules Rules = iota + 1
+	// UnicodeRules also separate words at Unicode's spaces and punctuation, and use its full case mappings.
+	UnicodeRules
+)
+
+// SeparatorLength returns the length of the non-ASCII separator with which text begins, or zero.
+func SeparatorLength[T string | []byte](r Rules, text T) int {
+	if r < UnicodeRules || len(text) == 0 || text[0] < utf8.RuneSelf {
+		return 0
+	}
+	const zeroWidthSpace = '\u200b' // Thai and Khmer texts mark word boundaries with it
+	c, size := utf8.DecodeRuneInString(string(text[:min(len(text), utf8.UTFMax)]))
+	// Connector punctuation joins words, like the underscore.
+	if unicode.IsSpace(c) || c == zeroWidthSpace || unicode.IsPunct(c) && !unicode.Is(unicode.Pc, c) {
+		return size
+	}
+	return 0
+}
+
+// WordBytes returns the length of the prefix of text that belongs to a word without any escape.
+func WordBytes[T string | []byte](r Rules, text T) (n int) {
+	for n < len(text) && IsWordByte(text[n]) && (text[n] < utf8.RuneSelf || SeparatorLength(r, text[n:]) == 0) {
+		n++
+	}
+	return n
+}
