@@ -47,7 +47,7 @@ func (n *Node) receiveIndexTransfer(from katakv.NodeID, m *wire.IndexTransfer) {
 	n.group.Start(func() { n.backend.Load().indexes.Receive(n.ctx, from, m) })
 }
 
-// verifyIndexes verifies a replica's search indexes for an audit, and reports whether the leader should learn of damage.
+// verifyIndexes verifies a replica's indexes for an audit, and reports whether the leader should learn of damage.
 func (n *Node) verifyIndexes(shard katakv.ShardID) bool {
 	damaged := n.backend.Load().indexes.VerifyAtRate(n.group.Stopped(), shard, auditBytesPerSecond)
 	return damaged > 0 && n.Topology().Map.FeatureLevel >= feature.IndexAudit

@@ -75,7 +75,8 @@ func combinable(s step) bool {
 	switch s.(type) {
 	case *SetReplicas, *SetLeaderPlacement, *SetHold, *SetDeadAfter, *SetAuditEvery, *SetAutoSplit, *SetSplitBytes,
 		*SetMoves, *SetPlainDatabase0, *SetKeyspaceEvents, *SetMaxBytes, *SetEviction, *SetMaxValueBytes,
-		*SetSearchDialect, *SetPipelineOrder, *SetMultiKeyCommands, *SetArchive, *SetArchiveKeep, *SetHistoryBytes, *SetFeed,
+		*SetSearchDialect,
+		*SetPipelineOrder, *SetMultiKeyCommands, *SetArchive, *SetArchiveKeep, *SetHistoryBytes, *SetFeed,
 		*SetFeedStreams, *SetMaxFeatureLevel, *ChangeUsers:
 		return true
 	}

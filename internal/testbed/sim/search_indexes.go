@@ -58,7 +58,8 @@ func (n *Node) openIndexes() (_ core.Indexes, err error) {
 	}
 	s := &searchNode{
 		tasks: tasks{node: n}, opts: c.opts.Search, files: &n.disk.indexes, catalog: &definitions.Catalog{},
-		rng: newRand(c.opts.Seed, fmt.Sprintf("indexes of %v in life %d", n.id, n.life)), awaited: make(map[uint64]func([]byte)),
+		rng:     newRand(c.opts.Seed, fmt.Sprintf("indexes of %v in life %d", n.id, n.life)),
+		awaited: make(map[uint64]func([]byte)),
 	}
 	n.search = s
 	s.indexer, err = indexer.Open(indexer.Config{

@@ -31,8 +31,8 @@ const Never = time.Duration(math.MaxInt64)
 const (
 	// updateDelay is how long notes are collected, so that a trickle of writes makes few segments.
 	updateDelay = time.Second
-	// retryDelay is the pause after a failed job. If a replica was only unavailable, the first pause is firstRetryDelay,
-	// and each further one twice as long.
+	// retryDelay is the pause after a failed job. If a replica was only unavailable, the first pause is
+	// firstRetryDelay, and each further one twice as long.
 	retryDelay, firstRetryDelay = 2 * time.Second, 50 * time.Millisecond
 )
 

@@ -53,7 +53,8 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 }
 
 func appendState(b []byte, s *state) []byte {
-	b = layout.AppendUvarints(b, uint64(s.slots.First), uint64(s.slots.Last), uint64(s.position.Index), uint64(s.horizon))
+	b = layout.AppendUvarints(b, uint64(s.slots.First), uint64(s.slots.Last))
+	b = layout.AppendUvarints(b, uint64(s.position.Index), uint64(s.horizon))
 	b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
 	for _, c := range s.pieces {
 		var number uint64 // only a transfer has segments without a file

@@ -42,8 +42,8 @@ const (
 )
 
 const (
-	// maxTransferRounds is how often a replica asks all its sources before it rebuilds an index. With the pauses between
-	// them, that is about ten seconds: long enough for connections to be established after a restart.
+	// maxTransferRounds is how often a replica asks all its sources before it rebuilds an index. With the pauses
+	// between them, that is about ten seconds: long enough for connections to be established after a restart.
 	maxTransferRounds = 10
 	// chunkAttempts is how often a chunk is requested before the transfer fails.
 	chunkAttempts     = 3

@@ -9,8 +9,8 @@ import (
 )
 
 // Verify checks the open segments of a replica against their checksums, and returns how many of its indexes were
-// damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each part that it has read, and
-// stops if that returns false.
+// damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each part that it has
+// read, and stops if that returns false.
 func (x *Indexer) Verify(shard katakv.ShardID, goOn func(bytes int) bool) (damaged int) {
 	x.mu.Lock()
 	definitions := x.definitions

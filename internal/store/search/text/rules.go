@@ -10,7 +10,7 @@ import (
 type Rules uint8
 
 const (
-	// ASCIIRules are those of Redis: only ASCII characters separate words. Each character has a one-character lower case.
+	// ASCIIRules are those of Redis: only ASCII characters separate words, and case maps single characters.
 	ASCIIRules Rules = iota + 1
 	// UnicodeRules also separate words at Unicode's spaces and punctuation, and use its full case mappings.
 	UnicodeRules

@@ -40,7 +40,7 @@ func TestRulesDiffer(t *testing.T) {
 		{"“Up” l’an", "1:“up” 2:l’an", "1:up 2:l"},
 		{"x\u00a0y\u200bz", "1:x\u00a0y\u200bz", "1:x 2:y 3:z"},
 		{"北京，上海。", "1:北京，上海。", "1:北京 2:上海"},
-		{"x‿y 5€ \xe2\x80 —", "1:x‿y 2:5€ 3:\xe2\x80 4:—", "1:x‿y 2:5€ 3:\xe2\x80"},
+		{"x‿z 5€ \xe2\x80 —", "1:x‿z 2:5€ 3:\xe2\x80 4:—", "1:x‿z 2:5€ 3:\xe2\x80"},
 		{"İL Fuß", "1:il 2:fuß", "1:i\u0307l 2:fuß"},
 	} {
 		for rules, want := range map[Rules]string{0: c.ascii, ASCIIRules: c.ascii, UnicodeRules: c.unicode} {
