@@ -34,6 +34,12 @@ func (n *Node) reindexing() []katakv.ShardID {
 	return nil
 }
 
+// ExpectSnapshot implements [snapshots.Host].
+func (h host) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
+	h.backend.Load().indexes.ExpectSnapshot(shard, index)
+	h.machine.GossipSoon()
+}
+
 // IndexSources implements [indexes.Cluster].
 func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
 	return h.machine.IndexSources(shard)

@@ -13,7 +13,6 @@ var skippedSearchSpecs = map[string][]string{
 	"synonyms are not supported":                                       {"SynUpdate", "FTSynDump"},
 	"GEOSHAPE is not supported":                                        {"GeoShape", "geoshapes"},
 	"SVS-VAMANA is not supported":                                      {"with VAMANA algorithm", "test VAMANA"},
-	"vectors are FLOAT32 or FLOAT64":                                   {"FLOAT16 and BFLOAT16", "int8 and uint8"},
 	"SKIPINITIALSCAN is not supported":                                 {"SkipInitialScan"},
 	"PAYLOAD is not supported":                                         {"SearchBuilder with advanced options"},
 	"the last scorer that it tries, HAMMING, needs payloads":           {"should FTSearch WithScores"},

@@ -168,6 +168,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	} else if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
 		t.Errorf("FT.CREATE with an old node: got %v", err)
 	}
+	_, err := conn.Do(t.Context(), "FT.CREATE", "unicode", "TEXT_RULES", 2, "SCHEMA", "t", "TEXT")
+	if err == nil || !strings.Contains(err.Error(), "feature level") {
+		t.Errorf("TEXT_RULES 2 with an old node: got %v", err)
+	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)
 

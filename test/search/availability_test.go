@@ -118,8 +118,10 @@ func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
 				t.Fatal(err)
 			}
 			harness.WaitReady(t, c)
-			wantCopies(t, n)
 			wantNoRebuilds(t, c)
+			if harness.Metric(t, n, "katakv_search_index_copies_total") == 0 {
+				t.Errorf("status --wait has returned before node %d had copied its index", n.ID)
+			}
 		})
 	}
 	s.during(c.Nodes[1], func() {

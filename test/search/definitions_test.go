@@ -44,7 +44,10 @@ func TestCreateInMulti(t *testing.T) {
 		MULTI
 		FT.CREATE discarded SCHEMA t TAG => QUEUED
 		FT.SEARCH discarded * => -ERR a search cannot see the earlier writes of its transaction...
-		EXEC => -EXECABORT...`)
+		EXEC => -EXECABORT...
+		MULTI
+		FT.CREATE repeated SCHEMA t TAG => QUEUED
+		KATA ONCE id EXEC => -EXECABORT...a request id does not cover FT.CREATE...`)
 	other.run(`FT._LIST => (new)
 		FT.SEARCH new @t:{y} NOCONTENT => (1 a)`)
 }
@@ -65,6 +68,7 @@ func TestTextRules(t *testing.T) {
 	d := openDialog(t, harness.Borrow(t).Nodes[0].Plain)
 	d.run(unicodeTexts + unicodeQueries + `
 		FT.SEARCH new river’s NOCONTENT => (1 b)
+		FT.SEARCH new $p PARAMS 2 p river’s NOCONTENT DIALECT 2 => (1 b)
 		FT.SEARCH new '“riv*” — trip' NOCONTENT DIALECT 2 => (1 a)
 		FT.SEARCH new '"river’s bank"' NOCONTENT => (1 b)
 		FT.SEARCH new '上海 i` + "\u0307" + `zmir' NOCONTENT => (1 c)

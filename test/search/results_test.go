@@ -102,3 +102,44 @@ func TestCursorsOutliveAlter(t *testing.T) {
 		FT.CREATE items PREFIX 1 other: SCHEMA n NUMERIC
 		FT.CURSOR READ items %d => -Cursor not found...`, open())
 }
+
+func TestHighlightAndSummarize(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		FT.CREATE h PREFIX 1 h: LANGUAGE_FIELD l SCHEMA body AS b TEXT title TEXT g TAG
+		HSET h:1 body 'one two rivers three four' => 1
+		HSET h:2 title River g river => 2
+		HSET h:3 body 'zwei Häuser' l german => 2
+		FT.SEARCH h @b:river HIGHLIGHT => (1 h:1 (body one two <b>rivers</b> three four))
+		FT.SEARCH h @b:river RETURN 3 b AS x SUMMARIZE LEN 2 SEPARATOR ; HIGHLIGHT TAGS [ ] => (1 h:1 (x two [rivers] three;))
+		FT.SEARCH h @title:river RETURN 2 title g HIGHLIGHT => (1 h:2 (title <b>River</b> g river))
+		FT.SEARCH h @title:river RETURN 1 title HIGHLIGHT FIELDS 1 b => (1 h:2 (title River))
+		FT.SEARCH h haus LANGUAGE german RETURN 1 b HIGHLIGHT FIELDS 1 b => (1 h:3 (b zwei <b>Häuser</b>))
+		FT.SEARCH h river HIGHLIGHT FIELDS 1 none => -Property ... is not in schema
+		FT.SEARCH h river SUMMARIZE LEN x => -Bad arguments for SUMMARIZE...
+		FT.CREATE j ON JSON SCHEMA $.t AS t TEXT
+		JSON.SET j $ '{"t":"a river"}'
+		FT.SEARCH j river RETURN 2 t $ HIGHLIGHT => (1 j (t a <b>river</b> $ {"t":"a river"}))
+		FT.SEARCH j river HIGHLIGHT DIALECT 3 => -ERR ... is not supported...`)
+}
+
+func TestNarrowVectors(t *testing.T) {
+	d := openDialog(t, harness.Borrow(t).Nodes[0].Plain)
+	for name, c := range map[string]struct{ oneTwo, threeFour string }{
+		"INT8": {"\x01\x02", "\x03\x04"}, "UINT8": {"\x01\x02", "\x03\x04"},
+		"FLOAT16": {"\x00\x3c\x00\x40", "\x00\x42\x00\x44"}, "BFLOAT16": {"\x80\x3f\x00\x40", "\x40\x40\x80\x40"},
+	} {
+		d.run(`FLUSHALL
+			FT.CREATE h SCHEMA v VECTOR HNSW 6 TYPE %[1]s DIM 2 DISTANCE_METRIC L2
+			FT.CREATE j ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE %[1]s DIM 2 DISTANCE_METRIC L2
+			JSON.SET json $ {"v":[3,4]}
+			JSON.SET large $ {"v":[3,1e39]}
+			FT.INFO j => ...data_type %[1]s...num_docs 1...hash_indexing_failures 1...`, name)
+		harness.Do(t, d.conn, "HSET", "hash", "v", c.threeFour)
+		for index, want := range map[string]string{"h": "(1 hash (d 8))", "j": "(1 json (d 8))"} {
+			got := harness.Do(t, d.conn, "FT.SEARCH", index, "*=>[KNN 2 @v $q AS d]", "PARAMS", 2, "q", c.oneTwo, "RETURN", 1, "d", "DIALECT", 2)
+			if replyLine(got) != want {
+				t.Errorf("%s: got %s, want %s", name, replyLine(got), want)
+			}
+		}
+	}
+}

@@ -98,8 +98,8 @@ func defaults() (*Config, error) {
 		ProtectedMode: true, DebugCommand: "no", Supervised: "no",
 		Dir: dir, DBFilename: "dump.rdb", AppendFilename: "appendonly.aof", AppendDirname: "appendonlydir",
 		AOFLoadTruncated: true, RDBChecksum: true, Databases: slot.Single, MaxBulkBytes: katakv.MaxValueBytes,
-		// The cluster stores this, so each start must reset what an earlier configuration or CONFIG SET has left.
-		Parameters: []Parameter{{"notify-keyspace-events", ""}},
+		// The cluster stores these, so each start must reset what an earlier configuration or CONFIG SET has left.
+		Parameters: []Parameter{{"notify-keyspace-events", ""}, {"search-default-dialect", "1"}},
 		Syslog:     Syslog{Ident: "redis", Facility: "local0"},
 		given:      map[string]bool{},
 	}, err

@@ -164,8 +164,11 @@ func (w hitWriter) value(name string, value []byte) {
 func (w hitWriter) vector(path string, blob []byte) []byte {
 	for i := range w.index.Fields {
 		f := &w.index.Fields[i]
-		if f.Type != schema.Vector || f.Path != path || len(blob) != f.Vector.Bytes() {
+		if f.Type != schema.Vector || f.Path != path || len(blob) != f.Vector.DeclaredBytes() {
 			continue
+		}
+		if f.Vector.Narrow != 0 {
+			blob = f.Vector.AppendWidened(nil, blob)
 		}
 		var numbers any = make([]float32, f.Vector.Dim)
 		if f.Vector.Type == vector.Float64 {

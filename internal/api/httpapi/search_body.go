@@ -3,10 +3,8 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -145,13 +143,9 @@ func encodeVector(numbers []float64, spec vector.Spec) (blob []byte, err error) 
 		return nil, syntax.Invalidf("the vector has length %d, but the field needs %d", len(numbers), spec.Dim)
 	}
 	for _, n := range numbers {
-		switch {
-		case spec.Type == vector.Float64:
-			blob = binary.LittleEndian.AppendUint64(blob, math.Float64bits(n))
-		case math.IsInf(float64(float32(n)), 0):
-			return nil, syntax.Invalidf("the vector component %g is out of range for FLOAT32", n)
-		default:
-			blob = binary.LittleEndian.AppendUint32(blob, math.Float32bits(float32(n)))
+		var fits bool
+		if blob, fits = spec.Declared().Encode(blob, n); !fits {
+			return nil, syntax.Invalidf("the vector component %g is out of range for %v", n, spec.Declared())
 		}
 	}
 	return blob, nil

@@ -86,6 +86,9 @@ func (r *request) executeTransaction(options execOptions) {
 	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
 		options.refusal = router.ErrNoCluster
 	}
+	if options.once != nil && slices.ContainsFunc(r.transaction.commands, createsIndex) {
+		options.refusal = errCreateWithRequestID
+	}
 	if options.refusal != nil {
 		r.abortExec(options.refusal)
 		return

@@ -16,6 +16,8 @@ var (
 	errDefinitionInMulti = katakv.Errorf(katakv.CodeUnsupported,
 		"indexes and aliases cannot change inside a transaction, except by FT.CREATE: "+
 			"send the command outside MULTI")
+	errCreateWithRequestID = katakv.Errorf(katakv.CodeUnsupported,
+		"a request id does not cover FT.CREATE: send it outside MULTI, or use EXEC without KATA ONCE")
 	errLargeSearches = katakv.Errorf(katakv.CodeTooLarge,
 		"the search results of this transaction exceed %d MiB: pipeline without MULTI", search.MaxReplyBytes>>20)
 )
@@ -72,6 +74,8 @@ func (r *request) writeSearch(reply *command.Reply) {
 		r.writeSearch(&reply.Array[i])
 	}
 }
+
+func createsIndex(q queuedCommand) bool { return q.spec.Name == "ft.create" }
 
 // checkQueuedSearch is checkQueued for an FT.* command.
 func (r *request) checkQueuedSearch() *katakv.Error {

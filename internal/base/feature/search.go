@@ -11,3 +11,6 @@ const TextRules = Level13
 
 // SearchDialect adds the default dialect of search queries to the cluster map.
 const SearchDialect = Level13
+
+// NarrowVectors lets a search index have vectors of 8-bit and 16-bit components.
+const NarrowVectors = Level13

@@ -111,6 +111,11 @@ func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*
 	return snapshot.NewInstaller(e, c.Shard, c.To, slots)
 }
 
+// Index returns the log index of the snapshot, once a chunk has been added.
+func (in *Incoming) Index() katakv.Index {
+	return katakv.Index(in.first.Message.GetSnapshot().GetMetadata().GetIndex())
+}
+
 // Abort deletes what was collected.
 func (in *Incoming) Abort() {
 	if in.staged != nil {

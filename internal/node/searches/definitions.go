@@ -47,13 +47,24 @@ func (s *Service) Create(ctx context.Context, ix *schema.Index) *katakv.Error {
 	case existing != nil:
 		return definitions.ErrExists
 	}
-	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Create(ix) })
+	return s.store(ctx, ix, func(e *definitions.Edit) *katakv.Error { return e.Create(ix) })
 }
 
 // Alter replaces a definition from Lookup. Like Drop and SetAlias, it returns [definitions.ErrChanged] if that is
 // outdated.
 func (s *Service) Alter(ctx context.Context, old, next *schema.Index) *katakv.Error {
-	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
+	return s.store(ctx, next, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
+}
+
+// store makes a change that writes a definition, if all nodes can read that.
+func (s *Service) store(
+	ctx context.Context, ix *schema.Index, change func(*definitions.Edit) *katakv.Error,
+) *katakv.Error {
+	level := s.cfg.Topology().Map.FeatureLevel
+	if needed, option := ix.FeatureLevel(); level < needed {
+		return command.FeatureLevelError(option, needed, level)
+	}
+	return s.update(ctx, change)
 }
 
 // Drop removes an index and its aliases. The documents stay.

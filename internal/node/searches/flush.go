@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/definitions"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // flushesKey is a sorted set of the flushes with a request id that have dropped their indexes, by time. It takes the
@@ -36,13 +37,11 @@ func (s *Service) DropAll(ctx context.Context, database uint8, all bool, once *c
 	}
 	now, flush := clock.Wall(), fmt.Appendf(nil, "%d %t %s", database, all, once.ID)
 	retention := cmp.Or(s.cfg.Topology().Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
-	if err := ask("zremrangebyscore", []byte("-inf"), score(now.Add(-retention))).Err; err != nil {
-		return errIndexesRemain(err)
-	}
-	switch finished := ask("zrank", flush); {
-	case finished.Err != nil:
+	forgotten, finished := now.Add(-retention), ask("zscore", flush)
+	if finished.Err != nil {
 		return errIndexesRemain(finished.Err)
-	case finished.Kind == command.ReplyInt:
+	}
+	if at, found := syntax.ParseDouble(finished.Bulk); found && int64(at) > forgotten.UnixMilli() {
 		return nil
 	}
 	if err := s.dropAll(ctx, database, all); err != nil {
@@ -51,6 +50,7 @@ func (s *Service) DropAll(ctx context.Context, database uint8, all bool, once *c
 	if err := ask("zadd", score(now), flush).Err; err != nil {
 		return errIndexesRemain(err)
 	}
+	ask("zremrangebyscore", []byte("-inf"), score(forgotten)) // or the next flush does
 	return nil
 }
 

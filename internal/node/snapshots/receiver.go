@@ -154,8 +154,14 @@ func (r *Receiver) fill(in *incoming, staged *machine.Incoming) error {
 			staged.Abort()
 			return err
 		}
-		if err := staged.Add(r.host.Topology(), r.host.Engine(), c); err != nil || c.Final {
+		if err := staged.Add(r.host.Topology(), r.host.Engine(), c); err != nil {
 			return err
+		}
+		if c.Sequence == 0 {
+			r.host.ExpectSnapshot(c.Shard, staged.Index())
+		}
+		if c.Final {
+			return nil
 		}
 		r.answer(in.key, &wire.SnapshotAck{Sequence: staged.Next})
 	}

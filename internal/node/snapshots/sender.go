@@ -35,6 +35,8 @@ type Host interface {
 	Topology() *router.Topology
 	Send(to katakv.NodeID, m wire.Message) bool
 	Engine() engine.Engine
+	// ExpectSnapshot is called when the state of a shard at an index begins to arrive.
+	ExpectSnapshot(katakv.ShardID, katakv.Index)
 }
 
 // Sender sends snapshots to followers, each in its own goroutine.

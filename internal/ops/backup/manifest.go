@@ -25,7 +25,7 @@ const (
 	// Format is the version of manifest, frames and records. It must rise with every change that older programs would
 	// misunderstand, but not for new fields that they may ignore.
 	Format = 5
-	// formatBeforeTextRules is the Format of what holds no search index with Unicode's text rules.
+	// formatBeforeTextRules is the Format of what holds no search index with Unicode's text rules or narrow vectors.
 	formatBeforeTextRules = 4
 	// formatBeforeStaleMembers is the Format of what holds no sorted set with stale members, whose head releases below
 	// feature level 12 would misread, no JSON document and no search index.

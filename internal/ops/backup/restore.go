@@ -172,7 +172,7 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
 	}
 	if m.Format > formatBeforeTextRules && cluster.FeatureLevel < feature.TextRules {
-		const what = "a backup with search indexes that have TEXT_RULES 2"
+		const what = "a backup with search indexes that have TEXT_RULES 2 or vectors of 8 or 16 bits"
 		return errors.New(command.FeatureLevelError(what, feature.TextRules, cluster.FeatureLevel).Message)
 	}
 	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.Level12 {

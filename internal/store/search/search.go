@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/highlight"
 	"github.com/katakv/katakv/internal/store/search/match"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/schema"
@@ -24,6 +26,7 @@ type search struct {
 	// columns are the fields of each document in the reply. With wholeHash, all fields of the hash follow.
 	columns   []column
 	wholeHash bool
+	highlight *highlighting
 
 	window   window
 	maxDepth int // enough even if one shard has all hits
@@ -59,6 +62,9 @@ func parseSearch(r *Request) (task, error) {
 			}
 		case "RETURN":
 			s.parseReturn(p)
+		case "HIGHLIGHT", "SUMMARIZE":
+			s.highlight = cmp.Or(s.highlight, &highlighting{Request: r, byField: map[int]highlight.Format{}})
+			s.highlight.parse(p)
 		case "SORTBY":
 			if r.match.SortBy != nil {
 				p.fail("FT.SEARCH sorts by one field; use FT.AGGREGATE for several")
@@ -81,6 +87,9 @@ func parseSearch(r *Request) (task, error) {
 	}
 	if err := p.finish(); err != nil {
 		return nil, err
+	}
+	if s.highlight != nil && r.index.On == schema.JSON && p.query.Dialect >= 3 { // values are JSON arrays then
+		return nil, unsupported("HIGHLIGHT or SUMMARIZE of JSON documents in dialects 3 and 4")
 	}
 	if err := s.resolveSort(strings.TrimPrefix(sortName, "@")); err != nil {
 		return nil, err
@@ -175,6 +184,9 @@ func (s *search) valueOf(c *column, h *match.Hit, content schema.Content) (value
 func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) error {
 	for _, c := range s.columns {
 		value, found, err := s.valueOf(&c, h, content)
+		if found && c.loader != nil && err == nil {
+			value, err = s.highlight.apply(c.source, value, content)
+		}
 		if err != nil {
 			return err
 		}
@@ -188,8 +200,12 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 	}
 	for i := 0; s.wholeHash && i < len(content.Pairs); i += 2 {
 		if !slices.ContainsFunc(s.columns, func(c column) bool { return bytes.Equal(c.name, content.Pairs[i]) }) {
+			value, err := s.highlight.apply(string(content.Pairs[i]), content.Pairs[i+1], content)
+			if err != nil {
+				return err
+			}
 			e.bytes(content.Pairs[i])
-			e.bytes(content.Pairs[i+1])
+			e.bytes(value)
 		}
 	}
 	return nil

@@ -122,6 +122,9 @@ func (n *Node) receiveChunk(from katakv.NodeID, chunk *wire.SnapshotChunk) {
 		n.expireStaged(key, in)
 	}
 	err := in.Add(n.router.Topology(), n.disk.engine, chunk)
+	if err == nil && chunk.Sequence == 0 && n.search != nil {
+		n.search.indexer.ExpectSnapshot(chunk.Shard, in.Index())
+	}
 	if err == nil && !chunk.Final {
 		return
 	}

@@ -100,6 +100,7 @@ var Packages = map[string]Rule{
 	"internal/store/search":                    {Pure: true},
 	"internal/store/search/aggregate":          {Pure: true},
 	"internal/store/search/expression":         {Pure: true},
+	"internal/store/search/highlight":          {Pure: true},
 	"internal/store/search/match":              {Pure: true},
 	"internal/store/search/query":              {Pure: true},
 	"internal/store/search/schema":             {Pure: true},

@@ -50,21 +50,35 @@ func FeatureLevel(all []Exported) katakv.FeatureLevel {
 	level := feature.Level12
 	for _, x := range all {
 		if ix, err := schema.Parse(x.Args); err == nil { // Import reports the others
-			level = max(level, ix.FeatureLevel())
+			needed, _ := ix.FeatureLevel()
+			level = max(level, needed)
 		}
 	}
 	return level
 }
 
-// unicodeRules is how [encode] writes the text rules that need a later feature level.
-var unicodeRules = command.AppendBytes(command.AppendBytes(nil, []byte("TEXT_RULES")), []byte("2"))
+// laterOptions are the options for which [schema.Index.FeatureLevel] is above that of the first search release.
+var laterOptions = []struct {
+	name, value string
+	level       katakv.FeatureLevel
+}{
+	{"TEXT_RULES", "2", feature.TextRules},
+	{"TYPE", "FLOAT16", feature.NarrowVectors},
+	{"TYPE", "BFLOAT16", feature.NarrowVectors},
+	{"TYPE", "INT8", feature.NarrowVectors},
+	{"TYPE", "UINT8", feature.NarrowVectors},
+}
 
-// PatchLevel returns the level that a standby needs for an encoded key patch of the definitions.
+// PatchLevel returns the level that a standby needs for an encoded key patch of the definitions. Those lie in the
+// hash's head or in its parts, so it searches the bytes. A list of stop words can only make the result too high.
 func PatchLevel(patch []byte) katakv.FeatureLevel {
-	if bytes.Contains(patch, unicodeRules) {
-		return feature.TextRules
+	level := feature.Level12
+	for _, o := range laterOptions {
+		if bytes.Contains(patch, command.AppendBytes(command.AppendBytes(nil, []byte(o.name)), []byte(o.value))) {
+			level = max(level, o.level)
+		}
 	}
-	return feature.Level12
+	return level
 }
 
 // Import adds indexes and their aliases, and replaces those of the same names.

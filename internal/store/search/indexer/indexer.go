@@ -100,6 +100,7 @@ type replica struct {
 	holder *replica
 	// reported is the index of the last commit, and durable the lowest position in the manifest.
 	reported, durable katakv.Index
+	expected          katakv.Index // of a snapshot, until all partitions have reached it
 	backlog           int
 	rebuilding        int  // number of partitions
 	empty             bool // waits for its first snapshot
@@ -370,12 +371,36 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, r := range x.replicas {
-		if r.rebuilding > 0 {
+		if r.rebuilding > 0 || r.behindSnapshotLocked() {
 			shards = append(shards, r.shard)
 		}
 	}
 	slices.Sort(shards)
 	return shards
+}
+
+// ExpectSnapshot must be called when a snapshot at an index begins to arrive. The shard counts as [Indexer.Reindexing]
+// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the notes is found too
+// late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
+func (x *Indexer) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.replicas[shard]; r != nil {
+		r.expected = index
+	}
+}
+
+func (r *replica) behindSnapshotLocked() bool {
+	if r.expected == 0 {
+		return false
+	}
+	for _, p := range r.partitions {
+		if p.currentLocked().position.Index < r.expected {
+			return true
+		}
+	}
+	r.expected = 0
+	return false
 }
 
 // Counts are events since the start, each of one index in one replica.

@@ -90,6 +90,24 @@ func TestIndexIsCopiedWhileWritesContinue(t *testing.T) {
 	wantSameDocuments(t, source, target, ix, indexer.Counts{})
 }
 
+func TestReplicaIsNotReadyOnceASnapshotBeginsToArrive(t *testing.T) {
+	source, target, ix := newLaggingReplica(t, 1)
+	applied := target.shards[1].Meta().Applied
+	if target.ExpectSnapshot(1, applied); target.Reindexing() == nil {
+		t.Error("the replica is ready before it has found the gap")
+	}
+	wantSameDocuments(t, source, target, ix, indexer.Counts{Copies: 1})
+
+	target.ExpectSnapshot(1, applied+2) // it is lost, and the entries arrive instead
+	for range 2 {
+		if target.Reindexing() == nil {
+			t.Error("the replica is ready before it has the entries")
+		}
+		target.do(1, "SET unindexed 1")
+	}
+	wantSameDocuments(t, source, target, ix, indexer.Counts{Copies: 1})
+}
+
 func TestCopyWaitsForTheEntriesThatItIncludes(t *testing.T) {
 	source, target, ix := newLaggingReplica(t, 1)
 	source.fill(copiedDocuments, copiedDocuments+5)

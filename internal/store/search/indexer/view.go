@@ -125,7 +125,9 @@ func (x *Indexer) guard(p *partition, f func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			// The file that has faulted may have left the partition since.
-			if _, fault := cause.(interface{ Addr() uintptr }); !fault && x.intact(p) {
+			if _, fault := cause.(interface{ Addr() uintptr }); fault {
+				cause = "its file is truncated or unreadable"
+			} else if x.intact(p) {
 				panic(cause)
 			}
 			err = fmt.Errorf("%w: %v", segment.ErrDamaged, cause)

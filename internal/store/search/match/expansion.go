@@ -86,6 +86,15 @@ func (s *search) similarTerms(d *segment.Dictionary, word string, distance int) 
 	}
 }
 
+// SimilarTo returns a test for the terms within a Levenshtein distance of a word. It is for one goroutine.
+func SimilarTo(word string, distance int) func(term []byte) bool {
+	m := newEditMatrix(word, distance)
+	return func(term []byte) bool {
+		similar, _ := m.compare(term)
+		return similar
+	}
+}
+
 // editMatrix is the diagonal band of a Levenshtein matrix; cells outside it exceed the distance. Cell j of row i is the
 // distance between the first i characters of path and the first i+j-distance characters of word.
 type editMatrix struct {

@@ -50,8 +50,8 @@ func (p *parser) textOperand() Node {
 	switch term = p.rules.Lower(term); {
 	case isGlob:
 		return &Pattern{p.scope.fields, Glob(term)}
-	case term == "":
-		return p.phrase("")
+	case term == "" || p.rules.HasSeparator(term): // only a parameter can have one, and no indexed word does
+		return p.phrase(term)
 	case next == atWord && p.isStopword(term):
 		return nil
 	}

@@ -63,9 +63,11 @@ func (p *parser) vector(name fieldName) (field int, blob []byte) {
 		p.options.BindVector(parameter, spec)
 	}
 	blob = p.lookUp(parameter)
-	if want := spec.Bytes(); len(blob) != want {
+	if want := spec.DeclaredBytes(); len(blob) != want {
 		p.invalid("Error parsing vector similarity query: query vector blob size (%d) does not match index's "+
 			"expected size (%d).", len(blob), want)
+	} else if spec.Narrow != 0 {
+		blob = spec.AppendWidened(nil, blob)
 	}
 	return field, blob
 }

@@ -35,7 +35,7 @@ type Analyzer struct {
 // NewAnalyzer returns an analyzer for an index.
 func NewAnalyzer(ix *Index) *Analyzer {
 	a := &Analyzer{
-		index: ix, tokenizer: ix.tokenizer(), byPath: map[string][]int{},
+		index: ix, tokenizer: ix.NewTokenizer(), byPath: map[string][]int{},
 		document: Document{Values: make([]Value, len(ix.Fields))}, inHash: make([][]byte, len(ix.Fields)),
 	}
 	for i := range ix.Fields {
@@ -44,7 +44,8 @@ func NewAnalyzer(ix *Index) *Analyzer {
 	return a
 }
 
-func (ix *Index) tokenizer() text.Tokenizer {
+// NewTokenizer returns a tokenizer for the texts of the index. The caller sets its language.
+func (ix *Index) NewTokenizer() text.Tokenizer {
 	return text.Tokenizer{Rules: ix.TextRules, Stopwords: ix.Stopwords}
 }
 
@@ -86,7 +87,7 @@ func (a *Analyzer) reset(key []byte) {
 	values := a.document.Values
 	if a.size > maxRetainedBytes {
 		clear(values)
-		a.arena, a.tokenizer = nil, a.index.tokenizer()
+		a.arena, a.tokenizer = nil, a.index.NewTokenizer()
 	}
 	for i := range values {
 		v := &values[i]
@@ -98,24 +99,40 @@ func (a *Analyzer) reset(key []byte) {
 	a.size, a.arena = 0, a.arena[:0]
 }
 
+// firstValue returns a field of a hash, or else the first match of a path in json.
+func (c Content) firstValue(name string, path *jsonpath.Path, json *document.Document) (found []byte) {
+	if json == nil {
+		found, _ = c.Field(name)
+	} else if matches := path.Select(json); len(matches) > 0 {
+		found = display(matches[0].Text())
+	}
+	return found
+}
+
+// LanguageOf returns the language of a document.
+func (ix *Index) LanguageOf(c Content) text.Language {
+	if ix.On == JSON && ix.LanguageField != "" {
+		return ix.languageOf(c, c.document())
+	}
+	return ix.languageOf(c, nil)
+}
+
+func (ix *Index) languageOf(c Content, json *document.Document) text.Language {
+	if ix.LanguageField != "" {
+		name := c.firstValue(ix.LanguageField, ix.languagePath, json)
+		if language, err := text.ParseLanguage(string(name)); err == nil {
+			return language
+		}
+	}
+	return ix.Language
+}
+
 // applyOverrides reads LANGUAGE_FIELD and SCORE_FIELD. As in Redis, an invalid value leaves the default.
 func (a *Analyzer) applyOverrides(c Content, json *document.Document) {
-	first := func(name string, path *jsonpath.Path) (found []byte) {
-		if json == nil {
-			found, _ = c.Field(name)
-		} else if matches := path.Select(json); len(matches) > 0 {
-			found = display(matches[0].Text())
-		}
-		return found
-	}
 	ix := a.index
-	if ix.LanguageField != "" {
-		if language, err := text.ParseLanguage(string(first(ix.LanguageField, ix.languagePath))); err == nil {
-			a.tokenizer.Language = language
-		}
-	}
+	a.tokenizer.Language = ix.languageOf(c, json)
 	if ix.ScoreField != "" {
-		score, ok := syntax.ParseDouble(first(ix.ScoreField, ix.scorePath))
+		score, ok := syntax.ParseDouble(c.firstValue(ix.ScoreField, ix.scorePath, json))
 		if ok && math.Abs(score) <= math.MaxFloat32 {
 			a.document.Score = float32(score)
 		}
@@ -128,8 +145,12 @@ func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 	key := SortKey{Valid: true, Text: raw}
 	switch {
 	case f.Type == Vector:
-		if len(raw) != f.Vector.Bytes() {
-			return failuref("Could not add vector with blob size %d (expected size %d)", len(raw), f.Vector.Bytes())
+		if want := f.Vector.DeclaredBytes(); len(raw) != want {
+			return failuref("Could not add vector with blob size %d (expected size %d)", len(raw), want)
+		}
+		if start := len(a.arena); f.Vector.Narrow != 0 {
+			a.arena = f.Vector.AppendWidened(a.arena, raw)
+			raw = slices.Clip(a.arena[start:])
 		}
 		v.Vectors = append(v.Vectors, raw)
 		return nil

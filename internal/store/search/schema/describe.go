@@ -39,7 +39,7 @@ func (ix *Index) words() []string {
 		case Tag:
 			w = appendOptions(w, "SEPARATOR", f.Separator)
 		case Vector:
-			list := []string{"TYPE", s.Type.String(), "DIM", strconv.Itoa(s.Dim), "DISTANCE_METRIC", s.Metric.String()}
+			list := []string{"TYPE", s.Declared().String(), "DIM", strconv.Itoa(s.Dim), "DISTANCE_METRIC", s.Metric.String()}
 			if s.Algorithm == vector.HNSW {
 				list = append(list, "M", strconv.Itoa(s.M), "EF_CONSTRUCTION", strconv.Itoa(s.EFConstruction),
 					"EF_RUNTIME", strconv.Itoa(s.EFRuntime), "EPSILON", formatFloat(s.Epsilon))
@@ -116,7 +116,7 @@ func (f *Field) info() []command.Reply {
 	case Tag:
 		return append(pairs, bulks("SEPARATOR", f.Separator)...)
 	case Vector:
-		pairs = slices.Concat(pairs, bulks("algorithm", s.Algorithm.String(), "data_type", s.Type.String()),
+		pairs = slices.Concat(pairs, bulks("algorithm", s.Algorithm.String(), "data_type", s.Declared().String()),
 			integer("dim", s.Dim), bulks("distance_metric", s.Metric.String()))
 		if s.Algorithm != vector.HNSW {
 			break

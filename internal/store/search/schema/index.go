@@ -110,12 +110,17 @@ func (ix *Index) Extends(earlier *Index) bool {
 	return ix.Database == earlier.Database && len(words) >= len(before) && slices.Equal(words[:len(before)], before)
 }
 
-// FeatureLevel returns the level that a cluster needs to read the definition.
-func (ix *Index) FeatureLevel() katakv.FeatureLevel {
-	if ix.TextRules >= text.UnicodeRules {
-		return feature.TextRules
+// FeatureLevel returns the level that a cluster needs to read the definition, and the option that needs it.
+func (ix *Index) FeatureLevel() (level katakv.FeatureLevel, option string) {
+	for i := range ix.Fields {
+		if narrow := ix.Fields[i].Vector.Narrow; narrow != 0 {
+			return feature.NarrowVectors, "TYPE " + narrow.String()
+		}
 	}
-	return feature.Level12
+	if ix.TextRules >= text.UnicodeRules {
+		return feature.TextRules, "TEXT_RULES 2"
+	}
+	return feature.Level12, "search"
 }
 
 // Covers reports whether a key, as clients name it, has one of the prefixes.

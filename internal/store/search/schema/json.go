@@ -51,23 +51,21 @@ func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
 	if length := min(bytes.Count(list, comma)+1, len(list)); length != f.Vector.Dim {
 		return failuref("Invalid vector length. Expected %d, got %d", f.Vector.Dim, length)
 	}
-	start := len(a.arena)
+	start, declared := len(a.arena), f.Vector.Declared()
 	for i := range f.Vector.Dim {
 		var element []byte
 		element, list, _ = bytes.Cut(list, comma)
-		if f.Vector.Type == vector.Float32 {
+		if declared == vector.Float32 {
 			if number, ok := quickFloat32(element); ok {
 				a.arena = binary.LittleEndian.AppendUint32(a.arena, math.Float32bits(number))
 				continue
 			}
 		}
-		switch number, err := strconv.ParseFloat(string(element), 64); {
-		case err != nil:
+		number, err := strconv.ParseFloat(string(element), 64)
+		var fits bool
+		// A FLOAT32 that is too large becomes infinite, as in existing indexes.
+		if a.arena, fits = declared.Encode(a.arena, number); err != nil || !fits && f.Vector.Narrow != 0 {
 			return failuref("Invalid vector element at index %d", i)
-		case f.Vector.Type == vector.Float32:
-			a.arena = binary.LittleEndian.AppendUint32(a.arena, math.Float32bits(float32(number)))
-		default:
-			a.arena = binary.LittleEndian.AppendUint64(a.arena, math.Float64bits(number))
 		}
 	}
 	return a.add(f, v, slices.Clip(a.arena[start:]))

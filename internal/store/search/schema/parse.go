@@ -8,7 +8,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 	"github.com/katakv/katakv/internal/store/search/expression"
 	"github.com/katakv/katakv/internal/store/search/text"
@@ -25,7 +24,10 @@ const (
 )
 
 var (
-	fieldTypes       = []Type{Text, Tag, Numeric, Geo, Vector}
+	fieldTypes  = []Type{Text, Tag, Numeric, Geo, Vector}
+	vectorTypes = []vector.Type{
+		vector.Float32, vector.Float64, vector.Float16, vector.BFloat16, vector.Int8, vector.Uint8,
+	}
 	phoneticMatchers = []string{"dm:en", "dm:es", "dm:fr", "dm:pt"}
 )
 
@@ -38,11 +40,7 @@ func ParseNew(args [][]byte, level katakv.FeatureLevel) (*Index, error) {
 	if level >= feature.TextRules {
 		return parse(args, text.UnicodeRules)
 	}
-	ix, err := Parse(args)
-	if err == nil && ix.TextRules != text.ASCIIRules {
-		return nil, command.FeatureLevelError("TEXT_RULES 2", feature.TextRules, level)
-	}
-	return ix, err
+	return Parse(args)
 }
 
 func parse(args [][]byte, rules text.Rules) (*Index, error) {
@@ -269,7 +267,9 @@ func parseVector(a *arguments) vector.Spec {
 		missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
 		switch {
 		case name == "TYPE":
-			s.Type = choose(a, "vector TYPE", vector.Float32, vector.Float64)
+			if s.Type, s.Narrow = choose(a, "vector TYPE", vectorTypes...), 0; s.Type > vector.Float64 {
+				s.Type, s.Narrow = vector.Float32, s.Type
+			}
 		case name == "DIM":
 			s.Dim = a.integer(name, 1, vector.MaxDim)
 		case name == "DISTANCE_METRIC":

@@ -80,7 +80,7 @@ func TestParseErrors(t *testing.T) {
 		{"SCHEMA t TAG NOINDEX INDEXMISSING", "both"},
 		{"ON JSON SCHEMA $.[ TAG", "Invalid JSONPath"},
 		{"SCHEMA v VECTOR SVS-VAMANA 0", "SVS-VAMANA is not supported"},
-		{"SCHEMA v VECTOR FLAT 2 TYPE INT8", "INT8 is not supported"},
+		{"SCHEMA v VECTOR FLAT 2 TYPE INT32", "INT32 is not supported"},
 		{"SCHEMA v VECTOR FLAT 2 TYPE FLOAT32", "without specifying DIM"},
 		{"SCHEMA v VECTOR FLAT 2 M 4", "Bad arguments for algorithm FLAT: M"},
 		{wide, "limited to 1024 fields"},

@@ -30,6 +30,16 @@ func SeparatorLength[T string | []byte](r Rules, text T) int {
 	return 0
 }
 
+// HasSeparator reports whether text contains a non-ASCII separator.
+func (r Rules) HasSeparator(text string) bool {
+	for i := range text {
+		if SeparatorLength(r, text[i:]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // WordBytes returns the length of the prefix of text that belongs to a word without any escape.
 func WordBytes[T string | []byte](r Rules, text T) (n int) {
 	for n < len(text) && IsWordByte(text[n]) && (text[n] < utf8.RuneSelf || SeparatorLength(r, text[n:]) == 0) {

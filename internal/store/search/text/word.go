@@ -42,20 +42,32 @@ func Unescape(text string) string {
 // NextWord returns the first word of text, unescaped and in lower case, and the text after it. The word overwrites
 // buffer, and is empty if there is none.
 func (r Rules) NextWord(buffer, text []byte) (word, rest []byte) {
-	word = buffer[:0]
+	word, text = buffer[:0], r.SkipSeparators(text)
 	for len(text) > 0 {
 		switch n := WordBytes(r, text); {
 		case n > 0:
 			word, text = r.AppendLower(word, text[:n]), text[n:]
 		case IsEscape(text):
 			word, text = append(word, text[1]), text[2:]
-		case len(word) == 0 || text[0] == '\\':
-			text = text[max(1, SeparatorLength(r, text)):]
+		case text[0] == '\\':
+			text = text[1:]
 		default:
 			return word, text
 		}
 	}
 	return word, nil
+}
+
+// SkipSeparators returns text from its first word on.
+func (r Rules) SkipSeparators(text []byte) []byte {
+	for len(text) > 0 {
+		n := SeparatorLength(r, text)
+		if n == 0 && (IsWordByte(text[0]) || IsEscape(text)) {
+			break
+		}
+		text = text[max(n, 1):]
+	}
+	return text
 }
 
 // Shorten replaces what exceeds [MaxTermBytes] with a hash, so that a long word or tag still has exact matches.

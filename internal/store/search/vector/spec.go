@@ -19,13 +19,20 @@ type Type uint8
 const (
 	Float32 Type = iota
 	Float64
+	// The narrow types are only declared: see [Spec.Narrow].
+	Float16
+	BFloat16
+	Int8
+	Uint8
 )
 
 // String returns the name in FT.CREATE.
-func (t Type) String() string { return [...]string{"FLOAT32", "FLOAT64"}[t] }
+func (t Type) String() string {
+	return [...]string{"FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"}[t]
+}
 
 // Bytes returns the size of one component.
-func (t Type) Bytes() int { return 4 << t }
+func (t Type) Bytes() int { return [...]int{4, 8, 2, 2, 1, 1}[t] }
 
 // Metric is a distance function.
 type Metric uint8
@@ -60,7 +67,8 @@ const (
 // Spec describes a vector field. Its numbers are positive and within the limits above.
 type Spec struct {
 	Algorithm Algorithm
-	Type      Type
+	Type      Type // as stored: Float32 or Float64
+	Narrow    Type // unless zero, the type in hashes and queries, which is stored as Float32
 	Dim       int
 	Metric    Metric
 
@@ -71,5 +79,5 @@ type Spec struct {
 	Epsilon        float64 // Redis's tolerance for range queries, which are exact here
 }
 
-// Bytes returns the size of one vector.
+// Bytes returns the size of one stored vector.
 func (s Spec) Bytes() int { return s.Dim * s.Type.Bytes() }
