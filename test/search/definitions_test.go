@@ -68,6 +68,9 @@ func TestTextRules(t *testing.T) {
 	d := openDialog(t, harness.Borrow(t).Nodes[0].Plain)
 	d.run(unicodeTexts + unicodeQueries + `
 		FT.SEARCH new river’s NOCONTENT => (1 b)
+		FT.SEARCH new 'trip | …' NOCONTENT => (1 a)
+		FT.SEARCH new '@t:(？) %%ri’ver%% bank。' NOCONTENT DIALECT 2 => (1 b)
+		FT.SEARCH new ？ => (0)
 		FT.SEARCH new $p PARAMS 2 p river’s NOCONTENT DIALECT 2 => (1 b)
 		FT.SEARCH new '“riv*” — trip' NOCONTENT DIALECT 2 => (1 a)
 		FT.SEARCH new '"river’s bank"' NOCONTENT => (1 b)

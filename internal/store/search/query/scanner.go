@@ -68,7 +68,12 @@ func (s *scanner) scan() byte {
 	for ; s.rest != ""; s.rest = s.rest[1:] {
 		switch b := s.rest[0]; {
 		case text.SeparatorLength(s.rules, s.rest) > 0:
-			s.rest = s.rest[text.SeparatorLength(s.rules, s.rest)-1:]
+			// If no operand follows, the separators stand for one, like a stop word: "a | …" is valid in Redis.
+			n := s.separatorsLength(s.rest)
+			if n == len(s.rest) || strings.IndexByte(text.Space+"|)%", s.rest[n]) >= 0 {
+				return atWord
+			}
+			s.rest = s.rest[n-1:]
 		case startsWord(s.rest), b == '-' && s.termLength(s.rest) > 0:
 			return atWord
 		case strings.IndexByte(`"|(){}[]:;-~*%`, b) >= 0, (b == '@' || b == '$') && startsWord(s.rest[1:]):
@@ -175,6 +180,9 @@ func lengthUntil(s, stops string) int {
 // termLength measures a word or a number. As in Redis, the sign and the fraction of a number belong to the term.
 func (s *scanner) termLength(source string) int {
 	const digits = "0123456789"
+	if n := s.separatorsLength(source); n > 0 {
+		return n
+	}
 	unsigned := strings.TrimPrefix(source, "-")
 	rest := strings.TrimLeft(unsigned, digits)
 	if len(rest) == len(unsigned) {
@@ -187,6 +195,14 @@ func (s *scanner) termLength(source string) int {
 		return s.textWordLength(source)
 	}
 	return len(source) - len(rest)
+}
+
+// separatorsLength measures a run of non-ASCII separators.
+func (s *scanner) separatorsLength(source string) (n int) {
+	for more := text.SeparatorLength(s.rules, source); more > 0; more = text.SeparatorLength(s.rules, source[n:]) {
+		n += more
+	}
+	return n
 }
 
 // textWordLength is like wordLength, but also ends at non-ASCII separators, which names may contain.

@@ -50,22 +50,27 @@ func (p *parser) textOperand() Node {
 	switch term = p.rules.Lower(term); {
 	case isGlob:
 		return &Pattern{p.scope.fields, Glob(term)}
+	case next == atWord && p.isIgnored(term):
+		return nil
 	case term == "" || p.rules.HasSeparator(term): // only a parameter can have one, and no indexed word does
 		return p.phrase(term)
-	case next == atWord && p.isStopword(term):
-		return nil
 	}
 	// In dialect 1, a run of plain words is one operand.
 	var run Node = &word{p.scope, term}
 	for p.legacy && p.peek() == atWord {
 		ahead := p.scanner
-		if term = p.rules.Lower(ahead.word(p.termLength(p.rest))); ahead.cut("*") || p.isStopword(term) {
+		if term = p.rules.Lower(ahead.word(p.termLength(p.rest))); ahead.cut("*") || p.isIgnored(term) {
 			break
 		}
 		p.scanner, run = ahead, and(run, &word{p.scope, term})
 		p.addClause()
 	}
 	return run
+}
+
+// isIgnored reports whether a plain term is a stop word, or consists of separators.
+func (p *parser) isIgnored(term string) bool {
+	return p.isStopword(term) || p.separatorsLength(term) > 0
 }
 
 func (p *parser) isStopword(word string) bool {
@@ -114,8 +119,11 @@ func (p *parser) fuzzy() Node {
 	for n.Distance < maxFuzzyDistance && p.accept('%') {
 		n.Distance++
 	}
-	p.peek()
-	n.Term = p.rules.Lower(p.term())
+	if p.peek() == atWord { // separators within it count as edits
+		n.Term = p.rules.Lower(p.word(max(p.termLength(p.rest), wordLength(p.rest))))
+	} else {
+		n.Term = p.rules.Lower(p.term())
+	}
 	p.limit(len(n.Term), MaxFuzzyBytes, "bytes in a fuzzy term")
 	for range n.Distance {
 		p.expect('%')
