@@ -39,7 +39,9 @@ func (ix *Index) words() []string {
 		case Tag:
 			w = appendOptions(w, "SEPARATOR", f.Separator)
 		case Vector:
-			list := []string{"TYPE", s.Declared().String(), "DIM", strconv.Itoa(s.Dim), "DISTANCE_METRIC", s.Metric.String()}
+			list := []string{
+				"TYPE", s.Declared().String(), "DIM", strconv.Itoa(s.Dim), "DISTANCE_METRIC", s.Metric.String(),
+			}
 			if s.Algorithm == vector.HNSW {
 				list = append(list, "M", strconv.Itoa(s.M), "EF_CONSTRUCTION", strconv.Itoa(s.EFConstruction),
 					"EF_RUNTIME", strconv.Itoa(s.EFRuntime), "EPSILON", formatFloat(s.Epsilon))
