@@ -16,7 +16,7 @@ var skippedSearchSpecs = map[string][]string{
 	"SKIPINITIALSCAN is not supported":                                 {"SkipInitialScan"},
 	"PAYLOAD is not supported":                                         {"SearchBuilder with advanced options"},
 	"the last scorer that it tries, HAMMING, needs payloads":           {"should FTSearch WithScores"},
-	"SORTBY a VECTOR field is not supported":                           {"VECTOR with dialect 1"},
+	"SORTBY a VECTOR field is not supported":                           {"VECTOR with dialect 1", "int8 and uint8"},
 	"a distance of NaN is reported as infinite":                        {"special float scores"},
 	"FT.INFO has placeholders for the statistics of Redis's internals": {"parse FTInfo response with vector fields"},
 	"the module's settings are absent or fixed": {
