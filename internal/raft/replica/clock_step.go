@@ -63,6 +63,11 @@ func (c *clockState) step(index katakv.Index) layout.ClockStep {
 		if undoable > 0 {
 			next.From = c.last.From
 		}
+		// The leap undoes a step back. The small rest is time that has passed unnoticed: a new leader applies the last
+		// entry of its predecessor late.
+		if undoable > 0 && !isStep(distance-undoable) {
+			next.Shift = min(distance, undoable)
+		}
 	case undoable > 0 && distance >= latest-tolerance: // a shorter gap is more likely downtime
 		next.From, next.Shift = c.last.From, min(distance, undoable)
 	case undoable > 0 || c.last.Pending: // the last step is still needed
