@@ -2,8 +2,9 @@ package kv
 
 import (
 	"bytes"
-	"hash/crc32"
 	"slices"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/command/txn"
@@ -37,9 +38,7 @@ type recentWrite struct {
 }
 
 // writeHash returns 64 bits, so that other keys practically never abort a transaction.
-func writeHash(key []byte) uint64 {
-	return uint64(crc32.Checksum(key, layout.Castagnoli))<<32 | uint64(crc32.ChecksumIEEE(key))
-}
+func writeHash(key []byte) uint64 { return xxh3.Hash(key) }
 
 // add records that the entry at index has written or deleted a record. clock is the shard's.
 func (w *recentWrites) add(index katakv.Index, clock int64, key []byte) {

@@ -336,7 +336,7 @@ var Owners = []Owner{
 	{"github.com/zeebo/xxh3", []string{
 		"internal/store/command/txn", "internal/store/datatype/str", "internal/store/datatype/stream",
 		"internal/store/kv/workspace", "internal/store/datatype/json/document", "internal/store/datatype/json/value",
-		"internal/store/search/segment", "internal/store/search/schema",
+		"internal/store/search/segment", "internal/store/search/schema", "internal/store/kv",
 	}},
 
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
