@@ -170,6 +170,12 @@ func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJ
 	return nil
 }
 
+// addProgressFlag adds --state for the file in which a command saves its progress, and its synonym --resume.
+func addProgressFlag(flags *pflag.FlagSet, path *string, usage string) {
+	flags.StringVar(path, "state", "", usage)
+	flags.StringVar(path, "resume", "", "same as --state")
+}
+
 // addQuietFlag adds --quiet.
 func addQuietFlag(flags *pflag.FlagSet, quiet *bool) {
 	flags.BoolVar(quiet, "quiet", false, "do not show progress")

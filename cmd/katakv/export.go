@@ -59,8 +59,7 @@ Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
 	flags.BoolVar(&f.overwrite, "overwrite", false,
 		"allow a non-empty target and delete its extra keys, or replace FILE")
 	flags.StringVar(&f.rate, "rate", defaultImportRate, "maximum bytes per second to read")
-	flags.StringVar(&f.statePath, "state", "",
-		"with --follow: progress file (default katakv-export-HOST-PORT.state)")
+	addProgressFlag(flags, &f.statePath, "with --follow: progress file (default katakv-export-HOST-PORT.state)")
 	flags.BoolVar(&f.restart, "restart", false, "with --follow: ignore saved progress and start over")
 	f.register(cmd)
 	return cmd

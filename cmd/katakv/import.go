@@ -75,14 +75,14 @@ writable again.`,
 	flags.BoolVar(&f.events, "events", false,
 		"replicate by keyspace notifications, for sources without PSYNC")
 	flags.IntVar(&f.database, "database", remote.AllDatabases,
-		"target for the database in the URL (default: the same number)")
+		"target for the database in the URL; -1 for the same number")
 	flags.BoolVar(&f.overwrite, "overwrite", false,
 		"allow non-empty target databases and delete their extra keys")
 	flags.BoolVar(&f.aofBase, "aof-base", false,
 		"import the base RDB file of an AOF, although it lacks later writes")
 	flags.StringVar(&f.rate, "rate", defaultImportRate,
 		"maximum bytes per second to copy from each server, excluding live changes")
-	flags.StringVar(&f.statePath, "state", "", "progress file (default katakv-import-HOST-PORT.state)")
+	addProgressFlag(flags, &f.statePath, "progress file (default katakv-import-HOST-PORT.state)")
 	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
 	f.register(cmd)
 	return cmd

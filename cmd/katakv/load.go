@@ -48,7 +48,7 @@ Listings omit the elements of collections and streams, so such records fail the 
 
 Failed writes are retried through the next address. An interrupted load resumes after the last
 acknowledged line, using a progress file that is deleted on success. To resume from standard input,
-pass --resume and repeat the whole input.
+pass --state and repeat the whole input.
 
 --verify compares every record through every address and writes nothing. The exit code is 1 if a
 record differs.`,
@@ -82,7 +82,7 @@ record differs.`,
 	flags.IntVar(&f.config.Connections, "connections", load.DefaultConnections, "number of concurrent connections")
 	flags.IntVar(&f.config.Pipeline, "pipeline", load.DefaultPipeline, "records in flight per connection")
 	flags.BoolVar(&f.config.SkipBad, "skip-bad", false, "report and skip invalid records")
-	flags.StringVar(&f.statePath, "resume", "", "progress file (default FILE.load-state)")
+	addProgressFlag(flags, &f.statePath, "progress file (default FILE.load-state)")
 	flags.BoolVar(&f.restart, "restart", false, "ignore saved progress and start over")
 	flags.BoolVar(&f.verify, "verify", false, "compare the records with the cluster instead of writing them")
 	flags.DurationVar(&f.config.Timeout, "timeout", 10*time.Second, "request timeout")
@@ -96,7 +96,7 @@ record differs.`,
 
 func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if f.verify && (f.statePath != "" || f.restart) {
-		return usagef("--verify cannot be combined with --resume or --restart")
+		return usagef("--verify cannot be combined with --state, --resume or --restart")
 	}
 	for _, addr := range f.config.Addrs {
 		if err := config.CheckDialled(addr); err != nil {

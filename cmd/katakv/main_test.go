@@ -82,3 +82,21 @@ func TestExitCodes(t *testing.T) {
 		})
 	}
 }
+
+func TestProgressFileHasTwoFlags(t *testing.T) {
+	for _, name := range []string{"import", "export", "load", "restore"} {
+		for given, other := range map[string]string{"state": "resume", "resume": "state"} {
+			root, _ := newRootCommand()
+			cmd, _, err := root.Find([]string{name})
+			if err == nil {
+				err = cmd.ParseFlags([]string{"--" + given, "progress.json"})
+			}
+			if err != nil {
+				t.Fatalf("%s --%s: %v", name, given, err)
+			}
+			if got, err := cmd.Flags().GetString(other); got != "progress.json" {
+				t.Errorf("%s --%s: --%s is %q, %v", name, given, other, got, err)
+			}
+		}
+	}
+}

@@ -75,8 +75,7 @@ With --database and --into, restore one database into an empty database of a liv
 	flags.DurationVar(&f.options.GiveUpAfter, "give-up-after", backup.DefaultGiveUpAfter,
 		"fail after this long without progress")
 	positive(flags, "connections", "give-up-after")
-	flags.StringVar(&f.options.Progress, "resume", "",
-		"progress file (default DIR/restore-CLUSTER.json)")
+	addProgressFlag(flags, &f.options.Progress, "progress file (default DIR/restore-CLUSTER.json)")
 	flags.BoolVar(&f.options.Restart, "restart", false, "ignore saved progress and start over")
 	flags.StringVar(&f.at, "at", "",
 		`time to restore from an archive, such as "2026-12-22 14:05" (default: the latest)`)

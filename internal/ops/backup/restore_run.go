@@ -297,7 +297,7 @@ func (f *restoreRun) saveLocked() error {
 		err = replaceFile(f.options.Progress, append(data, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("save the progress of the restore: %w: name another file with --resume", err)
+		return fmt.Errorf("save the progress of the restore: %w: name another file with --state", err)
 	}
 	return nil
 }
