@@ -23,7 +23,7 @@ type SearchOptions struct {
 	Fraction float64  // of each data set to use
 	Builds   int      // how often each HNSW index is built
 	Postgres string   // directory with initdb and a postgres that has pgvector
-	Baseline string   // optional: an older katakv, to compare unindexed writes with
+	Baseline string   // optional: an older katakv, which every part also measures
 	Cache    string   // directory for the true nearest neighbors
 }
 
@@ -93,6 +93,8 @@ type contender struct {
 	request func(worker, i int) error
 	// indexed is set if the requests cause indexing, which must not spill over into the next measurement.
 	indexed *searchNode
+	// baseline is set if this is the older katakv. It follows the current one, with which it is compared.
+	baseline bool
 }
 
 // throughput prints how many units per second each contender completes. They take turns.
@@ -119,8 +121,12 @@ func (r *searchRun) throughput(
 		}
 	}
 	for i, c := range all {
-		r.row(fmt.Sprintf("%s; clients: %d", title, clients), c.name, medianText(rates[i], " "+unit),
-			ratioText(rates[i], rates[0]), fmt.Sprintf("%.0f µs per request", newRange(costs[i]).Median))
+		name, ratio := c.name, ratioText(rates[i], rates[0])
+		if c.baseline {
+			name, ratio = name+", baseline", "the current build has "+ratioText(rates[i-1], rates[i])
+		}
+		r.row(fmt.Sprintf("%s; clients: %d", title, clients), name, medianText(rates[i], " "+unit),
+			ratio, fmt.Sprintf("%.0f µs per request", newRange(costs[i]).Median))
 	}
 	return nil
 }
@@ -168,7 +174,35 @@ func ratioText(values, reference []float64) string {
 // searchNode is a KataKV or Redis server, with a connection for each worker.
 type searchNode struct {
 	*system
-	conns []*client.Conn
+	conns    []*client.Conn
+	baseline bool // it runs the older katakv
+}
+
+// startNodes starts a node of the current build, and one of the baseline if there is any. It calls prepare for each.
+func (r *searchRun) startNodes(
+	ctx context.Context, clients int, prepare func(*searchNode) error, flags ...string,
+) (nodes []*searchNode, err error) {
+	binaries := []string{r.Binary}
+	if r.Baseline != "" {
+		binaries = append(binaries, r.Baseline)
+	}
+	for i, binary := range binaries {
+		node, err := r.startNode(ctx, binary, clients, flags...)
+		if err != nil {
+			return nil, err
+		}
+		node.baseline = i > 0
+		if err := prepare(node); err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, node)
+	}
+	return nodes, nil
+}
+
+// contender returns the node as one side of a comparison.
+func (n *searchNode) contender(name string, request func(worker, i int) error) contender {
+	return contender{name: name, server: n.system, request: request, baseline: n.baseline}
 }
 
 func (r *searchRun) startNode(ctx context.Context, binary string, clients int, flags ...string) (*searchNode, error) {

@@ -11,20 +11,16 @@ import (
 func (r *searchRun) tag(ctx context.Context) error {
 	var all []contender
 	for _, tags := range []int{r.scaled(3000), 10 * r.scaled(3000)} {
-		node, err := r.startNode(ctx, r.Binary, 1)
+		fields := func(i int) []any { return []any{"owner", fmt.Sprint("user", i%tags)} }
+		_, err := r.startNodes(ctx, 1, func(node *searchNode) error {
+			all = append(all, node.contender(fmt.Sprint(tags*searchTop, " documents"), func(_, i int) error {
+				return fullPage(node.search(ctx, 0, fmt.Sprintf("@owner:{user%d}", scatter(i, tags))))
+			}))
+			return node.index(ctx, "owner TAG", tags*searchTop, fields)
+		})
 		if err != nil {
 			return err
 		}
-		fields := func(i int) []any { return []any{"owner", fmt.Sprint("user", i%tags)} }
-		if err := node.index(ctx, "owner TAG", tags*searchTop, fields); err != nil {
-			return err
-		}
-		all = append(all, contender{
-			name: fmt.Sprint(tags*searchTop, " documents"), server: node.system,
-			request: func(_, i int) error {
-				return fullPage(node.search(ctx, 0, fmt.Sprintf("@owner:{user%d}", scatter(i, tags))))
-			},
-		})
 	}
 	return r.throughput(ctx, "TAG query with 10 matches", 1, "queries/s", 1, all...)
 }
@@ -51,26 +47,22 @@ func (r *searchRun) writes(ctx context.Context) error {
 			"owner", "user" + strconv.Itoa(i%997), "price", i, "title", titles[i%len(titles)],
 		}
 	}
-	all, binaries := []contender{{name: "no index"}, {name: "indexed"}}, []string{r.Binary, r.Binary, r.Baseline}
-	if r.Baseline != "" {
-		all = append(all, contender{name: "baseline binary, no index"})
-	}
+	var all []contender
 	var depth int
-	for i := range all {
-		node, err := r.startNode(ctx, binaries[i], clients)
+	for _, name := range []string{"no index", "indexed"} {
+		_, err := r.startNodes(ctx, clients, func(node *searchNode) error {
+			all = append(all, node.contender(name, func(worker, n int) error {
+				return node.pipeline(ctx, worker, depth, func(j int) []any { return hset(n*depth + j) })
+			}))
+			if name == "no index" {
+				return nil
+			}
+			all[len(all)-1].indexed = node
+			return node.index(ctx, "owner TAG price NUMERIC title TEXT", 0, nil)
+		})
 		if err != nil {
 			return err
 		}
-		all[i].server = node.system
-		all[i].request = func(worker, n int) error {
-			return node.pipeline(ctx, worker, depth, func(j int) []any { return hset(n*depth + j) })
-		}
-		if i == 1 {
-			all[i].indexed = node
-		}
-	}
-	if err := all[1].indexed.index(ctx, "owner TAG price NUMERIC title TEXT", 0, nil); err != nil {
-		return err
 	}
 	for _, depth = range []int{1, 16} {
 		title := fmt.Sprint("HSET of a TAG, a NUMERIC and six words, pipeline of ", depth)

@@ -23,12 +23,11 @@ func (r *searchRun) text(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	node, err := r.startNode(ctx, r.Binary, 1)
-	if err != nil {
-		return err
-	}
 	fields := func(i int) []any { return []any{"body", strings.Join(entries[i], " ")} }
-	if err := node.index(ctx, "body TEXT NOSTEM", len(entries), fields); err != nil {
+	nodes, err := r.startNodes(ctx, 1, func(node *searchNode) error {
+		return node.index(ctx, "body TEXT NOSTEM", len(entries), fields)
+	})
+	if err != nil {
 		return err
 	}
 	queries := textQueries(entries)
@@ -56,19 +55,19 @@ func (r *searchRun) text(ctx context.Context) error {
 			}
 			counts[i] = strings.Count(line, ",") + 1
 		}
-		ours := func(_, i int) error {
-			ids, err := node.search(ctx, 0, strings.Join(words(i), kind.ourJoin), "VERBATIM", "SCORER", "BM25STD")
-			if want := counts[i%len(queries)]; err == nil && len(ids) != want {
-				return fmt.Errorf("%v: got %d results, but %d from SQLite", words(i), len(ids), want)
-			}
-			return err
-		}
 		request := func(_, i int) error { _, err := theirs(i); return err }
+		all := []contender{{name: "SQLite FTS5", server: &lite.system, request: request}}
+		for _, node := range nodes {
+			all = append(all, node.contender("KataKV", func(_, i int) error {
+				ids, err := node.search(ctx, 0, strings.Join(words(i), kind.ourJoin), "VERBATIM", "SCORER", "BM25STD")
+				if want := counts[i%len(queries)]; err == nil && len(ids) != want {
+					return fmt.Errorf("%v: got %d results, but %d from SQLite", words(i), len(ids), want)
+				}
+				return err
+			}))
+		}
 		title := fmt.Sprintf("top 10 of %d by BM25, %s", len(entries), kind.title)
-		if err := r.throughput(ctx, title, 1, "queries/s", 1,
-			contender{name: "SQLite FTS5", server: &lite.system, request: request},
-			contender{name: "KataKV", server: node.system, request: ours},
-		); err != nil {
+		if err := r.throughput(ctx, title, 1, "queries/s", 1, all...); err != nil {
 			return err
 		}
 	}

@@ -38,6 +38,8 @@ type vectorStore struct {
 	cosine  bool               // vector sets have no other metric, so their recall is measured against it
 	setEF   func(ef int) error // only if ef is a setting of the connection
 	nearest func(ctx context.Context, worker int, q knn) ([]int, error)
+	// baseline is [contender.baseline].
+	baseline bool
 }
 
 func (r *searchRun) hnsw(ctx context.Context) error {
@@ -53,18 +55,17 @@ func (r *searchRun) hnsw(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	node, err := r.startNode(ctx, r.Binary, searchClients)
+	stores := []vectorStore{{name: "pgvector", server: &pg.system, setEF: pg.setEF, nearest: pg.nearest}}
+	_, err = r.startNodes(ctx, searchClients, func(node *searchNode) error {
+		stores = append(stores,
+			vectorStore{name: "KataKV", server: node.system, nearest: node.nearest, baseline: node.baseline})
+		return r.buildGraphs(ctx, data, pg, node)
+	})
 	if err != nil {
 		return err
 	}
-	if err := r.buildGraphs(ctx, data, pg, node); err != nil {
-		return err
-	}
-	stores := []vectorStore{
-		{"pgvector", &pg.system, false, pg.setEF, pg.nearest},
-		{"KataKV", node.system, false, nil, node.nearest},
-		{"Redis VSIM, cosine", redis.system, true, nil, redis.similar},
-	}
+	stores = append(stores,
+		vectorStore{name: "Redis VSIM, cosine", server: redis.system, cosine: true, nearest: redis.similar})
 	for i, title := range []string{"nearest 10", "nearest 10, filter keeps 1 %"} {
 		all := make([]contender, len(stores))
 		for j, store := range stores {
@@ -184,13 +185,17 @@ func (r *searchRun) buildGraphs(ctx context.Context, data images, pg *postgres, 
 	schema := fmt.Sprintf("bucket TAG v VECTOR HNSW 10 TYPE FLOAT32 DIM %d DISTANCE_METRIC L2 M %d EF_CONSTRUCTION %d",
 		imageDim, graphM, graphEF)
 	load := func() error { return node.index(ctx, schema, len(data.stored), data.fields) }
-	err := r.timeLoad("KataKV", node.system, load)
+	name := "KataKV"
+	if node.baseline {
+		name += ", baseline"
+	}
+	err := r.timeLoad(name, node.system, load)
 	if err != nil {
 		return err
 	}
 	var theirs, ours []float64
 	for round := range r.Builds {
-		if _, err = node.do(ctx, "FT.DROPINDEX "+searchIndex); err == nil && round > 0 {
+		if _, err = node.do(ctx, "FT.DROPINDEX "+searchIndex); err == nil && (round > 0 || node.baseline) {
 			err = pg.conns[0].execute("DROP INDEX graph")
 		}
 		if err != nil {
@@ -209,7 +214,7 @@ func (r *searchRun) buildGraphs(ctx context.Context, data images, pg *postgres, 
 	}
 	title := fmt.Sprintf("index %d stored vectors", len(data.stored))
 	r.row(title, "pgvector", medianText(theirs, " s"), "", "")
-	r.row(title, "KataKV", medianText(ours, " s"), ratioText(ours, theirs), "")
+	r.row(title, name, medianText(ours, " s"), ratioText(ours, theirs), "")
 	return pg.conns[0].execute("CHECKPOINT")
 }
 
@@ -229,7 +234,7 @@ func (r *searchRun) tune(ctx context.Context, store vectorStore, data images, fi
 		if found, err := recall(truth, ask); err != nil || found >= targetRecall {
 			return contender{
 				name: fmt.Sprintf("%s, ef %d, recall %.3f", store.name, ef, found), server: store.server,
-				request: func(worker, i int) error { _, err := ask(worker, i); return err },
+				request: func(worker, i int) error { _, err := ask(worker, i); return err }, baseline: store.baseline,
 			}, err
 		}
 	}
@@ -262,30 +267,29 @@ func (r *searchRun) exact(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	node, err := r.startNode(ctx, r.Binary, 1, "--shards", "1")
-	if err != nil {
-		return err
-	}
-	schema := fmt.Sprintf("v VECTOR FLAT 6 TYPE FLOAT32 DIM %d DISTANCE_METRIC L2", imageDim)
-	if err := node.index(ctx, schema, len(data.stored), data.fields); err != nil {
-		return err
-	}
-	ask := func(worker, i int) ([]int, error) { return node.nearest(ctx, worker, data.query(i, false, 0)) }
-	found, err := recall(truth[:50], ask)
-	if err != nil {
-		return err
-	}
 	memory := bytes.Repeat([]byte{1}, len(data.stored)*imageDim*4)
 	self := &system{pids: []int{os.Getpid()}}
-	plain := contender{name: "bytes.IndexByte", server: self, request: func(_, _ int) error {
+	all := []contender{{name: "bytes.IndexByte", server: self, request: func(_, _ int) error {
 		if bytes.IndexByte(memory, 0) >= 0 {
 			return errors.New("the scan ended early")
 		}
 		return nil
-	}}
-	return r.throughput(ctx, fmt.Sprintf("scan %d vectors", len(data.stored)), 1, "GB/s", float64(len(memory))/1e9,
-		plain, contender{
-			name: fmt.Sprintf("KataKV, recall %.3f", found), server: node.system,
-			request: func(worker, i int) error { return fullPage(ask(worker, i)) },
-		})
+	}}}
+	schema := fmt.Sprintf("v VECTOR FLAT 6 TYPE FLOAT32 DIM %d DISTANCE_METRIC L2", imageDim)
+	_, err = r.startNodes(ctx, 1, func(node *searchNode) error {
+		if err := node.index(ctx, schema, len(data.stored), data.fields); err != nil {
+			return err
+		}
+		ask := func(worker, i int) ([]int, error) { return node.nearest(ctx, worker, data.query(i, false, 0)) }
+		found, err := recall(truth[:50], ask)
+		all = append(all, node.contender(fmt.Sprintf("KataKV, recall %.3f", found), func(worker, i int) error {
+			return fullPage(ask(worker, i))
+		}))
+		return err
+	}, "--shards", "1")
+	if err != nil {
+		return err
+	}
+	title := fmt.Sprintf("scan %d vectors", len(data.stored))
+	return r.throughput(ctx, title, 1, "GB/s", float64(len(memory))/1e9, all...)
 }

@@ -108,7 +108,7 @@ func bindSearchOptions(flags *flag.FlagSet) *bench.SearchOptions {
 	flags.Float64Var(&options.Fraction, "fraction", 1, "share of each data set that -search uses")
 	flags.IntVar(&options.Builds, "builds", 3, "how often -search builds each HNSW index")
 	flags.StringVar(&options.Postgres, "postgres", "", "directory with initdb and a postgres that has pgvector")
-	flags.StringVar(&options.Baseline, "baseline", "", "an older katakv, with which -search compares unindexed writes")
+	flags.StringVar(&options.Baseline, "baseline", "", "an older katakv, which every part of -search also measures")
 	flags.StringVar(&options.Cache, "cache", "bin/bench-cache", "directory for the ground truth of -search")
 	return &options
 }
