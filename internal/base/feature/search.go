@@ -14,3 +14,6 @@ const SearchDialect = Level13
 
 // NarrowVectors lets a search index have vectors of 8-bit and 16-bit components.
 const NarrowVectors = Level13
+
+// HybridSearch lets a node send FT.HYBRID to the shards of other nodes.
+const HybridSearch = Level13

@@ -33,7 +33,6 @@ var UnsupportedCommands = []Unsupported{
 			"ft.syndump ft.synupdate",
 		"KataKV does not support spell checking, suggestions or synonyms; use fuzzy or prefix terms in FT.SEARCH",
 	},
-	{"ft.hybrid", "use FT.AGGREGATE with ADDSCORES and a KNN query"},
 	{"ft.profile", "use FT.EXPLAIN and SLOWLOG"},
 	{"ft.add ft.del ft.get ft.mget", "documents are ordinary keys; use the hash or JSON commands"},
 	{"clusterscan", "use SCAN on the plain port, which covers the whole cluster"},

@@ -1,4 +1,4 @@
-// Package search executes FT.SEARCH, FT.AGGREGATE, FT.TAGVALS and FT.INFO over the shards of an index.
+// Package search executes FT.SEARCH, FT.AGGREGATE, FT.HYBRID, FT.TAGVALS and FT.INFO over the shards of an index.
 //
 // The client's node calls [Parse], and then runs rounds: it sends the message of [Request.Next] to every shard, each
 // shard calls [Answer], and [Request.Receive] merges the answers. Shards keep no state between rounds. All documents of

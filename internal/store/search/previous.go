@@ -17,7 +17,7 @@ func IgnoresAddedFields(args [][]byte, previous, ix *schema.Index) bool {
 		return false
 	}
 	// Queries name fields by number, also where a term applies to all TEXT fields.
-	if now, err := Parse(args, ix, 1, nil); err != nil || !reflect.DeepEqual(before.query, now.query) {
+	if now, err := Parse(args, ix, 1, nil); err != nil || !reflect.DeepEqual(before.queries(), now.queries()) {
 		return false
 	}
 	return !slices.ContainsFunc(ix.Fields[len(previous.Fields):], func(f schema.Field) bool {

@@ -82,6 +82,8 @@ func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn fun
 		r.task, err = parseSearch(r)
 	case name == "ft.aggregate":
 		r.task, err = parseAggregation(r)
+	case name == "ft.hybrid":
+		r.task, err = parseHybrid(r)
 	case name == "ft.tagvals":
 		r.task, err = parseTagValues(r)
 	default:

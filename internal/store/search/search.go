@@ -27,6 +27,8 @@ type search struct {
 	columns   []column
 	wholeHash bool
 	highlight *highlighting
+	// load replaces the columns in a subquery of FT.HYBRID. It appends what the steps need of a document.
+	load func(dst []byte, content schema.Content) ([]byte, error)
 
 	window   window
 	maxDepth int // enough even if one shard has all hits
@@ -160,6 +162,9 @@ func (s *search) resolveColumns(dialect int) {
 
 // loads reports whether the reply shows anything that is not part of a hit.
 func (s *search) loads() bool {
+	if s.load != nil {
+		return true
+	}
 	return s.wholeHash || !s.noContent && slices.ContainsFunc(s.columns, func(c column) bool { return c.loader != nil })
 }
 
@@ -182,6 +187,11 @@ func (s *search) valueOf(c *column, h *match.Hit, content schema.Content) (value
 
 // appendFields appends the names and values that the reply shows of a document.
 func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) error {
+	if s.load != nil {
+		loaded, err := s.load(*e, content)
+		*e = loaded
+		return err
+	}
 	for _, c := range s.columns {
 		value, found, err := s.valueOf(&c, h, content)
 		if found && c.loader != nil && err == nil {

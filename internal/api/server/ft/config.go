@@ -76,10 +76,12 @@ func (x execution) setDialect(value string) (command.Reply, error) {
 // withDialect spells out the default dialect of a query, so that all shards and all pages of a cursor use the same one
 // while the setting changes. A DIALECT of the client comes later, and overrides it.
 func (s *Service) withDialect(c *Call) [][]byte {
-	const optionsAt = 3
-	dialect := s.dialect()
+	optionsAt, dialect := 3, s.dialect()
+	if c.Spec.Name == "ft.hybrid" {
+		optionsAt = 2
+	}
 	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt ||
-		!slices.Contains([]string{"ft.search", "ft.aggregate", "ft.explain", "ft.explaincli"}, c.Spec.Name) {
+		!slices.Contains([]string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.explain", "ft.explaincli"}, c.Spec.Name) {
 		return c.Args
 	}
 	return slices.Concat(c.Args[:optionsAt], [][]byte{[]byte("DIALECT"), []byte(dialect.String())}, c.Args[optionsAt:])

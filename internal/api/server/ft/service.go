@@ -96,6 +96,7 @@ var handlers = map[string]handler{
 	"ft.info":        onIndex(1, execution.info),
 	"ft.search":      onIndex(1, execution.query),
 	"ft.aggregate":   onIndex(1, execution.query),
+	"ft.hybrid":      onIndex(1, execution.hybrid),
 	"ft.tagvals":     onIndex(1, execution.query),
 	"ft.explain":     onIndex(1, execution.explain),
 	"ft.explaincli":  onIndex(1, execution.explain),
@@ -110,7 +111,7 @@ func Commands() iter.Seq[string] { return maps.Keys(handlers) }
 
 // ReadsDocuments reports whether a command's reply depends on the indexed keys.
 func ReadsDocuments(spec *command.Spec) bool {
-	return slices.Contains([]string{"ft.search", "ft.aggregate", "ft.tagvals", "ft.info"}, spec.Name)
+	return slices.Contains([]string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.tagvals", "ft.info"}, spec.Name)
 }
 
 // maxAttempts bounds how often a command starts over because its index was altered or replaced meanwhile.

@@ -44,6 +44,7 @@ var _ = searchCommands.Add(
 	command.ServerSpec("ft.aggregate", -3, command.SpecReadOnly,
 		"index query [step ...] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [option ...]", "1.1.0", perMatch,
 		"Groups, transforms, filters and sorts the documents that match a query"),
+	hybridSpec(),
 	command.ServerSpec("ft.tagvals", 3, command.SpecReadOnly|command.SpecDangerous, "index field", "1.0.0",
 		"O(N) for N tags", "Returns the distinct values of a TAG field"),
 	command.ServerSpec("ft.explain", -3, command.SpecReadOnly, explainSyntax, "1.0.0", "O(1)",
@@ -61,3 +62,12 @@ var _ = searchCommands.Add(
 		"Sets the default dialect; the other search settings accept only their current values"),
 	command.ServerSpec("ft.config|help", -2, 0, "", "1.0.0", "O(1)", "Lists the subcommands"),
 )
+
+func hybridSpec() *command.Spec {
+	s := command.ServerSpec("ft.hybrid", -7, command.SpecReadOnly,
+		"index SEARCH query [option ...] VSIM field vector [option ...] [COMBINE method count [option ...]] "+
+			"[step ...] [PARAMS count name value [name value ...]] [TIMEOUT milliseconds]",
+		"8.4.0", perMatch, "Ranks documents by both a text query and a vector query")
+	s.FeatureLevel = feature.HybridSearch
+	return s
+}

@@ -118,6 +118,9 @@ type planner struct {
 	allFields  bool           // any field of a hash is a property
 	grouped    bool           // rows are no longer documents
 	err        error
+
+	// provided has the key and the scores of FT.HYBRID, which LOAD does not read from the document.
+	provided map[string]*slot
 }
 
 // property is a name in scope. Later steps read used, and the reply has shown, if any.

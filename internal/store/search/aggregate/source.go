@@ -50,6 +50,9 @@ func pairsSource(r *run) value {
 // loaded returns a property that comes from the document. As in Redis, a SORTABLE field that is loaded implicitly has
 // the value of its sort key, which is in lower case without UNF.
 func (p *planner) loaded(path, name string, implicit bool) property {
+	if s := p.provided[path]; s != nil {
+		return property{name: name, used: s, shown: s}
+	}
 	if path == keyProperty {
 		key := &slot{source: func(r *run) value { return r.get(rank) }}
 		return property{name: name, used: key, shown: key}

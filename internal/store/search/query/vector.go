@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/search/vector"
 )
 
 // knn parses what follows "=>[".
@@ -62,14 +63,18 @@ func (p *parser) vector(name fieldName) (field int, blob []byte) {
 	if p.options.BindVector != nil && p.err == nil {
 		p.options.BindVector(parameter, spec)
 	}
-	blob = p.lookUp(parameter)
+	return field, p.storedVector(p.lookUp(parameter), spec)
+}
+
+// storedVector checks the size of a query's vector, and converts it to the type that the index stores.
+func (p *parser) storedVector(blob []byte, spec vector.Spec) []byte {
 	if want := spec.DeclaredBytes(); len(blob) != want {
 		p.invalid("Error parsing vector similarity query: query vector blob size (%d) does not match index's "+
 			"expected size (%d).", len(blob), want)
 	} else if spec.Narrow != 0 {
 		blob = spec.AppendWidened(nil, blob)
 	}
-	return field, blob
+	return blob
 }
 
 // yield registers the name of a distance.

@@ -1,0 +1,180 @@
+package search
+
+import (
+	"errors"
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search/aggregate"
+	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/match"
+	"github.com/katakv/katakv/internal/store/search/query"
+	"github.com/katakv/katakv/internal/store/search/vector"
+)
+
+// hybrid is FT.HYBRID. This file has its rounds and scores; hybrid_options.go has its syntax.
+//
+// Each subquery is a search for one page: the best matches of all shards, up to the window. Every round runs both, on
+// the same snapshot of each shard, until one round completes both pages. The client's node then combines the scores of
+// these candidates and runs the steps.
+type hybrid struct {
+	*Request
+	text, vectors *search
+	fusion        fusion
+	plan          *aggregate.HybridPlan
+	result        aggregate.Result
+}
+
+// fusion says how the scores of the subqueries are computed and combined.
+type fusion struct {
+	window int
+	linear bool
+	// constant is for reciprocal rank fusion. The weights alpha and beta are for the linear combination.
+	constant, alpha, beta float64
+	// scaleText is nil, or one of scaledScorers.
+	scaleText func(score, best float64) float64
+	metric    vector.Metric
+}
+
+// scaledScorers map BM25STD to the range from 0 to 1, in the same order. best is the highest score of all shards.
+var scaledScorers = map[string]func(score, best float64) float64{
+	"BM25STD.NORM": func(score, best float64) float64 { return score / max(best, math.SmallestNonzeroFloat64) },
+	"BM25STD.TANH": func(score, _ float64) float64 { return math.Tanh(score / tanhFactor) },
+}
+
+// subquery returns a search for the first count matches. It may use half of the memory.
+func (h *hybrid) subquery(q *query.Query, o match.Options, count int) *search {
+	r := *h.Request
+	r.query, r.match, r.memory.Bytes = q, o, h.memory.Bytes/2
+	s := &search{Request: &r, count: count}
+	if h.plan.Loads() {
+		s.load = h.plan.AppendLoaded
+	}
+	s.guessWindow()
+	return s
+}
+
+func (h *hybrid) subqueries() []*search { return []*search{h.text, h.vectors} }
+
+// queries returns all parsed queries of a command.
+func (r *Request) queries() []*query.Query {
+	if h, ok := r.task.(*hybrid); ok {
+		return []*query.Query{h.text.query, h.vectors.query}
+	}
+	return []*query.Query{r.query}
+}
+
+func (h *hybrid) ask(e *encoder) {
+	for _, s := range h.subqueries() {
+		s.ask(e)
+	}
+}
+
+// answer returns
+//
+//	bytes(answer of the text search) bytes(answer of the vector search)
+func (h *hybrid) answer(d *decoder, view View) ([]byte, error) {
+	h.text.match.Statistics = h.match.Statistics
+	var e encoder
+	for _, s := range h.subqueries() {
+		answer, err := s.answer(d, view)
+		if err != nil {
+			return nil, err
+		}
+		e.bytes(answer)
+	}
+	if len(e) > maxAnswerBytes && !view.Local {
+		return nil, errRemoteCandidates
+	}
+	return e, nil
+}
+
+var errRemoteCandidates = errLargeCandidates(maxAnswerBytes, " from one shard that another node leads")
+
+func errLargeCandidates(limit int, scope string) error {
+	return katakv.Errorf(katakv.CodeTooLarge,
+		"the candidates of FT.HYBRID exceed %d MiB%s: lower WINDOW, or load fewer fields", limit>>20, scope)
+}
+
+func (h *hybrid) receive(answers [][]byte) (done bool, err error) {
+	var texts, vectors [][]byte
+	for _, answer := range answers {
+		d := newDecoder(answer)
+		if texts, vectors = append(texts, d.Bytes()), append(vectors, d.Bytes()); d.Failed {
+			return false, errMalformed
+		}
+	}
+	textDone, err := h.receivePage(h.text, texts)
+	if err != nil {
+		return false, err
+	}
+	vectorsDone, err := h.receivePage(h.vectors, vectors)
+	done = textDone && vectorsDone
+	if done && err == nil {
+		h.result, err = h.plan.Run(h.fusion.combine(h.text.page, h.vectors.page))
+	}
+	h.text.page, h.vectors.page = nil, nil // they alias the answers
+	return done, err
+}
+
+// receivePage passes answers to a subquery. It replaces the errors that would advise on options of FT.SEARCH.
+func (h *hybrid) receivePage(s *search, answers [][]byte) (done bool, err error) {
+	s.shards = h.shards
+	done, err = s.receive(answers)
+	switch refusal, ok := errors.AsType[*katakv.Error](err); {
+	case refusal == errLargeAnswer:
+		err = errRemoteCandidates
+	case ok && refusal.Code == katakv.CodeTooLarge:
+		err = errLargeCandidates(s.memory.Bytes, " in one subquery")
+	}
+	return done, err
+}
+
+// combine returns the union of two ranked lists, with all scores.
+func (f *fusion) combine(texts, vectors []*document) []aggregate.Candidate {
+	candidates := make([]aggregate.Candidate, 0, len(texts)+len(vectors))
+	positions := make(map[string]int, len(texts))
+	add := func(d *document, rank, subquery int, score, weight float64) {
+		at, found := positions[string(d.Key)]
+		if !found {
+			at, positions[string(d.Key)] = len(candidates), len(candidates)
+			candidates = append(candidates, aggregate.Candidate{Key: d.Key, Loaded: d.fields})
+		}
+		scores, addend := &candidates[at].Scores, 1/(f.constant+float64(rank))
+		if f.linear {
+			addend = weight * score
+		}
+		sum, _ := scores[aggregate.CombinedScore].Float()
+		scores[subquery], scores[aggregate.CombinedScore] = expression.Number(score), expression.Number(sum+addend)
+	}
+	for i, d := range texts {
+		score := d.Score
+		if f.scaleText != nil {
+			score = f.scaleText(score, texts[0].Score)
+		}
+		add(d, i+1, aggregate.TextScore, score, f.alpha)
+	}
+	for i, d := range vectors {
+		add(d, i+1, aggregate.VectorScore, similarity(f.metric, d.Distances[0]), f.beta)
+	}
+	return candidates
+}
+
+// similarity converts a distance to a score, which is 1 for a distance of 0 and falls as the distance grows. It stays
+// between 0 and 1, except for the inner product of vectors that are not normalized.
+func similarity(metric vector.Metric, distance float64) float64 {
+	switch {
+	case math.IsInf(distance, 1): // undefined
+		return 0
+	case metric == vector.L2:
+		return 1 / (1 + distance)
+	}
+	return 1 - distance/2
+}
+
+// reply has the same shape in both protocols. The caller appends execution_time.
+func (h *hybrid) reply(int) command.Reply {
+	return record{}.with("total_results", command.IntReply(h.result.Total)).
+		with("results", array(h.result.Rows...)).with("warnings", array()).reply()
+}
