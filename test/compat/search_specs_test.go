@@ -8,7 +8,6 @@ import (
 
 // skippedSearchSpecs lists parts of the names of specs, by the reason for skipping them.
 var skippedSearchSpecs = map[string][]string{
-	"FT.HYBRID is not supported":                                       {"FT.HYBRID Commands"},
 	"spell checking is not supported":                                  {"spellcheck", "FTSpellCheck", "DictBuilder", "FTDict"},
 	"synonyms are not supported":                                       {"SynUpdate", "FTSynDump"},
 	"GEOSHAPE is not supported":                                        {"GeoShape", "geoshapes"},
@@ -25,11 +24,13 @@ var skippedSearchSpecs = map[string][]string{
 }
 
 // TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves.
+// The search APIs of other clients share the cluster.
 func TestSearchSpecs(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
 	to, _ := startKatakv(t)
+	testSearchClients(t, to)
 	var skip []string
 	for _, names := range skippedSearchSpecs {
 		for _, name := range names {

@@ -175,7 +175,7 @@ func TestSearchPermissions(t *testing.T) {
 		ACL SETUSER reader on >pass +@search +@transaction %%R~p:*`)
 	user.run("AUTH reader pass")
 	for command := range strings.SplitSeq("SEARCH # *,AGGREGATE # *,INFO #,TAGVALS # color,EXPLAIN # a,DROPINDEX #,"+
-		"ALTER # SCHEMA ADD a TAG,ALIASADD mine #,ALIASUPDATE # shop,ALIASDEL #,ALIASLIST #,CURSOR READ # 1", ",") {
+		"ALTER # SCHEMA ADD a TAG,ALIASADD mine #,ALIASUPDATE # shop,ALIASDEL #,ALIASLIST #,CURSOR READ # 1,HYBRID # SEARCH * VSIM @v AAAA", ",") {
 		for _, name := range []string{"both", "alias"} {
 			user.run("FT.%s => -NOPERM No permissions to access a key", strings.Replace(command, "#", name, 1))
 		}

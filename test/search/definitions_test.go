@@ -93,6 +93,11 @@ func TestCopiesKeepTextRulesAndTheDialect(t *testing.T) {
 		FT.CONFIG SET DEFAULT_DIALECT 5 => -...
 		FT.CONFIG SET DEFAULT_DIALECT 3
 		CONFIG GET search-default-dialect => (search-default-dialect 3)
+		FT.CREATE json ON JSON SCHEMA $.v AS v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2
+		JSON.SET json $ {"v":[1]}
+		FT.HYBRID json SEARCH * VSIM @v A LOAD 1 $.v[0] => (total_results 1 results (($.v[0] [1])) ...)
+		FT.HYBRID json SEARCH * VSIM @v A LOAD 1 $.v[0] DIALECT 2 => (total_results 1 results (($.v[0] 1)) ...)
+		FT.DROPINDEX json DD
 		CONFIG SET search-default-dialect 2
 		FT.CONFIG GET DEFAULT_DIALECT => ((DEFAULT_DIALECT 2))
 		FT.SEARCH new '@none:x' => -Unknown field...
