@@ -80,8 +80,8 @@ func (s *Service) withDialect(c *Call) [][]byte {
 	if c.Spec.Name == "ft.hybrid" {
 		optionsAt = 2
 	}
-	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt ||
-		!slices.Contains([]string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.explain", "ft.explaincli"}, c.Spec.Name) {
+	queries := []string{"ft.search", "ft.aggregate", "ft.hybrid", "ft.explain", "ft.explaincli"}
+	if dialect <= search.DefaultDialect || len(c.Args) < optionsAt || !slices.Contains(queries, c.Spec.Name) {
 		return c.Args
 	}
 	return slices.Concat(c.Args[:optionsAt], [][]byte{[]byte("DIALECT"), []byte(dialect.String())}, c.Args[optionsAt:])
