@@ -172,6 +172,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	if err == nil || !strings.Contains(err.Error(), "feature level") {
 		t.Errorf("TEXT_RULES 2 with an old node: got %v", err)
 	}
+	_, err = conn.Do(t.Context(), "FT.HYBRID", "idx", "SEARCH", "*", "VSIM", "@v", "$v")
+	if err == nil || !strings.Contains(err.Error(), "feature level 13") {
+		t.Errorf("FT.HYBRID with an old node: got %v", err)
+	}
 	wantSuccess(t, "backup", mixedBackup, "--addr", r.Nodes[0].HTTP)
 	r.wantRestored(t, mixedBackup)
 
