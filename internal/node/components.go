@@ -60,11 +60,11 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
-	n.scripts = scripts.New(n)
 	n.Search = searches.New(n.ctx, searches.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, GossipSoon: n.machine.GossipSoon, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
+	n.scripts = scripts.New(n, n.Search)
 	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.histories = &evictionHistories{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})

@@ -193,6 +193,9 @@ func TestSearchPermissions(t *testing.T) {
 		FT.CURSOR READ shop %d => -Cursor not found...
 		FT.CURSOR DEL shop %[1]d => -Cursor does not exist
 		FT.CURSOR READ shop %[2]d => ((3 (price 10)) %[2]d)`, admin.do(open).Elems[1].Int, own)
+	admin.run("ACL SETUSER reader +eval")
+	user.run(`EVAL '%s' 0 shop => shop
+		EVAL '%[1]s' 0 alias => -NOPERM ACL failure in script: No permissions to access a key...`, indexNameScript)
 	admin.run(`ACL LOG 1 => ...reason key ... object secret:* username reader...
 		ACL SETUSER reader resetkeys ~own:*`)
 	user.run(`FT.CURSOR READ shop %d => -NOPERM...

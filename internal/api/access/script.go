@@ -39,6 +39,10 @@ func scriptChecker(rules []byte) scripting.Authorizer {
 	lines := bytes.Split(rules, []byte("\n"))
 	renames := new(Renames)
 	user := Compile(&placement.User{Name: string(lines[0]), Rules: slices.DeleteFunc(lines[1:], renames.addScriptLine)})
+	denial := func(v Decision) *katakv.Error {
+		err := v.Error(user)
+		return katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
+	}
 	return scripting.Authorizer{
 		Translate: renames.Translate,
 		Check: func(spec *command.Spec, args [][]byte) *katakv.Error {
@@ -46,8 +50,13 @@ func scriptChecker(rules []byte) scripting.Authorizer {
 			if v.Reason == Allowed {
 				return renames.CheckIndirect(spec, args)
 			}
-			err := v.Error(user)
-			return katakv.Errorf(err.Code, "ACL failure in script: %s", err.Message)
+			return denial(v)
+		},
+		CheckPrefixes: func(spec *command.Spec, args [][]byte, prefixes []string) *katakv.Error {
+			if v := user.CheckPrefixes(spec, args, prefixes, command.NeedsRead); v.Reason != Allowed {
+				return denial(v)
+			}
+			return nil
 		},
 	}
 }

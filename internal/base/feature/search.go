@@ -14,3 +14,6 @@ const SearchDialect = Level13
 
 // NarrowVectors lets a search index have vectors of 8-bit and 16-bit components.
 const NarrowVectors = Level13
+
+// ScriptIndexes lets a node send index definitions along with a script, for FT.INFO.
+const ScriptIndexes = Level13

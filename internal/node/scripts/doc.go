@@ -1,7 +1,8 @@
 // Package scripts resolves script hashes and function names to source code, because shards execute scripts only by
-// source.
+// source. For FT.INFO, it also attaches the definitions of search indexes.
 //
 // # Concurrency
 //
-// Any goroutine may use a [Cache]. [Cache.Prepare] may wait for the shard that stores scripts and functions.
+// Any goroutine may use a [Cache]. [Cache.Prepare] may wait for the shard that stores scripts, functions and index
+// definitions.
 package scripts

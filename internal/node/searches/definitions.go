@@ -21,6 +21,11 @@ func (s *Service) Lookup(ctx context.Context, database uint8, name string) (*sch
 	return c.Lookup(database, name), nil
 }
 
+// Catalog returns the definitions of all databases. It costs one strong read.
+func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
+	return s.current(ctx)
+}
+
 // List returns the indexes of a database, sorted by name.
 func (s *Service) List(ctx context.Context, database uint8) ([]*schema.Index, *katakv.Error) {
 	c, err := s.current(ctx)

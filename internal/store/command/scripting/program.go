@@ -27,6 +27,7 @@ type program struct {
 var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write flag using *_ro command.")
 
 func newProgram(source []byte) (program, error) {
+	source, _ = script.DetachIndexes(source)
 	if name, library, ok := script.SplitCall(source); ok {
 		return functionProgram(name, library)
 	}

@@ -28,6 +28,8 @@ type Authorizer struct {
 	Translate func(args [][]byte) (known bool)
 	// Check returns an error if the user may not execute a command.
 	Check func(spec *command.Spec, args [][]byte) *katakv.Error
+	// CheckPrefixes returns an error if the user may not execute a command that reads all keys with the prefixes.
+	CheckPrefixes func(spec *command.Spec, args [][]byte, prefixes []string) *katakv.Error
 }
 
 func (a *Authorizer) translate(args [][]byte) (known bool) {
@@ -46,6 +48,7 @@ type scriptRun struct {
 	scriptMemory
 	program    program
 	state      *lua.State
+	args       [][]byte // of the whole command
 	keys, argv [][]byte
 
 	tx        command.Tx
@@ -104,7 +107,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	r := &pooled.Run
 	*r = scriptRun{
 		scriptMemory: r.scriptMemory, program: p, state: pooled.State,
-		keys: args[scriptKeys : scriptKeys+n], argv: args[scriptKeys+n:],
+		args: args, keys: args[scriptKeys : scriptKeys+n], argv: args[scriptKeys+n:],
 		tx: tx, authorize: authorize, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2,
 		slot: tx.OperationSlot(), database: tx.Database(),
 	}

@@ -27,6 +27,7 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 	},
 	"lastsave": func(r *scriptRun, _ [][]byte) command.Reply { return command.IntReply(r.tx.Present() / 1000) },
 	"info":     scriptInfo,
+	"ft.info":  (*scriptRun).indexInfo,
 	"select":   (*scriptRun).selectDatabase,
 	"flushall": (*scriptRun).flushAll,
 	"publish":  (*scriptRun).publish,

@@ -177,7 +177,7 @@ func transactionCommands(args [][]byte) [][]byte {
 
 // Identity returns the arguments that must be equal when a client repeats a request id. For a transaction these are its
 // commands: in a retry the watched keys may have other revisions, for instance because the first attempt has changed
-// them. Neither do the libraries count in which functions are, because they may have changed since.
+// them. Neither do the libraries of functions or attached index definitions count, because they may have changed since.
 func Identity(op *command.Operation) [][]byte {
 	args := op.Args[op.Spec.NameArgs():]
 	if op.Spec.IsTransaction {
@@ -186,7 +186,8 @@ func Identity(op *command.Operation) [][]byte {
 	if op.MayHaveScripts() {
 		args = slices.Clone(args)
 		for i := range args {
-			args[i] = script.WithoutLibrary(args[i])
+			source, _ := script.DetachIndexes(args[i])
+			args[i] = script.WithoutLibrary(source)
 		}
 	}
 	return args

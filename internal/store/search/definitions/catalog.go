@@ -65,6 +65,27 @@ func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	return aliases
 }
 
+// Bytes returns the size of all definitions and aliases.
+func (c *Catalog) Bytes() int { return c.bytes }
+
+// Excerpt returns the indexes of all databases that have a wanted name or alias.
+func (c *Catalog) Excerpt(wanted func(name string) bool) (excerpt schema.Excerpt) {
+	names := map[*schema.Index][]string{}
+	for field := range c.entries {
+		if len(field) < fieldHeadBytes || field[0] == previousField || !wanted(field[fieldHeadBytes:]) {
+			continue
+		}
+		if ix := c.Lookup(field[1], field[fieldHeadBytes:]); ix != nil {
+			names[ix] = append(names[ix], field[fieldHeadBytes:])
+		}
+	}
+	for _, ix := range slices.SortedFunc(maps.Keys(names), compare) {
+		slices.Sort(names[ix])
+		excerpt = excerpt.Append(ix, names[ix])
+	}
+	return excerpt
+}
+
 // has reports whether a definition is the latest of its index.
 func (c *Catalog) has(ix *schema.Index) bool {
 	latest := c.entries[fieldOf(ix)].index

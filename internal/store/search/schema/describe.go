@@ -107,6 +107,22 @@ func (ix *Index) Info() Info {
 	}
 }
 
+// DefinitionReply returns the fields of FT.INFO that follow from the definition alone, in version 2 or 3 of RESP.
+func (ix *Index) DefinitionReply(protocol int) command.Reply {
+	info, name := ix.Info(), command.StatusReply
+	pairs := []command.Reply{
+		name("index_name"), command.BulkReply([]byte(ix.Name)),
+		name("index_options"), info.Options,
+		name("index_definition"), info.Definition,
+		name("attributes"), *info.Attributes.In(protocol),
+	}
+	if ix.Stopwords != nil {
+		pairs = append(pairs, name("stopwords_list"), array(bulks(ix.Stopwords...)))
+	}
+	pairs = append(pairs, name("text_rules"), command.IntReply(int64(ix.TextRules)))
+	return command.Reply{Kind: command.ReplyMap, Array: pairs}
+}
+
 // info includes some options that Redis omits, unless they have their defaults, so that an export loses nothing.
 func (f *Field) info() []command.Reply {
 	pairs := bulks("identifier", f.Path, "attribute", f.Name, "type", f.Type.String())
