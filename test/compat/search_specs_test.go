@@ -24,12 +24,20 @@ var skippedSearchSpecs = map[string][]string{
 	},
 }
 
-// TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves.
+// TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves, and Valkey GLIDE.
 func TestSearchSpecs(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
 	to, _ := startKatakv(t)
+	t.Run("Valkey GLIDE", func(t *testing.T) {
+		if err := installNode(); err != nil {
+			missing(t, err.Error())
+		}
+		if err := works("node", "documents/glide.mjs", to.plain[0], to.cluster[0])(); err != nil {
+			t.Fatal(err)
+		}
+	})
 	var skip []string
 	for _, names := range skippedSearchSpecs {
 		for _, name := range names {

@@ -57,9 +57,10 @@ type earlyError struct {
 // workspaces is shared by all servers of the process. It holds about as many as there are busy connections.
 var workspaces = sync.Pool{New: func() any { return &workspace{writer: resp.NewWriter(nil, resp.Protocol2)} }}
 
-func takeWorkspace(protocol int) *workspace {
+func (c *conn) takeWorkspace() *workspace {
 	w := workspaces.Get().(*workspace)
-	w.writer.SetProtocol(protocol)
+	w.writer.SetProtocol(c.protocol)
+	w.writer.SetRESP2Modules(c.resp2Modules)
 	return w
 }
 

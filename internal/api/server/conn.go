@@ -30,6 +30,8 @@ type conn struct {
 	backlog  backlog
 	limits   command.Limits
 	protocol int
+	// resp2Modules is set for a client that needs JSON and search replies in their RESP2 shape: see [isGlide].
+	resp2Modules bool
 	// inputShare is what the connection holds of the server's input budget, in bytes.
 	inputShare int
 	replies    replyShare
@@ -236,7 +238,7 @@ func (c *conn) armReadDeadline() {
 func (c *conn) answer() bool {
 	w := c.pendingBatch
 	if c.pendingBatch = nil; w == nil {
-		w = takeWorkspace(c.protocol)
+		w = c.takeWorkspace()
 	}
 	defer w.release()
 	defer c.replies.release()

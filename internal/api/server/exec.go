@@ -86,7 +86,8 @@ func (r *request) executeTransaction(options execOptions) {
 	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
 		options.refusal = router.ErrNoCluster
 	}
-	if options.once != nil && slices.ContainsFunc(r.transaction.commands, createsIndex) {
+	if options.once != nil &&
+		slices.ContainsFunc(r.transaction.commands, func(q queuedCommand) bool { return createsIndex(q.spec) }) {
 		options.refusal = errCreateWithRequestID
 	}
 	if options.refusal != nil {

@@ -40,7 +40,7 @@ func (c *conn) tryFastPath() bool {
 		!c.identity.current(topology) || c.dismissed() {
 		return false
 	}
-	w := takeWorkspace(c.protocol)
+	w := c.takeWorkspace()
 	// After a batch of reads the next is likely to be like it, so its arguments go into the workspace's reusable
 	// memory.
 	lent := c.fastPathHit

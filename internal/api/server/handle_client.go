@@ -53,6 +53,8 @@ func (r *request) clientSetInfo() {
 	switch strings.ToLower(string(r.Args[2])) {
 	case "lib-name":
 		r.status.withInfo(func(s *connInfo) { s.libName = value })
+		r.resp2Modules = isGlide(value)
+		r.W.SetRESP2Modules(r.resp2Modules)
 	case "lib-ver":
 		r.status.withInfo(func(s *connInfo) { s.libVersion = value })
 	default:

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/server/control"
@@ -38,7 +40,8 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 		return new(command.ErrorReply(errNoSearch))
 	}
 	call := ft.Call{
-		Spec: spec, Args: args, Database: database, Protocol: r.protocol, User: r.identity.user, Client: r.net,
+		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
+		User: r.identity.user, Client: r.net,
 		AwaitRoom: func() error {
 			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
 				return errUnread
@@ -54,8 +57,19 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	return &reply
 }
 
-// writeSearch writes a reply. It sends a long one in parts, instead of holding a second copy.
+// isGlide reports whether a library name is that of Valkey GLIDE, such as GlideJS or GlidePy. GLIDE defaults to RESP3,
+// but understands only the RESP2 shapes of JSON and search replies, which Valkey sends in both protocols.
+func isGlide(library string) bool { return strings.HasPrefix(library, "Glide") }
+
+// writeSearch writes the reply to an FT.* command.
 func (r *request) writeSearch(reply *command.Reply) {
+	defer r.W.SetProtocol(r.W.Protocol())
+	r.W.SetProtocol(r.W.ModuleProtocol())
+	r.writeInParts(reply)
+}
+
+// writeInParts sends a long reply in parts, instead of holding a second copy.
+func (r *request) writeInParts(reply *command.Reply) {
 	switch {
 	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:
 		r.W.Error(reply.Err.Message) // Redis's search errors have no prefix, and clients compare their texts
@@ -71,18 +85,18 @@ func (r *request) writeSearch(reply *command.Reply) {
 		if r.W.Len() >= control.FlushBytes && (r.closing || !r.SendPartial()) {
 			return
 		}
-		r.writeSearch(&reply.Array[i])
+		r.writeInParts(&reply.Array[i])
 	}
 }
 
-func createsIndex(q queuedCommand) bool { return q.spec.Name == "ft.create" }
+func createsIndex(spec *command.Spec) bool { return spec.Name == "ft.create" }
 
 // checkQueuedSearch is checkQueued for an FT.* command.
 func (r *request) checkQueuedSearch() *katakv.Error {
 	switch level := r.Topology.Map.FeatureLevel; {
 	case level < r.Spec.FeatureLevel:
 		return command.FeatureLevelError(r.Spec.FullName(), r.Spec.FeatureLevel, level)
-	case r.Spec.Flags.Has(command.SpecWrite) && r.Spec.Name != "ft.create": // a new index covers earlier writes too
+	case r.Spec.Flags.Has(command.SpecWrite) && !createsIndex(r.Spec): // a new index covers earlier writes too
 		return errDefinitionInMulti
 	case r.transaction.writes && ft.ReadsDocuments(r.Spec):
 		return errSearchAfterWrites

@@ -16,8 +16,9 @@ const (
 // Writer appends replies to a byte slice, in the protocol of its connection. For types that RESP2 does not have, it
 // writes what Redis sends to RESP2 clients. After the header of an aggregate, write as many replies as the header says.
 type Writer struct {
-	protocol int
-	buf      []byte
+	protocol     int
+	resp2Modules bool
+	buf          []byte
 }
 
 // NewWriter returns a writer for Protocol2 or Protocol3. It appends to buf, which it owns from then on and which may be
@@ -36,6 +37,17 @@ func (w *Writer) SetProtocol(protocol int) {
 
 // Protocol returns Protocol2 or Protocol3.
 func (w *Writer) Protocol() int { return w.protocol }
+
+// SetRESP2Modules makes [Writer.ModuleProtocol] return Protocol2 in either protocol.
+func (w *Writer) SetRESP2Modules(on bool) { w.resp2Modules = on }
+
+// ModuleProtocol returns the protocol that determines the shape of JSON and search replies.
+func (w *Writer) ModuleProtocol() int {
+	if w.resp2Modules {
+		return Protocol2
+	}
+	return w.protocol
+}
 
 // Bytes returns what was written since the last [Writer.Reset]. It is valid until the next write or reset.
 func (w *Writer) Bytes() []byte { return w.buf }

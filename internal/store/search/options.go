@@ -109,6 +109,7 @@ func (p *parser) commonOption() {
 	case "TIMEOUT":
 		r.Timeout = min(cmp.Or(time.Duration(p.number(0))*time.Millisecond, maxTimeout), maxTimeout)
 	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
+	case "ALLSHARDS", "SOMESHARDS", "CONSISTENT", "INCONSISTENT": // Valkey's; the result is always complete
 	case "FORMAT":
 		if !p.accept("string") {
 			err = unsupported("FORMAT " + syntax.Printable([]byte(p.word())))

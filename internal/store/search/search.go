@@ -60,6 +60,8 @@ func parseSearch(r *Request) (task, error) {
 			if s.offset, s.count = p.number(0), p.number(0); s.offset > 0 && s.count == 0 {
 				p.fail("LIMIT with a count of 0 needs an offset of 0")
 			}
+		case "COUNT": // sent by Valkey GLIDE
+			s.offset, s.count = 0, 0
 		case "RETURN":
 			s.parseReturn(p)
 		case "HIGHLIGHT", "SUMMARIZE":

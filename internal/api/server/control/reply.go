@@ -56,7 +56,7 @@ func WriteReply(w *resp.Writer, topology *router.Topology, reply *command.Reply)
 			writePairs(w, topology, reply.Array, true)
 		}
 	case command.ReplyByProtocol:
-		WriteReply(w, topology, reply.In(w.Protocol()))
+		WriteReply(w, topology, reply.In(w.ModuleProtocol()))
 	case command.ReplyError:
 		WriteError(w, topology, reply.Err)
 	default:

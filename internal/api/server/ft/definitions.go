@@ -149,12 +149,31 @@ func (x execution) listAliases(ix *schema.Index) (command.Reply, error) {
 	return namesUnless(x.indexes.Aliases(x.ctx, ix))
 }
 
+// listAllAliases is FT._ALIASLIST. It returns each alias and the name of its index.
+func (x execution) listAllAliases() (command.Reply, error) {
+	catalog, err := x.indexes.Catalog(x.ctx)
+	if err != nil {
+		return command.Reply{}, err
+	}
+	reply := command.Reply{Kind: command.ReplyMap}
+	for _, alias := range catalog.AliasesIn(x.Database) {
+		if ix := catalog.Lookup(x.Database, alias); ix != nil && x.mayRead(ix) {
+			reply.Array = append(reply.Array, command.BulkReply([]byte(alias)), command.BulkReply([]byte(ix.Name)))
+		}
+	}
+	return reply, nil
+}
+
+func (x execution) mayRead(ix *schema.Index) bool {
+	return x.User.CheckPrefixes(x.Spec, x.Args, ix.Prefixes, command.NeedsRead).Reason == access.Allowed
+}
+
 // list is FT._LIST.
 func (x execution) list() (command.Reply, error) {
 	all, err := x.indexes.List(x.ctx, x.Database)
 	var names []string
 	for _, ix := range all {
-		if x.User.CheckPrefixes(x.Spec, x.Args, ix.Prefixes, command.NeedsRead).Reason == access.Allowed {
+		if x.mayRead(ix) {
 			names = append(names, ix.Name)
 		}
 	}

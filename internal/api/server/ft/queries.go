@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/katakv/katakv"
@@ -13,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/gather"
 	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/store/syntax"
 )
 
 // infoBuildWait is how long FT.INFO waits for a build before it reports progress and counts keys. That also
@@ -79,9 +82,17 @@ func (x execution) query(ix *schema.Index) (command.Reply, error) {
 	return r.Reply(x.Protocol), nil
 }
 
+// infoOptions are those of Valkey. They have no effect: FT.INFO always describes all shards.
+var infoOptions = []string{"LOCAL", "PRIMARY", "CLUSTER", "ALLSHARDS", "SOMESHARDS", "CONSISTENT", "INCONSISTENT"}
+
 // info is FT.INFO.
 func (x execution) info(ix *schema.Index) (command.Reply, error) {
-	r, err := x.run(x.Args, ix, infoBuildWait)
+	for _, option := range x.Args[2:] {
+		if !slices.Contains(infoOptions, strings.ToUpper(string(option))) {
+			return command.Reply{}, syntax.ErrArguments(x.Args[0])
+		}
+	}
+	r, err := x.run(x.Args[:2], ix, infoBuildWait)
 	build, building := errors.AsType[*gather.Building](err)
 	if err != nil && !building {
 		return command.Reply{}, err

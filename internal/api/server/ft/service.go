@@ -92,6 +92,7 @@ var handlers = map[string]handler{
 	"ft.aliasupdate": onIndex(2, execution.setAlias),
 	"ft.aliasdel":    onIndex(1, execution.deleteAlias),
 	"ft.aliaslist":   onIndex(1, execution.listAliases),
+	"ft._aliaslist":  execution.listAllAliases,
 	"ft._list":       execution.list,
 	"ft.info":        onIndex(1, execution.info),
 	"ft.search":      onIndex(1, execution.query),

@@ -33,9 +33,11 @@ var _ = searchCommands.Add(
 	command.ServerSpec("ft.aliasdel", 2, command.SpecWrite, "alias", "1.0.0", "O(1)", "Deletes an alias"),
 	command.ServerSpec("ft.aliaslist", 2, command.SpecReadOnly, "index", "8.10.0", "O(N) for N aliases",
 		"Lists the aliases of an index"),
+	command.ServerSpec("ft._aliaslist", 1, command.SpecReadOnly, "", "2.0.0", "O(N) for N aliases",
+		"Returns the aliases of the database with their indexes, for Valkey GLIDE"),
 	command.ServerSpec("ft._list", 1, command.SpecReadOnly, "", "2.0.0", "O(N) for N indexes",
 		"Lists the indexes of the database whose keys the user may read"),
-	command.ServerSpec("ft.info", 2, command.SpecReadOnly, "index", "1.0.0", "O(N) for N shards",
+	command.ServerSpec("ft.info", -2, command.SpecReadOnly, "index [option ...]", "1.0.0", "O(N) for N shards",
 		"Returns the definition, document count and build progress of an index"),
 	command.ServerSpec("ft.search", -3, command.SpecReadOnly,
 		"index query [NOCONTENT] [WITHSCORES] [RETURN count field [field ...]] [SORTBY field [ASC | DESC]] "+

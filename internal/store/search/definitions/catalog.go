@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
@@ -59,6 +60,17 @@ func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	for name, e := range c.entries {
 		if e.value == target {
 			aliases = append(aliases, name[fieldHeadBytes:])
+		}
+	}
+	slices.Sort(aliases)
+	return aliases
+}
+
+// AliasesIn returns all aliases of a database, sorted.
+func (c *Catalog) AliasesIn(database uint8) (aliases []string) {
+	for name := range c.entries {
+		if alias, found := strings.CutPrefix(name, field(aliasField, database, "")); found {
+			aliases = append(aliases, alias)
 		}
 	}
 	slices.Sort(aliases)

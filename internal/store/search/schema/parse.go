@@ -110,6 +110,10 @@ func (ix *Index) parseOption(a *arguments) {
 		ix.ScoreField = a.next("SCORE_FIELD")
 	case a.accept("STOPWORDS"):
 		ix.Stopwords = append(text.Stopwords{}, a.list("STOPWORDS")...) // their case depends on TEXT_RULES
+	case a.accept("NOSTOPWORDS"): // This option and the next are Valkey's.
+		ix.Stopwords = text.Stopwords{}
+	case a.accept("WITHOFFSETS"):
+		ix.NoOffsets = false
 	case a.accept("TEXT_RULES"):
 		ix.TextRules = text.Rules(a.integer("TEXT_RULES", int(text.ASCIIRules), int(text.UnicodeRules)))
 	case a.accept("INDEXALL"): // It only affects Redis's speed.
@@ -234,6 +238,8 @@ func (f *Field) parseOption(a *arguments) bool {
 	case a.acceptFlag(f.flags()):
 	case a.is(1, "AS") || a.isType(1):
 		return false
+	case f.Type == Text && a.accept("NOSUFFIXTRIE"): // This option is Valkey's.
+		f.SuffixTrie = false
 	case f.Type == Text && a.accept("WEIGHT"):
 		f.Weight = a.float("WEIGHT", MaxWeight)
 	case f.Type == Text && a.accept("PHONETIC"):
