@@ -11,13 +11,14 @@ import (
 // SearchDialect is a version of the syntax of search queries. Zero means 1.
 type SearchDialect int
 
-const maxSearchDialect = 4
+// MaxSearchDialect is the highest dialect.
+const MaxSearchDialect = 4
 
 // ParseSearchDialect reads the number of a dialect.
 func ParseSearchDialect(text string) (SearchDialect, error) {
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > maxSearchDialect {
-		return 0, fmt.Errorf("search-default-dialect is %.20q, want 1 to %d", text, maxSearchDialect)
+	if err != nil || n < 1 || n > MaxSearchDialect {
+		return 0, fmt.Errorf("search-default-dialect is %.20q, want 1 to %d", text, MaxSearchDialect)
 	}
 	return SearchDialect(n), nil
 }

@@ -14,7 +14,7 @@
 // done; course_test.go then finds what was lost, or done twice.
 //
 // TestDocuments runs go-redis's own JSON specs, and the programs in the directory documents. TestSearchSpecs runs its
-// search specs, and TestSearchFrameworks the programs in the directory search.
+// search specs and Valkey GLIDE, and TestSearchFrameworks the programs in the directory search.
 //
 // testdata/script.json holds single commands and the replies that clients must get. Keys of a run share a prefix of its
 // own, so that runs may share a cluster.

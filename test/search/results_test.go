@@ -143,3 +143,24 @@ func TestNarrowVectors(t *testing.T) {
 		}
 	}
 }
+
+func TestSpellingsThatRedisAccepts(t *testing.T) {
+	openDialog(t, harness.Borrow(t).Nodes[0].Plain).run(`
+		FT.CREATE i ASYNC NOSCOREIDX SCHEMA t TEXT NOSTEM INDEXEMPTY SORTABLE u TEXT g TAG n NUMERIC ` +
+		`v VECTOR FLAT 8 TYPE FLOAT32 DIM 1.0 DISTANCE_METRIC L2 INITIAL_CAP 1e6
+		FT.INFO i => ...WEIGHT 1 SORTABLE NOSTEM INDEXEMPTY)...tag_overhead_sz_mb...
+		HSET a t 'tea in a mug' g 'tea mug' n 3 v AAAA => 4
+		FT.SEARCH i 'tea mug' NOCONTENT LIMIT 0.0 1e1 TIMEOUT 500.0 DIALECT 2.0 SLOP 0.5 => (1 a)
+		FT.SEARCH i 'mug tea' NOCONTENT SLOP -2 => (1 a)
+		FT.SEARCH i tea LIMIT 0 1.5 => -Bad arguments for LIMIT...
+		FT.SEARCH i tea INFIELDS 1 t INFIELDS 1 u => (0)
+		FT.SEARCH i * NOCONTENT FILTER n '' 5 => (1 a)
+		FT.SEARCH i '@g:{tea   mug}' NOCONTENT => (1 a)
+		FT.SEARCH i '@g:{tea\ \ mug}' NOCONTENT => (0)
+		FT.SEARCH i @n==3-@n==4~tea NOCONTENT DIALECT 2 => (1 a)
+		FT.SEARCH i @n>1e-3~tea NOCONTENT DIALECT 2 => (1 a)
+		FT.SEARCH i '(mug tea)=>{$inorder:tRuE}' => (0)
+		FT.SEARCH i '*=>[KNN 1 @v $q]=>{$weight:2}' PARAMS 2 q AAAA NOCONTENT DIALECT 2 => (1 a)
+		FT.AGGREGATE i * SORTBY 1.0 @n MAX 1.0 WITHCURSOR COUNT 10.0 MAXIDLE 5000.0 => ((1 (n 3)) 0)
+		FT.CURSOR READ i 1 MAXIDLE 5000.0 => -Cursor not found...`)
+}

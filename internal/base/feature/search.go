@@ -17,3 +17,6 @@ const NarrowVectors = Level13
 
 // ScriptIndexes lets a node send index definitions along with a script, for FT.INFO.
 const ScriptIndexes = Level13
+
+// AggregationColumns lets shards send the stored text of a property along with the value that steps use.
+const AggregationColumns = Level13

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/match"
@@ -17,9 +19,22 @@ type aggregation struct {
 	result aggregate.Result
 }
 
+// currentPlanOption is the first option of an aggregation once all nodes have [feature.AggregationColumns]. Each shard
+// derives its plan from the arguments, so without the option it keeps the plan of earlier releases.
+const currentPlanOption = "_plan13"
+
+// ForFeatureLevel returns the arguments of FT.AGGREGATE for the latest plan that all nodes of a cluster can execute.
+func ForFeatureLevel(args [][]byte, level katakv.FeatureLevel) [][]byte {
+	const optionsAt = 3
+	if level < feature.AggregationColumns || len(args) < optionsAt {
+		return args
+	}
+	return slices.Concat(args[:optionsAt], [][]byte{[]byte(currentPlanOption)}, args[optionsAt:])
+}
+
 func parseAggregation(r *Request) (task, error) {
-	var steps aggregate.Steps
 	p, sortKeys := newParser(r), false
+	steps := aggregate.Steps{Level12: !p.accept(currentPlanOption)}
 	for p.more() {
 		if rest, isStep, err := steps.Take(p.rest); isStep || err != nil {
 			p.rest, p.err = rest, err

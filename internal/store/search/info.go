@@ -108,7 +108,7 @@ func (in *Info) reply(int) command.Reply {
 		text("last indexing error", cmp.Or(in.failure, "N/A")).
 		text("last indexing error key", cmp.Or(in.failedKey, "N/A")).reply()).
 		with("total_index_memory_sz_mb", size).
-		zeros("total_indexing_time").
+		zeros("tag_overhead_sz_mb text_overhead_sz_mb geoshapes_sz_mb total_indexing_time").
 		count("number_of_uses", 0).
 		count("cleaning", 0).
 		count("segments", in.segments).

@@ -31,7 +31,6 @@ const (
 
 	// DefaultDialect is that of Redis, like the other defaults.
 	DefaultDialect    = 1
-	maxDialect        = 4
 	defaultCount      = 10
 	defaultCursorRows = 1000
 )

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/search/match"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/text"
@@ -65,7 +66,7 @@ func (p *parser) accept(keyword string) bool {
 
 // number reads an integer. Huge ones, with which clients mean "no limit", are lowered so that sums cannot overflow.
 func (p *parser) number(least int) int {
-	n, ok := syntax.ParseInt([]byte(p.word()))
+	n, ok := syntax.ParseWholeNumber([]byte(p.word()))
 	if !ok || n < int64(least) {
 		p.fail(fmt.Sprintf("expected an integer of at least %d", least))
 		return least
@@ -87,9 +88,7 @@ func (p *parser) commonOption() {
 	case "INORDER":
 		p.query.InOrder = true
 	case "SLOP":
-		if slop := p.number(-1); slop >= 0 {
-			p.query.Slop = &slop
-		}
+		p.slop()
 	case "LANGUAGE":
 		p.query.Language, err = text.ParseLanguage(p.word())
 	case "SCORER":
@@ -97,14 +96,15 @@ func (p *parser) commonOption() {
 	case "INKEYS":
 		r.match.InKeys = p.list()
 	case "INFIELDS":
+		p.query.InFields = nil
 		for _, name := range p.list() {
 			p.query.InFields = append(p.query.InFields, string(name))
 		}
 	case "PARAMS":
 		p.parameters()
 	case "DIALECT":
-		if p.query.Dialect = p.number(1); p.query.Dialect > maxDialect {
-			p.fail(fmt.Sprintf("the highest dialect is %d", maxDialect))
+		if p.query.Dialect = p.number(1); p.query.Dialect > placement.MaxSearchDialect {
+			p.fail(fmt.Sprintf("the highest dialect is %d", placement.MaxSearchDialect))
 		}
 	case "TIMEOUT":
 		r.Timeout = min(cmp.Or(time.Duration(p.number(0))*time.Millisecond, maxTimeout), maxTimeout)
@@ -120,6 +120,15 @@ func (p *parser) commonOption() {
 		err = syntax.Invalidf("Unknown argument `%s`", syntax.Printable(r.args[len(r.args)-len(p.rest)-1]))
 	}
 	p.check(err)
+}
+
+// slop reads the argument of SLOP. As in Redis, a fraction is dropped, and a negative number means any distance.
+func (p *parser) slop() {
+	if n, ok := syntax.ParseDouble([]byte(p.word())); !ok {
+		p.fail("expected a number")
+	} else if n > -1 {
+		p.query.Slop = new(int(min(n, math.MaxInt32)))
+	}
 }
 
 func unsupported(option string) error {

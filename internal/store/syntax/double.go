@@ -27,6 +27,17 @@ func ParseDouble(text []byte) (float64, bool) {
 	return f, !tooSmall
 }
 
+// ParseWholeNumber parses an integer as Redis's search commands do, which also accept forms such as 5000.0 and 1e6.
+func ParseWholeNumber(text []byte) (int64, bool) {
+	if n, ok := ParseInt(text); ok {
+		return n, true
+	}
+	if f, ok := ParseDouble(text); ok && f == math.Trunc(f) && math.Abs(f) < 1<<63 {
+		return int64(f), true
+	}
+	return 0, false
+}
+
 const (
 	// maxPlainInteger is the highest score without a fraction that is formatted as an integer.
 	maxPlainInteger = 1 << 62

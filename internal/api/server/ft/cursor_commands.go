@@ -96,7 +96,7 @@ func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
 	var read activity.CursorRead
 	// redis-py also repeats MAXIDLE, which stays what FT.AGGREGATE has set.
 	for option := range slices.Chunk(x.Args[4:], 2) {
-		switch n, ok := syntax.ParseInt(option[len(option)-1]); {
+		switch n, ok := syntax.ParseWholeNumber(option[len(option)-1]); {
 		case ok && n >= 0 && syntax.EqualFold(option[0], "count"):
 			read.Rows = int(n)
 		case !ok || !syntax.EqualFold(option[0], "maxidle"):

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -123,6 +124,9 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
 	c.Args = s.withDialect(c)
+	if m := s.node.Topology().Map; m != nil && c.Spec.Name == "ft.aggregate" {
+		c.Args = search.ForFeatureLevel(c.Args, m.FeatureLevel)
+	}
 	for attempt := 1; ; attempt++ {
 		reply, err := handlers[c.Spec.FullName()](execution{Service: s, Call: c, ctx: ctx})
 		if refusal := coded(err); refusal != definitions.ErrChanged || attempt == maxAttempts {

@@ -27,15 +27,11 @@ func CopyDialect(ctx context.Context, source remote.Server, target remote.Execut
 }
 
 func readDialect(ctx context.Context, server remote.Server) (string, error) {
-	conn, err := server.Dial(ctx)
+	conn, info, err := connect(ctx, server)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return "", err
-	}
 	if info["valkey_version"] != "" && !info.IsKataKV() {
 		return valkeyDialect, nil
 	}

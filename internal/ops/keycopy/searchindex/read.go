@@ -26,15 +26,11 @@ func (ix Index) String() string {
 
 // Read returns the indexes in the selected databases of a server, which need not support search.
 func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
-	conn, err := server.Dial(ctx)
+	conn, info, err := connect(ctx, server)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	info, err := conn.ReadInfo(ctx)
-	if err != nil {
-		return nil, err
-	}
 	for _, database := range server.Databases() {
 		if database > 0 && !info.IsKataKV() && info["valkey_version"] == "" {
 			break // RediSearch indexes database 0, but lists its indexes in all
@@ -60,6 +56,20 @@ func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
 		}
 	}
 	return all, nil
+}
+
+// connect opens a connection, which the caller closes, and reads the server's INFO.
+func connect(ctx context.Context, server remote.Server) (*remote.Conn, remote.Info, error) {
+	conn, err := server.Dial(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := conn.ReadInfo(ctx)
+	if err != nil {
+		_ = conn.Close()
+		return nil, nil, err
+	}
+	return conn, info, nil
 }
 
 // List returns the indexes of one database of KataKV.

@@ -65,7 +65,10 @@ func withSortKeys(t testing.TB, ix *schema.Index, list []aggregate.Document) (ou
 }
 
 func newPlan(ix *schema.Index, o aggregate.Options, text string) (*aggregate.Plan, error) {
-	var steps aggregate.Steps
+	return planOf(aggregate.Steps{}, ix, o, text)
+}
+
+func planOf(steps aggregate.Steps, ix *schema.Index, o aggregate.Options, text string) (*aggregate.Plan, error) {
 	for args := words(text); len(args) > 0; {
 		rest, ok, err := steps.Take(args)
 		if !ok || err != nil {
@@ -221,6 +224,24 @@ func TestJSON(t *testing.T) {
 		[2]string{"LOAD * FILTER @n==1", `1 ($ {"n":1,"x":10,"t":["a","b"]} n 1)`})
 	expect(t, definition, aggregate.Options{Dialect: 3}, list,
 		[2]string{"LOAD 2 n t FILTER @n==1&&@t=='a'", `1 (n [1] t ["a","b"])`})
+}
+
+func TestSeveralJSONValuesInDialect3(t *testing.T) {
+	list := documents(`{"n":[10,1],"t":["b","a"]}`, `{"n":[9],"t":["c"]}`)
+	expect(t, "ON JSON SCHEMA $.n AS n NUMERIC $.t[*] AS t TAG", aggregate.Options{Dialect: 3}, list,
+		[2]string{"SORTBY 1 @n", "2 (n [[9]]) (n [[10,1]])"},
+		[2]string{"APPLY @n+1 AS x", "2 (n [[10,1]] x 11) (n [[9]] x 10)"},
+		[2]string{"APPLY @t AS u FILTER @u=='b'", `1 (t ["b","a"] u ["b","a"])`},
+		[2]string{"GROUPBY 0 REDUCE SUM 1 n AS s REDUCE TOLIST 1 t AS l", `1 (s 19 l (["b","a"] ["c"]))`},
+		[2]string{"GROUPBY 0 REDUCE FIRST_VALUE 4 t BY n DESC AS f APPLY upper(@f) AS u", `1 (f ["b","a"] u B)`},
+		[2]string{"FILTER @n==10 GROUPBY 0 REDUCE RANDOM_SAMPLE 2 t 1 AS r", `1 (r (["b","a"]))`})
+}
+
+func TestRenamedProperties(t *testing.T) {
+	expect(t, "SCHEMA price AS cost NUMERIC", aggregate.Options{}, documents("price 1790000000123456789 cost high", "price 2"),
+		[2]string{"LOAD * SORTBY 1 @cost MAX 1", "2 (cost 2 price 2)"},
+		[2]string{"LOAD * SORTBY 2 @cost DESC MAX 1", "2 (cost high price 1790000000123456789)"},
+		[2]string{"APPLY @cost AS x LIMIT 0 1", "2 (cost 1790000000123456789 x 1790000000123456789)"})
 }
 
 func TestErrors(t *testing.T) {

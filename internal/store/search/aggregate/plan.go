@@ -3,6 +3,7 @@ package aggregate
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/search/expression"
@@ -69,6 +70,7 @@ type output struct {
 // Plan resolves the properties of the steps in an index.
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
+	p.level12 = s.Level12
 	distances := make([]*slot, len(o.Distances))
 	for i, name := range o.Distances {
 		distances[i] = &slot{source: distanceSource(i)}
@@ -110,6 +112,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 type planner struct {
 	ix      *schema.Index
 	options Options
+	level12 bool // see [Steps.Level12]
 
 	plan       Plan
 	stage      stage
@@ -165,7 +168,22 @@ func (p *planner) canLoad() bool {
 func (p *planner) apply(text, name string) {
 	result := new(slot)
 	p.stage.computations = append(p.stage.computations, computation{p.compile(text), p.place(result)})
-	p.define(name, result)
+	applied := property{name: name, used: result, shown: result}
+	if copied, isName := strings.CutPrefix(strings.TrimSpace(text), "@"); isName {
+		if source := p.shownApart(copied); source != nil {
+			applied.shown, applied.multiValued = source.shown, source.multiValued
+		}
+	}
+	p.declare(applied)
+}
+
+// shownApart returns a property whose value in the reply has a column of its own, or nil.
+func (p *planner) shownApart(name string) *property {
+	i, ok := p.positions[name]
+	if !ok || p.level12 || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
+		return nil
+	}
+	return &p.properties[i]
 }
 
 func (p *planner) filter(text string) {
@@ -212,12 +230,8 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 		}
 		next = append(next, key)
 	}
-	reductions = slices.Clone(reductions)
-	for i, r := range reductions {
-		reductions[i].columns = p.columns(r.properties)
-		result := new(slot)
-		next = append(next, property{name: r.name, used: result, shown: result})
-	}
+	reductions, results := p.reduce(reductions)
+	next = append(next, results...)
 	p.endStage(func(r *run) collector {
 		return &grouper{run: r, keys: keys, reductions: reductions, groups: map[string][]reducer{}}
 	})
@@ -232,6 +246,24 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 		p.place(added.shown)
 		p.declare(added)
 	}
+}
+
+// reduce resolves the properties of reducers. One that picks among values of several JSON matches runs twice: on the
+// first matches for later steps, and on all matches for the reply.
+func (p *planner) reduce(clauses []reduction) (reductions []reduction, results []property) {
+	for _, r := range clauses {
+		r.columns = p.columns(r.properties)
+		result := property{name: r.name, used: new(slot)}
+		reductions, result.shown = append(reductions, r), result.used
+		if r.picks != picksNothing {
+			if source := p.shownApart(r.properties[0]); source != nil && source.multiValued {
+				r.columns = slices.Concat([]int{p.place(source.shown)}, r.columns[1:])
+				reductions, result.shown, result.multiValued = append(reductions, r), new(slot), r.picks == picksOne
+			}
+		}
+		results = append(results, result)
+	}
+	return reductions, results
 }
 
 func (p *planner) endStage(newCollector func(*run) collector) {
@@ -255,10 +287,26 @@ func (p *planner) column(name string) int {
 	loaded := p.loaded(name, name, !p.allFields)
 	loaded.implicit = true
 	if p.allFields {
-		loaded.shown, loaded.multiValued = nil, false // the reply has all fields anyway
+		loaded.shown, loaded.multiValued = p.aliasAmongAllFields(name), false
 	}
 	p.declare(loaded)
 	return p.place(loaded.used)
+}
+
+// aliasAmongAllFields returns what LOAD * additionally shows of a field that a step uses. That is nothing, unless the
+// field has an alias. A hash field with the name of the alias takes precedence.
+func (p *planner) aliasAmongAllFields(name string) *slot {
+	number, known := p.ix.Field(name)
+	if !known || p.level12 || p.ix.Fields[number].Path == name {
+		return nil
+	}
+	aliased := textSource(p.ix.NewLoader(name, p.options.Dialect), false, nil)
+	return &slot{source: func(r *run) value {
+		if own, found := r.readContent().Field(name); found {
+			return expression.String(string(own))
+		}
+		return aliased(r)
+	}}
 }
 
 func (p *planner) columns(names []string) (columns []int) {

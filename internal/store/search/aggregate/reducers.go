@@ -32,7 +32,19 @@ type reduction struct {
 	properties []string
 	columns    []int
 	newReducer func() reducer
+	picks      picking
 }
+
+// picking says whether the result of a reducer consists of values of its first property.
+type picking uint8
+
+const (
+	picksNothing picking = iota
+	picksOne
+	picksList
+)
+
+var pickers = map[string]picking{"FIRST_VALUE": picksOne, "RANDOM_SAMPLE": picksList, "TOLIST": picksList}
 
 // plainReducers have one property and no other argument.
 var plainReducers = map[string]func() reducer{
@@ -54,6 +66,7 @@ func parseReduction(w *words) (r reduction) {
 		parts = append(parts, strings.TrimLeft(string(arg), "@"))
 	}
 	r.name = w.alias(strings.ToLower("__generated_alias" + function + strings.Join(parts, ",")))
+	r.picks = pickers[function]
 	property := func() { r.properties = append(r.properties, args.property()) }
 	switch function {
 	case "COUNT":

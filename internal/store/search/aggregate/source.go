@@ -69,7 +69,7 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	}
 	used := &slot{source: textSource(loader, numeric, normalize)}
 	if p.ix.On == schema.JSON {
-		used.source = jsonSource(loader)
+		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.level12)
 	}
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
 		used.source = sortKeySource(number, numeric, used.source)
@@ -77,7 +77,8 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, nil)
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
-		loaded.shown, loaded.multiValued = &slot{source: stored}, true
+		loaded.shown, loaded.multiValued = &slot{source: stored}, !p.level12
+	case p.level12:
 	case p.ix.On == schema.JSON || numeric:
 		loaded.shown = &slot{source: exactSource(used, stored)}
 	}
@@ -119,13 +120,18 @@ func textSource(loader *schema.Loader, numeric bool, normalize func(dst, text []
 }
 
 // jsonSource reads the first match of a path. A boolean becomes a number, and an array or object stays JSON text.
-func jsonSource(loader *schema.Loader) source {
+// With firstElement, an array that is not empty stands for its first element.
+func jsonSource(loader *schema.Loader, firstElement bool) source {
 	return func(r *run) value {
 		matches, err := loader.Select(r.readContent())
 		if r.fail(err); len(matches) == 0 {
 			return value{}
 		}
-		switch first := matches[0]; json.KindOf(first) {
+		first := matches[0]
+		if list := json.Inside(first); firstElement && json.KindOf(first) == json.Array && len(list) > 0 {
+			first = list[:json.EntryEnd(list, 0)]
+		}
+		switch json.KindOf(first) {
 		case json.Null:
 			return expression.Null()
 		case json.Boolean:

@@ -10,6 +10,10 @@ import (
 
 // Steps collects the steps of one FT.AGGREGATE. The zero value has none.
 type Steps struct {
+	// Level12 selects the plan of nodes at feature level 12, whose partial results have fewer columns. Set it before
+	// the first step.
+	Level12 bool
+
 	list []func(*planner)
 	// window is that of the steps since the last GROUPBY. As in Redis, SORTBY and LIMIT combine into one step, in the
 	// place of whichever comes first.
@@ -91,7 +95,7 @@ func (s *Steps) sortBy(w *words) {
 		keys = append(keys, sortKey{name: list.markedProperty(), descending: list.descending()})
 	}
 	limited := w.take("max")
-	if keys == nil && !limited { // it neither sorts nor limits
+	if keys == nil && !limited && !s.Level12 { // it neither sorts nor limits
 		return
 	}
 	if s.openWindow(); s.window.keys != nil {
@@ -131,7 +135,7 @@ func (w *words) take(keyword string) bool {
 }
 
 func (w *words) number() int {
-	n, ok := syntax.ParseInt([]byte(w.next()))
+	n, ok := syntax.ParseWholeNumber([]byte(w.next()))
 	w.require(ok && n >= 0, "expected a non-negative integer")
 	return int(min(max(n, 0), maxRows))
 }

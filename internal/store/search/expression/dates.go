@@ -58,18 +58,53 @@ var (
 
 func daysSince(first time.Weekday, t time.Time) int { return int(t.Weekday()+7-first) % 7 }
 
-// nextVerb takes a conversion with its flag from a pattern, or else one literal byte, for which verb is zero.
-func nextVerb(pattern string) (verb, flag byte, rest string) {
-	if len(pattern) < 2 || pattern[0] != '%' {
-		return 0, 0, pattern[1:]
+// conversion is a percent sign with what follows it, or a literal byte, for which verb is zero.
+type conversion struct {
+	verb      byte
+	padding   byte // the flag -, _ or 0
+	upper     bool // the flag ^
+	otherCase bool // the flag #
+	width     int
+}
+
+// nextConversion takes the first conversion from a pattern.
+func nextConversion(pattern string) (c conversion, rest string) {
+	if pattern[0] != '%' {
+		return c, pattern[1:]
 	}
-	if len(pattern) > 2 && strings.IndexByte("-_0EO", pattern[1]) >= 0 {
-		flag, pattern = pattern[1], pattern[1:]
+	afterFlags := strings.TrimLeft(pattern[1:], "-_0^#")
+	afterWidth := strings.TrimLeft(afterFlags, digits)
+	if rest = afterWidth; len(rest) > 1 && (rest[0] == 'E' || rest[0] == 'O') {
+		rest = rest[1:]
 	}
-	if i := strings.IndexByte("ekl", pattern[1]); i >= 0 { // variants that are padded with spaces
-		return "dHI"[i], cmp.Or(flag, '_'), pattern[2:]
+	if rest == "" {
+		return c, pattern[1:]
 	}
-	return pattern[1], flag, pattern[2:]
+	flags := pattern[1 : len(pattern)-len(afterFlags)]
+	c = conversion{verb: rest[0], upper: strings.Contains(flags, "^"), otherCase: strings.Contains(flags, "#")}
+	if i := strings.LastIndexAny(flags, "-_0"); i >= 0 {
+		c.padding = flags[i]
+	}
+	c.width, _ = strconv.Atoi(afterFlags[:len(afterFlags)-len(afterWidth)]) // an overflow gives the highest integer
+	c.width = min(c.width, maxTimeBytes)
+	if i := strings.IndexByte("ekl", c.verb); i >= 0 { // variants that are padded with spaces
+		c.verb, c.padding = "dHI"[i], cmp.Or(c.padding, '_')
+	}
+	return c, rest[1:]
+}
+
+// appendText appends a name or a composite, in the case and width of the conversion.
+func (c conversion) appendText(dst []byte, text string) []byte {
+	switch {
+	case c.verb == 'P', c.otherCase && (c.verb == 'p' || c.verb == 'Z'):
+		text = strings.ToLower(text)
+	case c.upper, c.otherCase && strings.IndexByte("aAbBh", c.verb) >= 0:
+		text = strings.ToUpper(text)
+	}
+	if c.padding == '0' {
+		return fmt.Appendf(dst, "%0*s", c.width, text)
+	}
+	return fmt.Appendf(dst, "%*s", c.width, text)
 }
 
 func formatTime(args []Value) (Value, error) {
@@ -84,18 +119,18 @@ func formatTime(args []Value) (Value, error) {
 
 func appendTime(dst []byte, t time.Time, pattern string) []byte {
 	for pattern != "" && len(dst) < maxTimeBytes {
-		verb, flag, rest := nextVerb(pattern)
-		switch field, numeric := numericVerbs[verb]; {
-		case numeric && flag == '-':
-			dst = fmt.Append(dst, field.of(t))
-		case numeric && flag == '_':
-			dst = fmt.Appendf(dst, "%*d", field.width, field.of(t))
+		c, rest := nextConversion(pattern)
+		switch field, numeric := numericVerbs[c.verb]; {
+		case numeric && c.padding == '-':
+			dst = fmt.Appendf(dst, "%*d", c.width, field.of(t))
+		case numeric && c.padding == '_':
+			dst = fmt.Appendf(dst, "%*d", max(c.width, field.width), field.of(t))
 		case numeric:
-			dst = fmt.Appendf(dst, "%0*d", field.width, field.of(t))
-		case compositeVerbs[verb] != "":
-			dst = appendTime(dst, t, compositeVerbs[verb])
-		case layoutVerbs[verb] != "":
-			dst = t.AppendFormat(dst, layoutVerbs[verb])
+			dst = fmt.Appendf(dst, "%0*d", max(c.width, field.width), field.of(t))
+		case compositeVerbs[c.verb] != "":
+			dst = c.appendText(dst, string(appendTime(nil, t, compositeVerbs[c.verb])))
+		case layoutVerbs[c.verb] != "":
+			dst = c.appendText(dst, t.Format(layoutVerbs[c.verb]))
 		default:
 			dst = append(dst, pattern[:len(pattern)-len(rest)]...)
 		}
@@ -120,7 +155,8 @@ type timeScanner struct {
 
 func (s *timeScanner) scan(pattern string) (ok bool) {
 	for ok = true; ok && pattern != ""; {
-		verb, _, rest := nextVerb(pattern)
+		c, rest := nextConversion(pattern)
+		verb := c.verb
 		switch field, numeric := numericVerbs[verb]; {
 		case numeric:
 			s.fields[verb], ok = s.number(field.low, field.high)

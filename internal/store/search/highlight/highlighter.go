@@ -79,7 +79,7 @@ func (h *Highlighter) Format(field int, language text.Language, value []byte, f 
 		start := len(value) - len(rest)
 		buffer, rest = h.index.TextRules.NextWord(buffer, rest)
 		end := len(value) - len(rest)
-		words = append(words, word{int32(start), int32(end), h.matches(field, value[start:end])})
+		words = append(words, word{int32(start), int32(end), h.matches(field, buffer)})
 		if h.work++; h.work >= pollWork {
 			if h.work = 0; !h.goOn() {
 				return nil, ErrStopped
@@ -89,10 +89,10 @@ func (h *Highlighter) Format(field int, language text.Language, value []byte, f 
 	return f.write(value, words)
 }
 
-// matches reports whether a clause matches one of the terms under which a word is indexed.
+// matches reports whether a clause matches one of the terms under which a normalized word is indexed.
 func (h *Highlighter) matches(field int, word []byte) bool {
 	f := &h.index.Fields[field]
-	h.tokens = h.tokenizer.Append(h.tokens[:0], word, !f.NoStem, f.Phonetic != "")
+	h.tokens = h.tokenizer.AppendWord(h.tokens[:0], word, !f.NoStem, f.Phonetic != "")
 	inField := func(fields []int) bool { _, found := slices.BinarySearch(fields, field); return found }
 	for _, token := range h.tokens {
 		terms := h.terms[token.Term]

@@ -128,6 +128,7 @@ func (p *parser) tags(name fieldName) Node {
 	var tags []string
 	for more := true; more; more = p.cut("|") {
 		p.skipSpace()
+		start := p.offset()
 		tag, isGlob := p.globOr(p.tag)
 		if !f.CaseSensitive {
 			tag = p.rules.Lower(tag)
@@ -140,6 +141,9 @@ func (p *parser) tags(name fieldName) Node {
 			p.fail(errEmptyNotIndexed)
 		default:
 			tags = append(tags, text.Shorten(tag))
+			if p.err == nil && hasLooseSpacing(p.source[start:p.offset()]) {
+				tags = append(tags, text.Shorten(strings.Join(strings.FieldsFunc(tag, isSpace), " ")))
+			}
 		}
 		p.skipSpace()
 	}
@@ -151,6 +155,15 @@ func (p *parser) tags(name fieldName) Node {
 	}
 	slices.Sort(tags)
 	return or(patterns, &Tags{number, slices.Compact(tags)})
+}
+
+func isSpace(c rune) bool { return strings.ContainsRune(text.Space, c) }
+
+// hasLooseSpacing reports whether a tag of plain words has other white space between them than single spaces. Redis
+// reads any such run as one space, so the tag stands for both forms.
+func hasLooseSpacing(source string) bool {
+	return (strings.Contains(source, "  ") || strings.ContainsAny(source, "\t\n\v\f\r")) &&
+		!strings.ContainsAny(source, `\"'$`)
 }
 
 // tag parses one tag. Most punctuation needs no escape; Redis would refuse it, or read it as a space.

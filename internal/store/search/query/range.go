@@ -2,6 +2,7 @@ package query
 
 import (
 	"math"
+	"regexp"
 	"strings"
 
 	"github.com/katakv/katakv/internal/store/geo"
@@ -12,15 +13,24 @@ import (
 // ParseRange parses the arguments of FT.SEARCH's option FILTER.
 func ParseRange(ix *schema.Index, dialect int, field, low, high string) (Node, error) {
 	p := &parser{scanner: scanner{legacy: dialect < 2}, index: ix}
-	n := p.between(fieldName{name: field}, p.parseBound(low), p.parseBound(high))
+	n := p.between(fieldName{name: field}, p.optionBound(low), p.optionBound(high))
 	return n, p.err
 }
 
 // ParseCircle parses the arguments of FT.SEARCH's option GEOFILTER.
 func ParseCircle(ix *schema.Index, dialect int, field, longitude, latitude, radius, unit string) (Node, error) {
 	p := &parser{scanner: scanner{legacy: dialect < 2}, index: ix}
-	n := p.circle(fieldName{name: field}, p.parseBound(longitude), p.parseBound(latitude), p.parseBound(radius), unit)
+	x, y := p.optionBound(longitude), p.optionBound(latitude)
+	n := p.circle(fieldName{name: field}, x, y, p.parseBound(radius), unit)
 	return n, p.err
+}
+
+// optionBound parses a number in FILTER or GEOFILTER. In dialect 1, an empty one is zero.
+func (p *parser) optionBound(word string) bound {
+	if word == "" && p.legacy {
+		return bound{}
+	}
+	return p.parseBound(word)
 }
 
 // bound is one end of a range.
@@ -43,12 +53,23 @@ func (p *parser) bound() bound {
 	p.skipCommas()
 	exclusive := p.cut("(")
 	negative := !p.cut("+") && p.cut("-")
-	b := p.parseBound(p.argument())
+	b := p.parseBound(p.numberText())
 	if negative {
 		b.value = 0 - b.value // Unlike negation, this never gives -0.
 	}
 	b.exclusive = b.exclusive || exclusive
 	return b
+}
+
+var numberBeforeClause = regexp.MustCompile(`^[0-9.]+(?:[eE][-+]?[0-9]+)?[-~]`)
+
+// numberText is like argument, but a number also ends where a negated or optional clause begins, as in @a==1-@b==2.
+func (p *parser) numberText() string {
+	p.skipCommas()
+	if n := len(numberBeforeClause.FindString(p.rest)); n > 0 {
+		return p.word(n - 1)
+	}
+	return p.argument()
 }
 
 func (p *parser) number() float64 {

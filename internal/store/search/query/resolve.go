@@ -144,7 +144,7 @@ func (p *parser) integer(a attribute, least int) int {
 }
 
 func (p *parser) boolean(a attribute) bool {
-	b, err := strconv.ParseBool(a.value)
+	b, err := strconv.ParseBool(strings.ToLower(a.value))
 	p.check(a, err == nil)
 	return b
 }

@@ -37,6 +37,8 @@ func (p *parser) knn() *KNN {
 			p.check(a, k.Exact || strings.EqualFold(a.value, "BATCHES"))
 		case "batch_size", "shard_k_ratio", "epsilon": // They tune shortcuts that only Redis takes.
 			p.magnitude(a)
+		case "weight": // It does not affect distances.
+			p.magnitude(a)
 		default:
 			p.invalid("Error parsing vector similarity parameters: Invalid option %s", printable(a.name))
 		}

@@ -3,7 +3,6 @@ package schema
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/katakv/katakv"
@@ -59,12 +58,12 @@ func (a *arguments) next(option string) string {
 }
 
 func (a *arguments) integer(option string, least, most int) int {
-	n, err := strconv.Atoi(a.next(option))
-	if err != nil || n < least || n > most {
+	n, ok := syntax.ParseWholeNumber([]byte(a.next(option)))
+	if !ok || n < int64(least) || n > int64(most) {
 		a.fail(syntax.Invalidf("Bad arguments for %s: expected an integer from %d to %d", option, least, most))
 		return 0
 	}
-	return n
+	return int(n)
 }
 
 func (a *arguments) float(option string, most float64) float64 {

@@ -95,7 +95,7 @@ func (ix *Index) Info() Info {
 
 	var resp2, resp3 []command.Reply
 	for i := range ix.Fields {
-		pairs, flags := ix.Fields[i].info(), bulks(appendFlags(nil, ix.Fields[i].flags())...)
+		pairs, flags := ix.Fields[i].info(), bulks(ix.Fields[i].infoFlags()...)
 		resp2 = append(resp2, array(slices.Concat(pairs, flags)))
 		pairs = append(pairs, pair("flags", array(flags))...)
 		resp3 = append(resp3, command.Reply{Kind: command.ReplyMap, Array: pairs})
@@ -121,6 +121,19 @@ func (ix *Index) DefinitionReply(protocol int) command.Reply {
 	}
 	pairs = append(pairs, name("text_rules"), command.IntReply(int64(ix.TextRules)))
 	return command.Reply{Kind: command.ReplyMap, Array: pairs}
+}
+
+// infoFlagOrder is that of Redis's FT.INFO, which differs from the order that its FT.CREATE accepts.
+var infoFlagOrder = []string{
+	"CASESENSITIVE", "SORTABLE", "UNF", "NOSTEM", "NOINDEX", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING",
+}
+
+func (f *Field) infoFlags() []string {
+	names := appendFlags(nil, f.flags())
+	slices.SortFunc(names, func(a, b string) int {
+		return slices.Index(infoFlagOrder, a) - slices.Index(infoFlagOrder, b)
+	})
+	return names
 }
 
 // info includes some options that Redis omits, unless they have their defaults, so that an export loses nothing.

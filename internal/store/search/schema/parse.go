@@ -120,6 +120,7 @@ func (ix *Index) parseOption(a *arguments) {
 		if !a.accept("ENABLE") && !a.accept("DISABLE") {
 			a.invalid("Bad arguments for INDEXALL: expected ENABLE or DISABLE")
 		}
+	case a.accept("ASYNC"), a.accept("NOSCOREIDX"): // Redis keeps accepting these obsolete options.
 	case a.is(0, "SKIPINITIALSCAN"):
 		a.unsupported("SKIPINITIALSCAN", coversAll)
 	case a.is(0, "TEMPORARY"):

@@ -33,28 +33,34 @@ func (t *Tokenizer) Append(tokens []Token, text []byte, stems, phonetic bool) []
 		if t.buffer, text = t.Rules.NextWord(t.buffer, text); len(t.buffer) == 0 {
 			return tokens
 		}
-		e := t.cache[string(t.buffer)]
-		if e == nil {
-			word := Shorten(string(t.buffer))
-			e = &entry{word: word, stop: t.Stopwords.Contains(word)}
-			if isNatural(word) {
-				e = t.remember(*e)
-			}
-		}
-		if e.stop {
-			continue
-		}
-		t.Position++
-		tokens = append(tokens, Token{e.word, t.Position})
-		if stems && len(e.word) >= minStemBytes && e.stemIn(t.Language) != "" {
-			tokens = append(tokens, Token{e.stem, t.Position})
-		}
-		if phonetic && len(e.word) >= minPhoneticBytes {
-			if code := Phonetic(e.word); code != "" {
-				tokens = append(tokens, Token{PhoneticMarker + code, t.Position})
-			}
+		tokens = t.AppendWord(tokens, t.buffer, stems, phonetic)
+	}
+}
+
+// AppendWord is like Append for one result of [Rules.NextWord].
+func (t *Tokenizer) AppendWord(tokens []Token, word []byte, stems, phonetic bool) []Token {
+	e := t.cache[string(word)]
+	if e == nil {
+		term := Shorten(string(word))
+		e = &entry{word: term, stop: t.Stopwords.Contains(term)}
+		if isNatural(term) {
+			e = t.remember(*e)
 		}
 	}
+	if e.stop {
+		return tokens
+	}
+	t.Position++
+	tokens = append(tokens, Token{e.word, t.Position})
+	if stems && len(e.word) >= minStemBytes && e.stemIn(t.Language) != "" {
+		tokens = append(tokens, Token{e.stem, t.Position})
+	}
+	if phonetic && len(e.word) >= minPhoneticBytes {
+		if code := Phonetic(e.word); code != "" {
+			tokens = append(tokens, Token{PhoneticMarker + code, t.Position})
+		}
+	}
+	return tokens
 }
 
 func (t *Tokenizer) remember(e entry) *entry {
