@@ -38,7 +38,8 @@ func (e Excerpt) Lookup(database uint8, name []byte) (*Index, error) {
 	}
 	for len(d.Data) > 0 {
 		number, names, args := d.Uint64(), list(), list()
-		if number == uint64(database) && slices.ContainsFunc(names, func(n []byte) bool { return slices.Equal(n, name) }) {
+		named := slices.ContainsFunc(names, func(n []byte) bool { return slices.Equal(n, name) })
+		if number == uint64(database) && named {
 			return Parse(args)
 		}
 	}
