@@ -8,7 +8,6 @@ import (
 
 // skippedSearchSpecs lists parts of the names of specs, by the reason for skipping them.
 var skippedSearchSpecs = map[string][]string{
-	"FT.HYBRID is not supported":                                       {"FT.HYBRID Commands"},
 	"spell checking is not supported":                                  {"spellcheck", "FTSpellCheck", "DictBuilder", "FTDict"},
 	"synonyms are not supported":                                       {"SynUpdate", "FTSynDump"},
 	"GEOSHAPE is not supported":                                        {"GeoShape", "geoshapes"},
@@ -24,12 +23,14 @@ var skippedSearchSpecs = map[string][]string{
 	},
 }
 
-// TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves, and Valkey GLIDE.
+// TestSearchSpecs runs go-redis's own search specs, which choose their protocol themselves.
+// The search APIs of other clients share the cluster.
 func TestSearchSpecs(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
 	to, _ := startKatakv(t)
+	testSearchClients(t, to)
 	t.Run("Valkey GLIDE", func(t *testing.T) {
 		if err := installNode(); err != nil {
 			missing(t, err.Error())

@@ -15,6 +15,9 @@ const SearchDialect = Level13
 // NarrowVectors lets a search index have vectors of 8-bit and 16-bit components.
 const NarrowVectors = Level13
 
+// HybridSearch lets a node send FT.HYBRID to the shards of other nodes.
+const HybridSearch = Level13
+
 // ScriptIndexes lets a node send index definitions along with a script, for FT.INFO.
 const ScriptIndexes = Level13
 
