@@ -31,6 +31,14 @@ func TestSearchSpecs(t *testing.T) {
 	}
 	to, _ := startKatakv(t)
 	testSearchClients(t, to)
+	t.Run("Valkey GLIDE", func(t *testing.T) {
+		if err := installNode(); err != nil {
+			missing(t, err.Error())
+		}
+		if err := works("node", "documents/glide.mjs", to.plain[0], to.cluster[0])(); err != nil {
+			t.Fatal(err)
+		}
+	})
 	var skip []string
 	for _, names := range skippedSearchSpecs {
 		for _, name := range names {

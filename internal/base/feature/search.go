@@ -17,3 +17,9 @@ const NarrowVectors = Level13
 
 // HybridSearch lets a node send FT.HYBRID to the shards of other nodes.
 const HybridSearch = Level13
+
+// ScriptIndexes lets a node send index definitions along with a script, for FT.INFO.
+const ScriptIndexes = Level13
+
+// AggregationColumns lets shards send the stored text of a property along with the value that steps use.
+const AggregationColumns = Level13

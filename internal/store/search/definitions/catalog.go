@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/codec"
@@ -63,6 +64,38 @@ func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	}
 	slices.Sort(aliases)
 	return aliases
+}
+
+// AliasesIn returns all aliases of a database, sorted.
+func (c *Catalog) AliasesIn(database uint8) (aliases []string) {
+	for name := range c.entries {
+		if alias, found := strings.CutPrefix(name, field(aliasField, database, "")); found {
+			aliases = append(aliases, alias)
+		}
+	}
+	slices.Sort(aliases)
+	return aliases
+}
+
+// Bytes returns the size of all definitions and aliases.
+func (c *Catalog) Bytes() int { return c.bytes }
+
+// Excerpt returns the indexes of all databases that have a wanted name or alias.
+func (c *Catalog) Excerpt(wanted func(name string) bool) (excerpt schema.Excerpt) {
+	names := map[*schema.Index][]string{}
+	for field := range c.entries {
+		if len(field) < fieldHeadBytes || field[0] == previousField || !wanted(field[fieldHeadBytes:]) {
+			continue
+		}
+		if ix := c.Lookup(field[1], field[fieldHeadBytes:]); ix != nil {
+			names[ix] = append(names[ix], field[fieldHeadBytes:])
+		}
+	}
+	for _, ix := range slices.SortedFunc(maps.Keys(names), compare) {
+		slices.Sort(names[ix])
+		excerpt = excerpt.Append(ix, names[ix])
+	}
+	return excerpt
 }
 
 // has reports whether a definition is the latest of its index.
