@@ -165,6 +165,8 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	hasSearch := previousLevel >= jsonAndSearchLevel
 	if hasSearch { // the index then passes through the rest of the upgrade, and through the rollback
 		harness.Do(t, conn, createIndex...)
+		indexNumbers(t, conn)
+		r.wantSearches(t)
 	} else if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
 		t.Errorf("FT.CREATE with an old node: got %v", err)
 	}
@@ -190,7 +192,9 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 	r.wantLevel(t, katakv.MaxFeatureLevel, "")
 	if !hasSearch {
 		harness.Do(t, conn, createIndex...)
+		indexNumbers(t, conn)
 	}
+	r.wantSearches(t)
 	if got := harness.Do(t, conn, "FT.SEARCH", "idx", "@t:{a}", "NOCONTENT"); len(got.Elems) != 2 {
 		t.Errorf("FT.SEARCH after the upgrade: got %v", got)
 	}
