@@ -208,10 +208,10 @@ func (f *firstValue) add(r *run, columns []int) {
 }
 
 func (f *firstValue) result() value {
-	if len(f.rows) == 0 || !f.rows[0][choiceValue].Exists() {
+	if len(f.rows) == 0 || !f.rows[0].Value[choiceValue].Exists() {
 		return expression.Null()
 	}
-	return f.rows[0][choiceValue]
+	return f.rows[0].Value[choiceValue]
 }
 
 // sample is RANDOM_SAMPLE. Each value draws a number, seeded by its row's rank, and the lowest numbers win.
@@ -228,10 +228,10 @@ func (s *sample) add(r *run, columns []int) {
 }
 
 func (s *sample) result() value {
-	slices.SortFunc(s.rows, func(a, b []value) int { return compareRows(s.keys, a, b) })
+	slices.SortFunc(s.rows, func(a, b keptRow) int { return compareRows(s.keys, a.Value, b.Value) })
 	values := make([]value, len(s.rows))
 	for i, row := range s.rows {
-		values[i] = row[choiceValue]
+		values[i] = row.Value[choiceValue]
 	}
 	return expression.List(slices.Values(values))
 }

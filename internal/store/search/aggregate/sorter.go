@@ -6,6 +6,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/codec"
 	"github.com/katakv/katakv/internal/store/search/expression"
+	"github.com/katakv/katakv/internal/store/search/heap"
 )
 
 type sortKey struct {
@@ -34,13 +35,15 @@ type top struct {
 	keys  []sortKey
 	limit int
 
-	rows     [][]value // once there are limit rows, a heap whose root is the last of them
+	rows     heap.Heap[uint8, []value] // once there are limit rows, the last of them is on top; only keys order them
 	rowBytes int
 }
 
+type keptRow = heap.Item[uint8, []value]
+
 // admits needs only the keys and the rank of a row.
 func (t *top) admits(row []value) bool {
-	return len(t.rows) < t.limit || t.limit > 0 && compareRows(t.keys, row, t.rows[0]) < 0
+	return len(t.rows) < t.limit || t.limit > 0 && compareRows(t.keys, row, t.rows[0].Value) < 0
 }
 
 // offer copies a row if it is among the first.
@@ -48,33 +51,19 @@ func (t *top) offer(row []value) {
 	if !t.admits(row) {
 		return
 	}
+	var kept []value
 	if t.rowBytes += rowBytes(row); len(t.rows) == t.limit {
-		t.rowBytes -= rowBytes(t.rows[0])
-		copy(t.rows[0], row)
-		t.sink(0)
-	} else if t.rows = append(t.rows, slices.Clone(row)); len(t.rows) == t.limit {
-		for i := t.limit / 2; i >= 0; i-- {
-			t.sink(i)
-		}
+		kept = t.rows[0].Value
+		t.rowBytes -= rowBytes(kept)
 	}
-}
-
-func (t *top) sink(i int) {
-	for child := 2*i + 1; child < len(t.rows); i, child = child, 2*child+1 {
-		if child+1 < len(t.rows) && compareRows(t.keys, t.rows[child], t.rows[child+1]) < 0 {
-			child++
-		}
-		if compareRows(t.keys, t.rows[i], t.rows[child]) >= 0 {
-			return
-		}
-		t.rows[i], t.rows[child] = t.rows[child], t.rows[i]
-	}
+	later := func(a, b []value) bool { return compareRows(t.keys, a, b) > 0 }
+	t.rows.Keep(keptRow{Value: append(kept[:0], row...)}, t.limit, later)
 }
 
 func (t *top) append(dst []byte) []byte {
 	dst = appendCount(dst, len(t.rows))
 	for _, row := range t.rows {
-		for _, v := range row {
+		for _, v := range row.Value {
 			dst = v.Append(dst)
 		}
 	}
@@ -135,15 +124,15 @@ func (s *sorter) merge(d *codec.Decoder) {
 }
 
 func (s *sorter) drain() iter.Seq[[]value] {
-	slices.SortFunc(s.rows, func(a, b []value) int {
+	slices.SortFunc(s.rows, func(a, b keptRow) int {
 		if !s.run.work(entryBytes) {
 			return 0 // ends the sort quickly
 		}
-		return compareRows(s.keys, a, b)
+		return compareRows(s.keys, a.Value, b.Value)
 	})
 	return func(yield func([]value) bool) {
-		for i := s.offset; i < len(s.rows) && yield(s.rows[i]); i++ {
-			s.rows[i] = nil // the next stage has its own copy
+		for i := s.offset; i < len(s.rows) && yield(s.rows[i].Value); i++ {
+			s.rows[i].Value = nil // the next stage has its own copy
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/katakv/katakv/internal/store/search/heap"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/segment"
 )
@@ -72,17 +73,18 @@ type union struct {
 	expansion bool // of a pattern or fuzzy term, which scores as its best term
 	total     int  // of the children's costs
 
-	heads   []head // set by the first seek; a heap if the union is wide
-	current []int  // the children that match the current document, in ascending order
+	heads   heap.Heap[uint32, uint32] // set by the first seek; in heap order only if the union is wide
+	current []int                     // the children that match the current document, in ascending order
 }
 
-type head struct{ doc, child uint32 }
+// head has the current document of a child as its key, and the position of the child as its value.
+type head = heap.Item[uint32, uint32]
 
 func (c *union) cost() int { return c.total }
 
 func (c *union) has(doc uint32) bool {
 	if len(c.children) > narrowUnion {
-		return (c.heads == nil || c.heads[0].doc <= doc) && c.seek(doc) == doc
+		return (c.heads == nil || c.heads[0].Key <= doc) && c.seek(doc) == doc
 	}
 	c.current = c.current[:0]
 	for i, child := range c.children {
@@ -97,10 +99,10 @@ func (c *union) seek(target uint32) uint32 {
 	if c.heads == nil {
 		c.heads = make([]head, len(c.children))
 		for i, child := range c.children {
-			c.heads[i] = head{child.seek(target), uint32(i)}
+			c.heads[i] = head{Key: child.seek(target), Value: uint32(i)}
 		}
-		for i := len(c.heads) / 2; i >= 0 && len(c.heads) > narrowUnion; i-- {
-			c.sink(i)
+		if len(c.heads) > narrowUnion {
+			c.heads.Init(nil)
 		}
 	}
 	c.current = c.current[:0]
@@ -110,13 +112,13 @@ func (c *union) seek(target uint32) uint32 {
 	least := uint32(segment.None)
 	for i := range c.heads {
 		h := &c.heads[i]
-		if h.doc < target {
-			h.doc = c.children[i].seek(target)
+		if h.Key < target {
+			h.Key = c.children[i].seek(target)
 		}
-		if h.doc < least {
-			least, c.current = h.doc, c.current[:0]
+		if h.Key < least {
+			least, c.current = h.Key, c.current[:0]
 		}
-		if h.doc == least {
+		if h.Key == least {
 			c.current = append(c.current, i)
 		}
 	}
@@ -125,39 +127,23 @@ func (c *union) seek(target uint32) uint32 {
 
 func (c *union) seekWide(target uint32) uint32 {
 	top := &c.heads[0]
-	for top.doc < target {
+	for top.Key < target {
 		if !c.search.spend(1) {
 			return segment.None
 		}
-		top.doc = c.children[top.child].seek(target)
-		c.sink(0)
+		c.heads.ReplaceLeast(head{Key: c.children[top.Value].seek(target), Value: top.Value}, nil)
 	}
-	if top.doc != segment.None {
+	if top.Key != segment.None {
 		c.collect(0)
 		slices.Sort(c.current)
 	}
-	return top.doc
-}
-
-// sink restores the heap below position i.
-func (c *union) sink(i int) {
-	heads, sinking := c.heads, c.heads[i]
-	for child := 2*i + 1; child < len(heads); i, child = child, 2*child+1 {
-		if child+1 < len(heads) && heads[child+1].doc < heads[child].doc {
-			child++
-		}
-		if sinking.doc <= heads[child].doc {
-			break
-		}
-		heads[i] = heads[child]
-	}
-	heads[i] = sinking
+	return top.Key
 }
 
 // collect finds the children on the current document, from position i of the heap down.
 func (c *union) collect(i int) {
-	if i < len(c.heads) && c.heads[i].doc == c.heads[0].doc {
-		c.current = append(c.current, int(c.heads[i].child))
+	if i < len(c.heads) && c.heads[i].Key == c.heads[0].Key {
+		c.current = append(c.current, int(c.heads[i].Value))
 		c.collect(2*i + 1)
 		c.collect(2*i + 2)
 	}

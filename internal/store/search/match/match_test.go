@@ -255,3 +255,19 @@ func BenchmarkSelectiveTag(b *testing.B) {
 		}
 	}
 }
+
+func BenchmarkRanking(b *testing.B) {
+	segments := users(20_000)
+	for name, text := range map[string]string{"word": "word", "wide union": "@user:{u1*}"} {
+		for _, limit := range []int{10, 1000} {
+			q, options := parse(segments, text), match.Options{Limit: limit, SortBy: &match.SortBy{Field: 2, Descending: true}}
+			b.Run(fmt.Sprint(name, "/", limit), func(b *testing.B) {
+				for b.Loop() {
+					if _, hits, err := match.Run(segments, q, options, always); len(hits) != limit {
+						b.Fatal(len(hits), err)
+					}
+				}
+			})
+		}
+	}
+}

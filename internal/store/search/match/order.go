@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/katakv/katakv/internal/store/search/heap"
 	"github.com/katakv/katakv/internal/store/search/query"
 )
 
@@ -74,45 +75,31 @@ func CompareNearest(a, b *Hit) int {
 type ranking struct {
 	limit   int // positive
 	compare func(a, b *Hit) int
-	rows    []*Row // once full, a heap with the worst row on top
+	rows    heap.Heap[uint8, *Row] // once full, the worst row is on top; only compare orders them
 }
 
 // excludes reports whether a score is too low for a ranking by score.
 func (r *ranking) excludes(score float64) bool {
-	return len(r.rows) == r.limit && score < r.rows[0].Score
+	return len(r.rows) == r.limit && score < r.rows[0].Value.Score
 }
 
 // offer keeps a copy of a row if it is among the first.
 func (r *ranking) offer(row *Row) {
+	var kept *Row
 	if len(r.rows) < r.limit {
-		kept := *row
-		kept.Distances = slices.Clone(row.Distances)
-		r.rows = append(r.rows, &kept)
-		for i := r.limit / 2; i >= 0 && len(r.rows) == r.limit; i-- {
-			r.sink(i)
-		}
-	} else if worst := r.rows[0]; r.compare(&row.Hit, &worst.Hit) < 0 {
-		distances := append(worst.Distances[:0], row.Distances...)
-		*worst = *row
-		worst.Distances = distances
-		r.sink(0)
+		kept = new(Row)
+	} else if kept = r.rows[0].Value; r.compare(&row.Hit, &kept.Hit) >= 0 {
+		return
 	}
-}
-
-func (r *ranking) sink(i int) {
-	rows := r.rows
-	for child := 2*i + 1; child < len(rows); i, child = child, 2*child+1 {
-		if child+1 < len(rows) && r.compare(&rows[child+1].Hit, &rows[child].Hit) > 0 {
-			child++
-		}
-		if r.compare(&rows[i].Hit, &rows[child].Hit) >= 0 {
-			return
-		}
-		rows[i], rows[child] = rows[child], rows[i]
-	}
+	distances := append(kept.Distances[:0], row.Distances...)
+	*kept = *row
+	kept.Distances = distances
+	worse := func(a, b *Row) bool { return r.compare(&a.Hit, &b.Hit) > 0 }
+	r.rows.Keep(heap.Item[uint8, *Row]{Value: kept}, r.limit, worse)
 }
 
 func (r *ranking) sorted() []*Row {
-	slices.SortFunc(r.rows, func(a, b *Row) int { return r.compare(&a.Hit, &b.Hit) })
-	return r.rows
+	rows := r.rows.Values()
+	slices.SortFunc(rows, func(a, b *Row) int { return r.compare(&a.Hit, &b.Hit) })
+	return rows
 }

@@ -67,7 +67,7 @@ func (b *builder) build(rows int, old base) bool {
 // chooseSeeds picks the longest vectors, unless all are about as long. They can have the largest inner products with a
 // query without being near it, or near each other.
 func (b *builder) chooseSeeds() {
-	var longest heap
+	var longest nearestRows
 	shortest, count := math.Inf(1), min(2*int(math.Sqrt(float64(b.rows()))), 512)
 	for row := range b.rows() {
 		if length := b.code(row).length(); b.roles[row] == roleNode {
@@ -75,7 +75,7 @@ func (b *builder) chooseSeeds() {
 			shortest = min(shortest, length)
 		}
 	}
-	for _, n := range longest {
+	for _, n := range longest.sorted(nil) {
 		if -n.Distance > 1.05*shortest {
 			b.seeds = le.AppendUint32(b.seeds, n.Row)
 		}

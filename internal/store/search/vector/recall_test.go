@@ -158,3 +158,19 @@ func TestRecallSurvivesChurn(t *testing.T) {
 		t.Error("the graph has degraded")
 	}
 }
+
+func BenchmarkGraph(b *testing.B) {
+	next := embeddings(seeded(), 128)
+	flat := generate(hnsw(Cosine, 128), 3000, next)
+	b.Run("build", func(b *testing.B) {
+		for b.Loop() {
+			indexed(flat)
+		}
+	})
+	b.Run("search", func(b *testing.B) {
+		c, queries := indexed(flat), generate(flat.spec, 256, next)
+		for i := uint32(0); b.Loop(); i++ {
+			must(c.Nearest(queries.vector(i%256), 10, 0, nil, always))
+		}
+	})
+}

@@ -66,9 +66,9 @@ type search struct {
 	allowed   *roaring.Bitmap
 	goOn      func() bool
 
-	limit   float64    // the radius, or the k-th distance so far
-	nearest heap       // the k nearest so far
-	found   []Neighbor // rows that were within the limit when they were examined
+	limit   float64     // the radius, or the k-th distance so far
+	nearest nearestRows // the k nearest so far
+	found   []Neighbor  // rows that were within the limit when they were examined
 	steps   uint
 	stopped bool
 }
@@ -191,7 +191,7 @@ func (s *search) walk(ef int) bool {
 	w := walker{
 		graph: g, distance: s.estimate, accepts: s.accepts, visited: newRowSet(s.rows),
 		proceeds: func(visits int) bool { return visits <= budget && s.step() },
-		beam:     make(heap, 0, ef), frontier: make(heap, 0, 4*ef),
+		beam:     make(nearestRows, 0, ef), frontier: make([]candidate, 0, 4*ef),
 	}
 	nodes := w.find(ef)
 	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {

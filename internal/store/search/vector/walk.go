@@ -2,8 +2,10 @@ package vector
 
 import (
 	"math"
+	"slices"
 
 	"github.com/katakv/katakv/internal/base/prefetch"
+	"github.com/katakv/katakv/internal/store/search/heap"
 )
 
 // walker runs beam searches on a graph, for queries and for insertions.
@@ -14,8 +16,9 @@ type walker struct {
 	proceeds func(visits int) bool     // optional
 
 	visited  rowSet
-	frontier heap // with negated distances, so that the nearest is on top
-	beam     heap
+	frontier heap.Heap[float64, uint32] // of nodes, by distance
+	beam     nearestRows
+	result   []Neighbor
 }
 
 // find returns up to ef nodes near the target, as walk does.
@@ -46,7 +49,7 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 	w.frontier, w.beam = w.frontier[:0], w.beam[:0]
 	limit := math.Inf(1)
 	offer := func(n Neighbor) {
-		w.frontier.push(Neighbor{n.Row, -n.Distance})
+		w.frontier.Push(candidate{Key: n.Distance, Value: n.Row}, nil)
 		if layer > 0 || w.accepts == nil || w.accepts(n.Row) {
 			limit = w.beam.keep(n, ef)
 		}
@@ -56,12 +59,12 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 			offer(n)
 		}
 	}
-	for len(w.frontier) > 0 && -w.frontier[0].Distance <= limit {
+	for len(w.frontier) > 0 && w.frontier[0].Key <= limit {
 		visits := len(w.visited.rows)
 		if w.proceeds != nil && !w.proceeds(visits) {
 			return nil
 		}
-		for node := range w.links(w.frontier.pop().Row, layer).all() {
+		for node := range w.links(w.frontier.Pop(nil).Value, layer).all() {
 			if w.visited.add(node) {
 				prefetch.Bytes(w.code(node))
 			}
@@ -78,11 +81,8 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 			}
 		}
 	}
-	for rest := w.beam; len(rest) > 1; {
-		farthest := rest.pop()
-		w.beam[len(rest)] = farthest
-	}
-	return w.beam
+	w.result = w.beam.sorted(w.result)
+	return w.result
 }
 
 // rowSet is a set that can be cleared in time proportional to its size.
@@ -112,49 +112,30 @@ func (s *rowSet) clear() {
 	s.rows = s.rows[:0]
 }
 
-// heap has the largest distance on top. container/heap would allocate for each element.
-type heap []Neighbor
+// candidate is a row in a heap.
+type candidate = heap.Item[float64, uint32]
 
-func (h *heap) push(n Neighbor) {
-	*h = append(*h, n)
-	s, i := *h, len(*h)-1
-	for ; i > 0 && s[(i-1)/2].Distance < n.Distance; i = (i - 1) / 2 {
-		s[i] = s[(i-1)/2]
-	}
-	s[i] = n
-}
-
-func (h *heap) pop() Neighbor {
-	s := *h
-	top := s[0]
-	s.replaceTop(s[len(s)-1])
-	*h = s[:len(s)-1]
-	return top
-}
-
-func (h heap) replaceTop(n Neighbor) {
-	i := 0
-	for child := 1; child < len(h); i, child = child, 2*child+1 {
-		if child+1 < len(h) && h[child+1].Distance > h[child].Distance {
-			child++
-		}
-		if h[child].Distance <= n.Distance {
-			break
-		}
-		h[i] = h[child]
-	}
-	h[i] = n
-}
+// nearestRows keeps rows by their negated distances, so that the farthest is on top.
+type nearestRows heap.Heap[float64, uint32]
 
 // keep adds n if it is among the nearest k. It returns the k-th distance, or +Inf while there are fewer.
-func (h *heap) keep(n Neighbor, k int) float64 {
-	if len(*h) < k {
-		h.push(n)
-	} else if n.Distance < (*h)[0].Distance {
-		h.replaceTop(n)
+func (r *nearestRows) keep(n Neighbor, k int) float64 {
+	h := (*heap.Heap[float64, uint32])(r)
+	if len(*h) < k || n.Distance < -(*h)[0].Key {
+		h.Keep(candidate{Key: -n.Distance, Value: n.Row}, k, nil)
 	}
 	if len(*h) < k {
 		return math.Inf(1)
 	}
-	return (*h)[0].Distance
+	return -(*h)[0].Key
+}
+
+// sorted returns the rows in the memory of buffer, nearest first. It destroys the heap order.
+func (r *nearestRows) sorted(buffer []Neighbor) []Neighbor {
+	h, rows := heap.Heap[float64, uint32](*r), slices.Grow(buffer[:0], len(*r))[:len(*r)]
+	for h.Init(nil); len(h) > 0; {
+		farthest := h.Pop(nil)
+		rows[len(h)] = Neighbor{farthest.Value, -farthest.Key}
+	}
+	return rows
 }
