@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/metrics"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
@@ -17,6 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // redisBackend implements server.Backend, which the Redis ports use, with a node and its components.
@@ -100,6 +102,11 @@ func (b *backend) Change(ctx context.Context, c placement.Change) error {
 		}
 	}
 	return b.Changer.Change(ctx, c)
+}
+
+// ImportIndexes implements admin.Backend.
+func (b *backend) ImportIndexes(ctx context.Context, all []definitions.Exported) *katakv.Error {
+	return b.Search.Import(ctx, all)
 }
 
 // NodeInfo implements admin.Backend.

@@ -31,6 +31,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // fakeBackend is a node of a cluster, or one that waits for one when its map is nil.
@@ -100,6 +101,10 @@ func (b *fakeBackend) ClockStepsOf(katakv.NodeID) (held, recent time.Duration) {
 func (b *fakeBackend) ClockOffsetOf(katakv.NodeID) time.Duration { return 0 }
 
 func (b *fakeBackend) IndexBuildsOf(katakv.NodeID) (count, percent int) { return 0, 0 }
+
+func (b *fakeBackend) ImportIndexes(context.Context, []definitions.Exported) *katakv.Error {
+	return nil
+}
 
 func (b *fakeBackend) FullDatabasesOf(katakv.NodeID) []int { return nil }
 

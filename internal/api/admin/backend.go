@@ -17,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/store/command/internode"
+	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
 // Backend is the node as the HTTP port uses it. All methods may be called from any goroutine.
@@ -58,6 +59,8 @@ type Backend interface {
 	FullDatabasesOf(id katakv.NodeID) []int
 	// IndexBuildsOf returns how many search indexes a node is building, and their progress.
 	IndexBuildsOf(id katakv.NodeID) (count, percent int)
+	// ImportIndexes defines the search indexes of a backup, and replaces those of the same names.
+	ImportIndexes(ctx context.Context, all []definitions.Exported) *katakv.Error
 
 	// Checksums computes a checksum of every replica's state, all from one engine snapshot. It reads all data, which
 	// may take long.

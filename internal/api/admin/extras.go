@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -203,27 +201,14 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 
 // restoreIndexes defines the search indexes of a backup. The nodes then build them in the background.
 func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported, written *backup.ExtrasWritten) error {
-	switch user, level := auth.UserOf(ctx), b.backend.Topology().Map.FeatureLevel; {
+	switch user := auth.UserOf(ctx); {
 	case len(all) == 0:
 		return nil
-	case level < definitions.FeatureLevel(all):
-		return command.FeatureLevelError("a search index", definitions.FeatureLevel(all), level)
 	case !user.MayRun("ft.create"):
 		written.LeftOut = append(written.LeftOut, "search indexes: "+lacks(user, "ft.create"))
 		return nil
 	}
-	ask := func(op command.Operation) command.Reply {
-		calls := []router.Call{{Operation: op}}
-		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-		return calls[0].Reply
-	}
-	random := func() uint64 {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails
-		return binary.LittleEndian.Uint64(b[:])
-	}
-	change := func(e *definitions.Edit) *katakv.Error { return e.Import(all) }
-	if err := new(definitions.Catalog).Update(ask, random, change); err != nil {
+	if err := b.backend.ImportIndexes(ctx, all); err != nil {
 		return err
 	}
 	written.Indexes = len(all)

@@ -22,7 +22,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		return
 	}
 	r.W.Reset()
-	r.worker, r.recorded = true, true
+	r.retryWrites, r.recorded = true, true
 	r.recordAlone(&op, r.Args, 0, 0) // now, since the wait may never end
 	if op.Wait != nil {
 		defer r.lap() // as in Redis, waiting does not make a command slow

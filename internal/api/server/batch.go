@@ -316,7 +316,7 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 	}
 	batch := router.Batch{
 		Mode: mode, Calls: calls[:n], Read: c.consistency(topology), Session: &c.reads.session, Client: c.net,
-		Worker: c.worker,
+		RetryWrites: c.retryWrites,
 	}
 	options.applyTo(&batch)
 	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {

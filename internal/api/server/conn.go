@@ -41,10 +41,11 @@ type conn struct {
 	remote bool
 	// readOnly is set by READONLY, noTouch by CLIENT NO-TOUCH, and anySlots by KATA CROSSSLOT.
 	readOnly, noTouch, anySlots bool
-	// worker is set once the client has waited for elements or used search: see [router.Batch].
-	worker     bool
-	reads      readState
-	redirected redirectedReads
+	// retryWrites is [router.Batch.RetryWrites]. It is set once the client has waited for elements or used search,
+	// because queue workers and search frameworks exit if a write fails.
+	retryWrites bool
+	reads       readState
+	redirected  redirectedReads
 	// transaction holds what WATCH and MULTI have collected for EXEC.
 	transaction transaction
 	push        *pubsub.Client

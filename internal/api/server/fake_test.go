@@ -143,7 +143,7 @@ func (b *fakeBackend) changeMap(call *router.Call) {
 }
 
 func (b *fakeBackend) Run(ctx context.Context, batch router.Batch) {
-	b.worker.Store(batch.Worker)
+	b.worker.Store(batch.RetryWrites)
 	sequence := pipeline.New(batch)
 	for stage, more := sequence.Next(b.Topology()); more; stage, more = sequence.Next(b.Topology()) {
 		b.runStage(ctx, stage)

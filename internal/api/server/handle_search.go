@@ -33,7 +33,7 @@ func (r *request) search() {
 }
 
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
-	r.worker = true
+	r.retryWrites = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/panics"
+	"github.com/katakv/katakv/internal/base/semaphore"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -21,8 +22,6 @@ const (
 	heapShare = 8
 	// yieldInterval is how long a job runs before it lets requests use its processor.
 	yieldInterval = 500 * time.Microsecond
-	// waitCheck is how often a query that waits for its turn checks whether it is still wanted.
-	waitCheck = 50 * time.Millisecond
 	// warnInterval limits the log output while a disk is full and every index fails.
 	warnInterval = 10 * time.Second
 )
@@ -62,7 +61,7 @@ func Open(cfg Config) (_ *Service, err error) {
 	s.Indexer, err = indexer.Open(indexer.Config{
 		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
-		NewTurn: func() indexer.Turn { return make(turn, 1) },
+		NewTurn: func() indexer.Turn { return make(semaphore.Semaphore, 1) },
 		Warn: func(err error) {
 			if claim(&s.nextWarning, warnInterval) {
 				cfg.Logger.Warn("search indexing failed and will be retried: check the disk", "error", err)
@@ -137,29 +136,6 @@ func run(ctx context.Context, job indexer.Job) {
 		return ctx.Err() == nil
 	})
 }
-
-// turn implements [indexer.Turn]. It has a token while it is held.
-type turn chan struct{}
-
-// Acquire implements [indexer.Turn].
-func (t turn) Acquire(goOn func() bool) bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-	}
-	for goOn() {
-		select {
-		case t <- struct{}{}:
-			return true
-		case <-clock.After(waitCheck):
-		}
-	}
-	return false
-}
-
-// Release implements [indexer.Turn].
-func (t turn) Release() { <-t }
 
 // claim returns true at most once in each interval. next holds the end of the current one.
 func claim(next *atomic.Int64, interval time.Duration) bool {

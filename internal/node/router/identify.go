@@ -53,15 +53,15 @@ func (r *Router) addRequestIDs(g *group) {
 }
 
 // mayIdentify reports whether an operation of a group gets a request id. In a longer pipeline only scripts and
-// transactions do, whose own cost is higher, and no reads: a repeated one would see the writes behind it. Workers,
-// which take jobs from a queue, get ids for all their writes, because they exit if one fails.
+// transactions do, whose own cost is higher, and no reads: a repeated one would see the writes behind it. With
+// [Batch.RetryWrites], all writes get ids.
 func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
 	length := len(g.request.Operations)
 	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
 	case length > 1 && level < feature.Level9, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), op.AnySlot, level >= feature.Level9 && g.batch.Worker:
+	case op.MayHaveScripts(), op.AnySlot, level >= feature.Level9 && g.batch.RetryWrites:
 		return true
 	case length == 1:
 		return makesQueues(op)

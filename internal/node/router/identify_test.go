@@ -66,7 +66,7 @@ func TestWorkersOutliveTheLeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
-			b := &router.Batch{Mode: router.Forward, Worker: tt.worker, Calls: make([]router.Call, 3)}
+			b := &router.Batch{Mode: router.Forward, RetryWrites: tt.worker, Calls: make([]router.Call, 3)}
 			for i := range b.Calls {
 				b.Calls[i].Operation = tt.make(h.key(2, i))
 			}
@@ -108,7 +108,7 @@ func TestWhatGetsNoID(t *testing.T) {
 		},
 		"a job beside a plain value": func(h *harness) *router.Batch { return h.start(router.Forward, push(h, 0), set(h.key(2, 0))) },
 		"a worker's write behind a read": func(h *harness) *router.Batch {
-			b := &router.Batch{Mode: router.Forward, Worker: true, Calls: []router.Call{{Operation: get(h.key(2, 0))}, {Operation: set(h.key(2, 0))}}}
+			b := &router.Batch{Mode: router.Forward, RetryWrites: true, Calls: []router.Call{{Operation: get(h.key(2, 0))}, {Operation: set(h.key(2, 0))}}}
 			h.router.Start(h.now, b)
 			return b
 		},
@@ -118,7 +118,7 @@ func TestWhatGetsNoID(t *testing.T) {
 		},
 		"a worker's value that an older node may not remember": func(h *harness) *router.Batch {
 			h.setLevel(8)
-			b := &router.Batch{Mode: router.Forward, Worker: true, Calls: []router.Call{{Operation: command.New("getdel", h.key(2, 0))}}}
+			b := &router.Batch{Mode: router.Forward, RetryWrites: true, Calls: []router.Call{{Operation: command.New("getdel", h.key(2, 0))}}}
 			h.router.Start(h.now, b)
 			return b
 		},

@@ -17,7 +17,7 @@ import (
 func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 	for _, doubtful := range []bool{false, true} {
 		h := newHarness(t)
-		b := &router.Batch{Mode: router.Forward, Worker: doubtful, Received: h.now + 1, Calls: make([]router.Call, 3)}
+		b := &router.Batch{Mode: router.Forward, RetryWrites: doubtful, Received: h.now + 1, Calls: make([]router.Call, 3)}
 		for i := range b.Calls {
 			b.Calls[i].Operation = set(h.key(2, i))
 		}

@@ -53,9 +53,9 @@ type Batch struct {
 	Dated bool
 	// Client is the connection that waits for the replies; nil: a caller that never goes away.
 	Client Client
-	// Worker is set if the client has waited for elements on this connection, and so probably takes jobs from a queue.
-	// It is also set after a search command, because the frameworks that use search do not retry writes either.
-	Worker bool
+	// RetryWrites gives every write a request id, so that the router can retry it after a leader failure. It is for
+	// callers that do not retry themselves, and costs a record in the shard for each write.
+	RetryWrites bool
 	// Caller is for the submitter; the router does not use it.
 	Caller any
 

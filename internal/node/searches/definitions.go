@@ -67,6 +67,14 @@ func (s *Service) store(
 	return s.update(ctx, change)
 }
 
+// Import defines the indexes of a backup with their aliases, and replaces those of the same names.
+func (s *Service) Import(ctx context.Context, all []definitions.Exported) *katakv.Error {
+	if needed, level := definitions.FeatureLevel(all), s.cfg.Topology().Map.FeatureLevel; level < needed {
+		return command.FeatureLevelError("a search index", needed, level)
+	}
+	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Import(all) })
+}
+
 // Drop removes an index and its aliases. The documents stay.
 func (s *Service) Drop(ctx context.Context, ix *schema.Index) *katakv.Error {
 	return s.update(ctx, func(e *definitions.Edit) *katakv.Error { return e.Drop(ix) })
@@ -95,7 +103,7 @@ func (s *Service) checkLevel() *katakv.Error {
 func (s *Service) asker(ctx context.Context) definitions.Ask {
 	return func(op command.Operation) command.Reply {
 		calls := []router.Call{{Operation: op}}
-		s.cfg.Execute(ctx, router.Batch{Calls: calls, Worker: true}) // so that a write survives a leader failure
+		s.cfg.Execute(ctx, router.Batch{Calls: calls, RetryWrites: true})
 		return calls[0].Reply
 	}
 }

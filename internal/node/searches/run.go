@@ -175,6 +175,6 @@ func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bo
 		return gather.Unavailable()
 	}
 	defer t.end()
-	task.Search = request
+	task.Search, task.Queries = request, &s.queries
 	return gather.Answer(&task, ix, s.cfg.Indexer(), t)
 }

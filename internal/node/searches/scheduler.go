@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/semaphore"
 )
 
 const (
@@ -20,8 +21,6 @@ const (
 	timeSlice = 5 * time.Millisecond
 	// yieldInterval is how often a task lets the cores run. Go would preempt it only after 10 ms.
 	yieldInterval = 500 * time.Microsecond
-	// waitCheck is how often a waiting task checks whether it is still wanted.
-	waitCheck = 100 * time.Millisecond
 )
 
 // scheduler shares the CPUs among tasks. A task's first time slice has a queue of its own, so quick tasks do not wait
@@ -153,21 +152,7 @@ func (t *task) endTurn() {
 }
 
 // acquire waits for a token, and begins a time slice. It returns false if the task has stopped instead.
-func (t *task) acquire(tokens chan struct{}) bool {
+func (t *task) acquire(tokens semaphore.Semaphore) bool {
 	defer t.beginSlice()
-	select {
-	case tokens <- struct{}{}:
-		return true
-	default:
-	}
-	for {
-		select {
-		case tokens <- struct{}{}:
-			return true
-		case <-clock.After(waitCheck):
-		}
-		if !t.wanted() {
-			return false
-		}
-	}
+	return tokens.Acquire(t.wanted)
 }

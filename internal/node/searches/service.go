@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -55,6 +56,7 @@ type Service struct {
 	defining sync.Mutex
 	defined  atomic.Pointer[definitions.Catalog]
 
+	queries search.QueryCache
 	gossip  atomic.Pointer[wire.Indexes]
 	running atomic.Int64 // calls of Run
 }

@@ -80,6 +80,15 @@ func (d *decoder) list() [][]byte {
 	return all
 }
 
+// encodedList returns a list without decoding it.
+func (d *decoder) encodedList() []byte {
+	start := d.Data
+	for n := d.count(); n > 0 && !d.Failed; n-- {
+		d.Bytes()
+	}
+	return start[:len(start)-len(d.Data)]
+}
+
 func (d *decoder) hit(distances int) match.Hit {
 	h := match.Hit{Key: d.Bytes(), Score: d.float()}
 	if h.SortKey.Valid = d.flag(); h.SortKey.Valid {

@@ -30,7 +30,9 @@ func (in *Info) counters() []*int {
 func (*Info) ask(*encoder) {}
 
 func (in *Info) answer(_ *decoder, view View) ([]byte, error) {
-	in.segments, in.pendingMerges = len(view.Segments), view.PendingMerges
+	if in.segments = len(view.Segments); view.MergesPending != nil && view.MergesPending() {
+		in.pendingMerges = 1
+	}
 	for _, s := range view.Segments {
 		in.documents += s.Documents()
 		in.bytes += s.Size()

@@ -143,6 +143,9 @@ func (p *parser) parameters() {
 // finish parses the query, whose meaning depends on the options.
 func (p *parser) finish() error {
 	r := p.request
+	if r.query != nil { // from a QueryCache
+		return p.err
+	}
 	if p.err == nil {
 		r.query, p.err = query.Parse(string(r.args[2]), r.index, p.query)
 	}

@@ -21,12 +21,14 @@ type View struct {
 	Segments []segment.Live
 	// Content returns the value of a live document. It need only be valid until the next call.
 	Content func(key []byte) (schema.Content, error)
-	// PendingMerges is the background work that FT.INFO reports.
-	PendingMerges int
+	// MergesPending, if not nil, tells FT.INFO whether the index has background work.
+	MergesPending func() bool
 	// Slots, if not nil, saves looking up the keys of other shards.
 	Slots *slot.Range
 	// Local means that the answer stays on this node, and so need not fit into a message.
 	Local bool
+	// Queries, if not nil, saves parsing a query again for each shard and round.
+	Queries *QueryCache
 }
 
 // Request is a command that reads an index.
@@ -71,8 +73,18 @@ func Parse(args [][]byte, ix *schema.Index, shards int, goOn func() bool) (*Requ
 }
 
 // ParseWithin is [Parse] with a lower memory limit.
-func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func() bool) (r *Request, err error) {
-	r = &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), memory: m, goOn: goOn}
+func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func() bool) (*Request, error) {
+	r := newRequest(m, args, ix, shards, goOn)
+	return r, r.parse()
+}
+
+func newRequest(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func() bool) *Request {
+	return &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), memory: m, goOn: goOn}
+}
+
+// parse reads the arguments. It skips the query if that is set already.
+func (r *Request) parse() (err error) {
+	args, ix := r.args, r.index
 	switch name := strings.ToLower(string(args[0])); {
 	case name == "ft.info":
 		r.task = &Info{index: ix, Progress: 1}
@@ -87,7 +99,7 @@ func ParseWithin(m Memory, args [][]byte, ix *schema.Index, shards int, goOn fun
 	default:
 		err = syntax.Invalidf("'%s' does not read an index", syntax.Printable(args[0]))
 	}
-	return r, err
+	return err
 }
 
 // lacksStatistics reports whether scores depend on other shards, whose statistics must be collected first.
@@ -126,11 +138,11 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 	defer func() { err = asTimeout(err) }()
 	d := newDecoder(message)
 	d.flag() // for AcceptsKeyCount
-	args, memory, asksStatistics := d.list(), Memory{Bytes: d.count()}, d.flag()
-	if d.Failed || len(args) == 0 {
+	args, memory, asksStatistics := d.encodedList(), Memory{Bytes: d.count()}, d.flag()
+	if d.Failed {
 		return nil, errMalformed
 	}
-	r, err := ParseWithin(memory, args, ix, 1, goOn)
+	r, err := view.Queries.parse(memory, args, ix, goOn)
 	if err == nil && d.flag() {
 		r.match.Statistics, err = match.DecodeStatistics(d.Bytes())
 	}

@@ -173,7 +173,7 @@ func (s *searchNode) answer(op *command.Operation, shard katakv.ShardID, latest 
 	if !s.sleep(s.delay()) || s.catalog.ByID(request.Index) == nil && s.refresh() != nil {
 		return gather.Unavailable()
 	}
-	t := &gather.Task{Search: request, Shard: shard, Latest: latest}
+	t := &gather.Task{Search: request, Shard: shard, Latest: latest, Queries: &s.queries}
 	return gather.Answer(t, s.catalog.ByID(request.Index), s.indexer, s.limit(request.Timeout))
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -34,6 +35,7 @@ type searchNode struct {
 
 	catalog         *definitions.Catalog
 	loading, loaded bool
+	queries         search.QueryCache
 
 	// awaited has a function for each request of an index transfer, which takes its response.
 	awaited     map[uint64]func(response []byte)

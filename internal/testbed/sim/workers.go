@@ -57,7 +57,7 @@ func (w *worker) work() {
 		w.next()
 		return
 	}
-	b := &router.Batch{Calls: make([]router.Call, 1+w.rng.IntN(4)), Worker: true}
+	b := &router.Batch{Calls: make([]router.Call, 1+w.rng.IntN(4)), RetryWrites: true}
 	want := make([]string, len(b.Calls))
 	for i := range b.Calls {
 		b.Calls[i].Operation, want[i] = w.draw()

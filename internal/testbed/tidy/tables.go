@@ -97,9 +97,9 @@ var Packages = map[string]Rule{
 	"internal/store/command/txn":               {Pure: true},
 	"internal/store/datatype":                  {Pure: true},
 	"internal/store/datatype/hash":             {Pure: true},
-	"internal/store/search":                    {Pure: true},
 	"internal/store/search/aggregate":          {Pure: true},
 	"internal/store/search/expression":         {Pure: true},
+	"internal/store/search/heap":               {Pure: true},
 	"internal/store/search/highlight":          {Pure: true},
 	"internal/store/search/match":              {Pure: true},
 	"internal/store/search/query":              {Pure: true},
@@ -151,6 +151,7 @@ var Packages = map[string]Rule{
 	"internal/store/census": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// queries and jobs share the indexes; in the simulator nothing runs at the same time
+	"internal/store/search":         {Pure: true, Except: []string{"sync/atomic"}},
 	"internal/store/search/indexer": {Pure: true, Except: []string{"sync", "sync/atomic"}},
 
 	"internal/store/search/definitions": {Pure: true},

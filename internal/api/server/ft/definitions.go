@@ -116,7 +116,7 @@ func (x execution) unlink(keys []command.Reply) error {
 	for i, key := range keys {
 		calls[i].Operation = command.Operation{Spec: spec, DB: x.Database, Args: [][]byte{[]byte(spec.Name), key.Bulk}}
 	}
-	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client, Worker: true})
+	x.node.Run(x.ctx, router.Batch{Mode: router.Forward, Calls: calls, Client: x.Client, RetryWrites: true})
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil {
 			return katakv.Errorf(err.Code,

@@ -19,6 +19,8 @@ type Task struct {
 	Latest int64
 	// Local means that this is also the client's node.
 	Local bool
+	// Queries is [search.View.Queries].
+	Queries *search.QueryCache
 }
 
 // Scheduler gives CPU time to one task.
@@ -42,9 +44,9 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 			return nil
 		}
 		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
-		view := search.View{Segments: v.Segments, Content: v.Content, Slots: &v.Slots, Local: t.Local}
-		if v.Pending {
-			view.PendingMerges = 1
+		view := search.View{
+			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
+			Local: t.Local, Queries: t.Queries,
 		}
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err

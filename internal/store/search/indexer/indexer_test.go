@@ -232,8 +232,8 @@ func TestGraphsAreBuiltWithoutBlockingUpdates(t *testing.T) {
 	n.settle()
 	n.wantCount(ix, 1000)
 	n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
-		if len(v.Segments) != 1 || v.Pending || !v.Segments[0].Vectors(1).Column.HasGraph() {
-			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending)
+		if len(v.Segments) != 1 || v.Pending() || !v.Segments[0].Vectors(1).Column.HasGraph() {
+			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending())
 		}
 		return nil
 	}))

@@ -16,14 +16,15 @@ type View struct {
 	Slots    slot.Range
 	// NextExpiry is a time before which no document or field expires; zero means that none ever does.
 	NextExpiry int64
-	// Pending means that merges, which also build vector graphs, are due or running. It does not affect results.
-	Pending bool
 
-	source *source
+	update *update
 }
 
+// Pending reports whether merges, which also build vector graphs, are due or running. It does not affect results.
+func (v *View) Pending() bool { return v.update.x.pending(v.update.p) }
+
 // Content returns the value of a document of the view. The caller owns it.
-func (v *View) Content(key []byte) (schema.Content, error) { return v.source.contentOf(key) }
+func (v *View) Content(key []byte) (schema.Content, error) { return v.update.contentOf(key) }
 
 // BuildingError means that a replica is still indexing existing keys.
 type BuildingError struct {
@@ -111,7 +112,7 @@ func (u *update) runForQuery() error {
 }
 
 func (u *update) view() *View {
-	v := &View{Slots: u.state.slots, Pending: u.x.pending(u.p), source: &u.source}
+	v := &View{Slots: u.state.slots, update: u}
 	v.Segments = make([]segment.Live, len(u.state.pieces))
 	for i, c := range u.state.pieces {
 		v.Segments[i], v.NextExpiry = c.Live, earliest(v.NextExpiry, c.nextExpiry)
