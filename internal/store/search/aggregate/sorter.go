@@ -56,8 +56,8 @@ func (t *top) offer(row []value) {
 		kept = t.rows[0].Value
 		t.rowBytes -= rowBytes(kept)
 	}
-	later := func(a, b []value) bool { return compareRows(t.keys, a, b) > 0 }
-	t.rows.Keep(keptRow{Value: append(kept[:0], row...)}, t.limit, later)
+	compare := func(a, b []value) int { return compareRows(t.keys, a, b) }
+	t.rows.Keep(keptRow{Value: append(kept[:0], row...)}, t.limit, compare)
 }
 
 func (t *top) append(dst []byte) []byte {

@@ -8,81 +8,77 @@ type Item[K cmp.Ordered, V any] struct {
 	Value V
 }
 
-// Less orders the values of items with equal keys. If it is nil, their order is unspecified. An order that no key can
-// express uses the same key for all items.
-type Less[V any] func(a, b V) bool
+// Ranking compares values in the order of a result, best first, for an order that no key can express. The heap treats
+// the last of them as its least item. If the Ranking is nil, keys order the items.
+type Ranking[V any] func(a, b V) int
 
 // Heap has its least item at position 0, and the children of item i at 2i+1 and 2i+2. All calls on one heap must pass
-// the same [Less].
+// the same [Ranking].
 type Heap[K cmp.Ordered, V any] []Item[K, V]
 
 // Init establishes the heap order in linear time.
-func (h Heap[K, V]) Init(less Less[V]) {
+func (h Heap[K, V]) Init(ranking Ranking[V]) {
 	for i := len(h)/2 - 1; i >= 0; i-- {
-		h.sink(i, h[i], less)
+		h.sink(i, h[i], ranking)
 	}
 }
 
-// Push adds an item.
-func (h *Heap[K, V]) Push(item Item[K, V], less Less[V]) {
+// Push adds an item to a heap that is ordered by keys.
+func (h *Heap[K, V]) Push(item Item[K, V]) {
 	*h = append(*h, item)
 	s, i := *h, len(*h)-1
-	for ; i > 0; i = (i - 1) / 2 {
-		parent := &s[(i-1)/2]
-		if parent.Key <= item.Key && (less == nil || parent.Key != item.Key || !less(item.Value, parent.Value)) {
-			break
-		}
-		s[i] = *parent
+	for ; i > 0 && item.Key < s[(i-1)/2].Key; i = (i - 1) / 2 {
+		s[i] = s[(i-1)/2]
 	}
 	s[i] = item
 }
 
-// Pop removes the least item and returns it.
-func (h *Heap[K, V]) Pop(less Less[V]) Item[K, V] {
+// Pop removes and returns the least item of a heap that is ordered by keys.
+func (h *Heap[K, V]) Pop() Item[K, V] {
 	s, last := *h, len(*h)-1
 	least := s[0]
-	s.sink(0, s[last], less)
+	s.sink(0, s[last], nil)
 	*h = s[:last]
 	return least
 }
 
 // ReplaceLeast removes the least item and adds another one.
-func (h Heap[K, V]) ReplaceLeast(item Item[K, V], less Less[V]) { h.sink(0, item, less) }
+func (h Heap[K, V]) ReplaceLeast(item Item[K, V], ranking Ranking[V]) { h.sink(0, item, ranking) }
 
 // Keep adds an item to a heap that keeps the greatest ones, up to a positive limit. At the limit it replaces the least
 // item, so the caller must first compare the two. Below the limit the items are not in heap order yet, which saves all
 // comparisons if the limit is never reached.
-func (h *Heap[K, V]) Keep(item Item[K, V], limit int, less Less[V]) {
+func (h *Heap[K, V]) Keep(item Item[K, V], limit int, ranking Ranking[V]) {
 	if len(*h) == limit {
-		h.sink(0, item, less)
+		h.sink(0, item, ranking)
 	} else if *h = append(*h, item); len(*h) == limit {
-		h.Init(less)
+		h.Init(ranking)
 	}
 }
 
-// Values returns the values of all items, in no particular order.
-func (h Heap[K, V]) Values() []V {
-	values := make([]V, len(h))
-	for i := range h {
-		values[i] = h[i].Value
-	}
-	return values
-}
-
-// sink stores an item at position i or below. The comparisons are spelled out, because a helper would not be inlined.
-func (h Heap[K, V]) sink(i int, item Item[K, V], less Less[V]) {
-	for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
-		least := &h[child]
-		if child+1 < len(h) {
-			right := &h[child+1]
-			if right.Key < least.Key || less != nil && right.Key == least.Key && less(right.Value, least.Value) {
-				least, child = right, child+1
+// sink stores an item at position i or below. Keys have their own loop: a call in it would slow it down even if it
+// were never made.
+func (h Heap[K, V]) sink(i int, item Item[K, V], ranking Ranking[V]) {
+	if ranking == nil {
+		for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
+			if child+1 < len(h) && h[child+1].Key < h[child].Key {
+				child++
 			}
+			if item.Key <= h[child].Key {
+				break
+			}
+			h[i] = h[child]
 		}
-		if item.Key <= least.Key && (less == nil || item.Key != least.Key || !less(least.Value, item.Value)) {
-			break
+	} else {
+		for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
+			if child+1 < len(h) && ranking(h[child+1].Value, h[child].Value) > 0 {
+				child++
+			}
+			if ranking(h[child].Value, item.Value) <= 0 {
+				break
+			}
+			h[i] = h[child]
 		}
-		h[i] = *least
 	}
 	h[i] = item
 }

@@ -1,7 +1,6 @@
 package heap_test
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,33 +10,37 @@ import (
 
 type item = heap.Item[int, int]
 
-func less(a, b int) bool    { return a < b }
-func compare(a, b item) int { return cmp.Or(a.Key-b.Key, a.Value-b.Value) }
+func descending(a, b int) int { return b - a }
 
 func TestHeapAgreesWithSorting(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for size := range 100 {
-		var items []item
-		var pushed, kept heap.Heap[int, int]
+		var numbers, popped []int
+		var pushed, byKey, byValue heap.Heap[int, int]
 		limit := 1 + random.IntN(size+5)
 		for range size {
-			next := item{Key: random.IntN(5), Value: random.IntN(50)}
-			items = append(items, next)
-			pushed.Push(next, less)
-			if len(kept) < limit || compare(next, kept[0]) > 0 {
-				kept.Keep(next, limit, less)
+			n := random.IntN(50)
+			numbers = append(numbers, n)
+			pushed.Push(item{Key: n, Value: n})
+			if len(byKey) < limit || n > byKey[0].Key {
+				byKey.Keep(item{Key: n, Value: n}, limit, nil)
+				byValue.Keep(item{Value: n}, limit, descending)
 			}
 		}
-		slices.SortFunc(items, compare)
-		var popped []item
 		for len(pushed) > 0 {
-			popped = append(popped, pushed.Pop(less))
+			popped = append(popped, pushed.Pop().Value)
 		}
-		if !slices.Equal(popped, items) {
-			t.Fatalf("popped %v, want %v", popped, items)
+		if slices.Sort(numbers); !slices.Equal(popped, numbers) {
+			t.Fatalf("popped %v, want %v", popped, numbers)
 		}
-		if slices.SortFunc(kept, compare); !slices.Equal(kept, items[max(size-limit, 0):]) {
-			t.Fatalf("kept %v, want the last %d of %v", kept, limit, items)
+		for _, h := range []heap.Heap[int, int]{byKey, byValue} {
+			var kept []int
+			for _, item := range h {
+				kept = append(kept, item.Value)
+			}
+			if slices.Sort(kept); !slices.Equal(kept, numbers[max(size-limit, 0):]) {
+				t.Fatalf("kept %v, want the last %d of %v", kept, limit, numbers)
+			}
 		}
 	}
 }

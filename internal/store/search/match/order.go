@@ -75,31 +75,34 @@ func CompareNearest(a, b *Hit) int {
 type ranking struct {
 	limit   int // positive
 	compare func(a, b *Hit) int
-	rows    heap.Heap[uint8, *Row] // once full, the worst row is on top; only compare orders them
+	rows    []*Row
+	hits    heap.Heap[int, *Hit] // with their positions in rows as keys; once full, the worst is on top
 }
 
 // excludes reports whether a score is too low for a ranking by score.
 func (r *ranking) excludes(score float64) bool {
-	return len(r.rows) == r.limit && score < r.rows[0].Value.Score
+	return len(r.rows) == r.limit && score < r.hits[0].Value.Score
 }
 
 // offer keeps a copy of a row if it is among the first.
 func (r *ranking) offer(row *Row) {
-	var kept *Row
-	if len(r.rows) < r.limit {
-		kept = new(Row)
-	} else if kept = r.rows[0].Value; r.compare(&row.Hit, &kept.Hit) >= 0 {
+	at := len(r.rows)
+	switch {
+	case at < r.limit:
+		r.rows = append(r.rows, new(Row))
+	case r.compare(&row.Hit, r.hits[0].Value) < 0:
+		at = r.hits[0].Key
+	default:
 		return
 	}
+	kept := r.rows[at]
 	distances := append(kept.Distances[:0], row.Distances...)
 	*kept = *row
 	kept.Distances = distances
-	worse := func(a, b *Row) bool { return r.compare(&a.Hit, &b.Hit) > 0 }
-	r.rows.Keep(heap.Item[uint8, *Row]{Value: kept}, r.limit, worse)
+	r.hits.Keep(heap.Item[int, *Hit]{Key: at, Value: &kept.Hit}, r.limit, r.compare)
 }
 
 func (r *ranking) sorted() []*Row {
-	rows := r.rows.Values()
-	slices.SortFunc(rows, func(a, b *Row) int { return r.compare(&a.Hit, &b.Hit) })
-	return rows
+	slices.SortFunc(r.rows, func(a, b *Row) int { return r.compare(&a.Hit, &b.Hit) })
+	return r.rows
 }

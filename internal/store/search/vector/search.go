@@ -191,7 +191,7 @@ func (s *search) walk(ef int) bool {
 	w := walker{
 		graph: g, distance: s.estimate, accepts: s.accepts, visited: newRowSet(s.rows),
 		proceeds: func(visits int) bool { return visits <= budget && s.step() },
-		beam:     make(nearestRows, 0, ef), frontier: make([]candidate, 0, 4*ef),
+		beam:     make(nearestRows, 0, ef), frontier: make([]candidate, 0, 4*ef), result: make([]Neighbor, 0, ef),
 	}
 	nodes := w.find(ef)
 	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {

@@ -49,7 +49,7 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 	w.frontier, w.beam = w.frontier[:0], w.beam[:0]
 	limit := math.Inf(1)
 	offer := func(n Neighbor) {
-		w.frontier.Push(candidate{Key: n.Distance, Value: n.Row}, nil)
+		w.frontier.Push(candidate{Key: n.Distance, Value: n.Row})
 		if layer > 0 || w.accepts == nil || w.accepts(n.Row) {
 			limit = w.beam.keep(n, ef)
 		}
@@ -64,7 +64,7 @@ func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 		if w.proceeds != nil && !w.proceeds(visits) {
 			return nil
 		}
-		for node := range w.links(w.frontier.Pop(nil).Value, layer).all() {
+		for node := range w.links(w.frontier.Pop().Value, layer).all() {
 			if w.visited.add(node) {
 				prefetch.Bytes(w.code(node))
 			}
@@ -134,7 +134,7 @@ func (r *nearestRows) keep(n Neighbor, k int) float64 {
 func (r *nearestRows) sorted(buffer []Neighbor) []Neighbor {
 	h, rows := heap.Heap[float64, uint32](*r), slices.Grow(buffer[:0], len(*r))[:len(*r)]
 	for h.Init(nil); len(h) > 0; {
-		farthest := h.Pop(nil)
+		farthest := h.Pop()
 		rows[len(h)] = Neighbor{farthest.Value, -farthest.Key}
 	}
 	return rows
