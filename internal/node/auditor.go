@@ -32,7 +32,7 @@ const (
 type auditor struct {
 	group *group.Group
 	log   *slog.Logger
-	turn  chan struct{} // holds one value while a checksum is computed
+	turn  chan struct{} // holds one value while an audit reads
 	count atomic.Int32  // audits that run or wait
 	// verifyIndexes reports whether the search indexes of a replica were damaged.
 	verifyIndexes func(katakv.ShardID) bool
@@ -55,14 +55,13 @@ func (a *auditor) counts() AuditCounts {
 func (a *auditor) start(l machine.Core, audit replica.Audit) {
 	started := a.count.Add(1) <= maxAudits && a.group.Start(func() {
 		defer a.count.Add(-1)
-		sum, err := a.checksum(&audit)
+		result, err := a.run(&audit)
 		if err != nil {
 			a.log.Warn("cannot compute an audit checksum: the audit skips this replica",
 				"shard", uint64(audit.Shard), "error", err)
 			return
 		}
 		a.stats.states.Add(1)
-		result := internode.AuditSum{Replica: audit.Replica, Sum: sum, DamagedIndexes: a.verifyIndexes(audit.Shard)}
 		l.Put(machine.Event{Do: func(c *core.Core) error {
 			c.Audited(audit.Shard, audit.Index, result)
 			return nil
@@ -74,15 +73,22 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 	}
 }
 
-// checksum waits for its turn, computes a checksum, and closes the view.
-func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
-	defer func() { err = errors.Join(err, audit.View.Close()) }()
+// run waits for its turn, computes a checksum, and verifies the search indexes. It closes the view.
+func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 	select {
 	case a.turn <- struct{}{}:
 		defer func() { <-a.turn }()
 	case <-a.group.Stopped():
-		return 0, group.ErrStopping
+		return internode.AuditSum{}, errors.Join(group.ErrStopping, audit.View.Close())
 	}
+	sum, err := a.checksum(audit)
+	damaged := err == nil && a.verifyIndexes(audit.Shard)
+	return internode.AuditSum{Replica: audit.Replica, Sum: sum, DamagedIndexes: damaged}, err
+}
+
+// checksum computes a checksum, and closes the view.
+func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
+	defer func() { err = errors.Join(err, audit.View.Close()) }()
 	reader := &pacedReader{
 		Reader: audit.View, stop: a.group.Stopped(), limiter: pace.Limiter{BytesPerSecond: auditBytesPerSecond},
 	}
