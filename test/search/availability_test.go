@@ -17,15 +17,16 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// fillDocuments writes documents for the index of [rotation.seed].
+// fillDocuments creates the index of countSeeded, and writes documents. Their prefix is not that of a [history].
 func fillDocuments(t *testing.T, n *localcluster.Node, documents int) {
+	rotate(t, 0, n).want("OK", "FT.CREATE other PREFIX 1 bulk: SCHEMA t TAG")
 	numbers := make([]int, documents)
 	for i := range numbers {
 		numbers[i] = i
 	}
 	err := harness.ExchangeAll(n.Plain, numbers, func(conn *client.Conn, part []int) ([]int, error) {
 		for _, i := range part {
-			if err := conn.Send("HSET", fmt.Sprint("doc:", i), "t", "a"); err != nil {
+			if err := conn.Send("HSET", fmt.Sprint("bulk:", i), "t", "a"); err != nil {
 				return part, err
 			}
 		}
@@ -51,7 +52,7 @@ func (s *steadySearches) during(through *localcluster.Node, change func()) {
 	writer, reader := rotate(s.t, 0, through), rotate(s.t, 0, through)
 	clients.Go(func() {
 		for i := 0; !done.Load(); i++ {
-			writer.send("HSET doc:%d t a,v%d", i*7919%s.documents, i) // the count is the same whatever the outcome
+			writer.send("HSET bulk:%d t a,v%d", i*7919%s.documents, i) // the count is the same whatever the outcome
 		}
 	})
 	clients.Go(func() {
@@ -91,12 +92,13 @@ func wantNoRebuilds(t *testing.T, c *localcluster.Cluster) {
 }
 
 func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
-	// This memory keeps 32 MiB of log entries. Each shard needs more documents than one step of a backfill takes.
+	// This memory keeps 32 MiB of log entries.
 	const ballastMiB = 40
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: harness.Sized(2, 0), ServeArgs: []string{"--memory", "384MiB"}})
 	s := &steadySearches{t: t, documents: harness.Sized(16_000, 200_000)}
-	rotate(t, 0, c.Nodes...).seed(0)
 	fillDocuments(t, c.Nodes[0], s.documents)
+	h := newHistory(t) // its two indexes are so small that one step could rebuild them
+	h.start(c)
 
 	s.during(c.Nodes[0], func() {
 		harness.Join(t, c)
@@ -104,6 +106,8 @@ func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
 		wantCopies(t, c.Nodes[1])
 		wantNoRebuilds(t, c)
 	})
+	h.stop()
+	h.start(c) // on all three nodes
 	for i, n := range c.Nodes {
 		other := c.Nodes[(i+1)%len(c.Nodes)]
 		s.during(other, func() {
@@ -118,18 +122,21 @@ func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
 				t.Fatal(err)
 			}
 			harness.WaitReady(t, c)
-			wantNoRebuilds(t, c)
 			if harness.Metric(t, n, "katakv_search_index_copies_total") == 0 {
 				t.Errorf("status --wait has returned before node %d had copied its index", n.ID)
 			}
+			h.advance()
+			wantNoRebuilds(t, c)
 		})
 	}
 	s.during(c.Nodes[1], func() {
 		fourth := harness.Join(t, c)
 		harness.Change(t, c, "drain", "n1", "--wait")
 		wantCopies(t, fourth)
+		h.advance()
 		wantNoRebuilds(t, c)
 	})
+	h.verify(c)
 	require.Figure(t, "longest search", float64(s.longest.Milliseconds()), "ms")
 }
 
@@ -137,7 +144,6 @@ func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
 func TestSoleReplicaMovesWithItsIndex(t *testing.T) {
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, Replicas: 1})
 	s := &steadySearches{t: t, documents: 12_000}
-	rotate(t, 0, c.Nodes...).seed(0)
 	fillDocuments(t, c.Nodes[0], s.documents)
 	target := harness.Join(t, c)
 	s.during(target, func() { harness.Change(t, c, "drain", "n1", "--wait") })
@@ -149,7 +155,6 @@ func TestAuditFindsAndRepairsADamagedSegment(t *testing.T) {
 	const documents = 12_000
 	c := harness.Start(t, localcluster.Options{Shards: 1})
 	r, damaged := rotate(t, 0, c.Nodes...), c.Nodes[1]
-	r.seed(0)
 	fillDocuments(t, c.Nodes[0], documents)
 	harness.Eventually(t, func() error { // a merge may replace the file before the audit
 		files, _ := filepath.Glob(filepath.Join(damaged.Data, "state", "search", "*.seg"))
@@ -166,6 +171,30 @@ func TestAuditFindsAndRepairsADamagedSegment(t *testing.T) {
 	wantNoRebuilds(t, c)
 	harness.Change(t, c, "audit", "s1")
 	r.want(documents, countSeeded)
+}
+
+func TestSearchFindsAndRepairsADamagedSegment(t *testing.T) {
+	const documents = 100
+	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 1, Replicas: 1})
+	n, r := c.Nodes[0], rotate(t, 0, c.Nodes...)
+	fillDocuments(t, n, documents)
+	r.want(documents, countSeeded)
+	if err := errors.Join(n.Terminate(), n.Start()); err != nil { // so that all segments are in files
+		t.Fatal(err)
+	}
+	harness.WaitReady(t, c)
+	r = rotate(t, 0, n)
+	harness.Eventually(t, func() error { // a merge may replace the files before the search
+		r.want(documents, countSeeded)
+		files, _ := filepath.Glob(filepath.Join(n.Data, "state", "search", "*.seg"))
+		for _, name := range files {
+			overwriteMiddle(name)
+		}
+		if r.want(documents, countSeeded); harness.Metric(t, n, "katakv_search_indexes_damaged_total") == 0 {
+			return errors.New("no search has found the damage")
+		}
+		return nil
+	})
 }
 
 // overwriteMiddle damages a file in place, unless it has been deleted.
