@@ -18,6 +18,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 const (
@@ -33,6 +34,10 @@ const (
 	reserveShare, releaseShare = 12, 64
 	// minReserveBytes is the reserve of small nodes. Scattered reads can map tens of MiB between two measurements.
 	minReserveBytes = 128 << 20
+
+	// epochLength is how long a block counts as verified at most. The kernel drops a page so soon after its use only if
+	// memory is short, and then the major page faults of the process end the epoch earlier.
+	epochLength = 10 * time.Second
 )
 
 var errDiskFull = errors.New("the disk is nearly full")
@@ -41,12 +46,22 @@ var errDiskFull = errors.New("the disk is nearly full")
 type files struct {
 	cfg      Config
 	nextPoll atomic.Int64
+	epoch    block.Epoch
 
 	mu     sync.Mutex
-	mapped map[uint64][]byte
+	mapped map[uint64]mapping
 	statm  *os.File // nil until a file is mapped, and where the system has none
 	// unreleased is what stayed resident of all files after the last release: mostly the program.
 	unreleased int64
+	// epochEnd is when the epoch ends, unless the process has more than majorFaults by then.
+	epochEnd    time.Duration
+	majorFaults int64
+}
+
+// mapping is a mapped file. It stays open, so that its status can be read cheaply.
+type mapping struct {
+	file *os.File
+	data []byte
 }
 
 func (f *files) path(number uint64) string {
@@ -73,12 +88,16 @@ func (f *files) Load() ([]byte, map[uint64][]byte, error) {
 	return manifest, all, nil
 }
 
-func (f *files) mapFile(number uint64) ([]byte, error) {
+func (f *files) mapFile(number uint64) (_ []byte, err error) {
 	file, err := os.Open(f.path(number))
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
+	defer func() {
+		if err != nil {
+			_ = file.Close() // only read
+		}
+	}()
 	info, err := file.Stat()
 	if err != nil {
 		return nil, err
@@ -90,7 +109,7 @@ func (f *files) mapFile(number uint64) ([]byte, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mapped[number] = data; f.statm == nil {
+	if f.mapped[number] = (mapping{file, data}); f.statm == nil {
 		f.statm, _ = os.Open("/proc/self/statm") // macOS does not count mapped files as a process's memory
 	}
 	return data, nil
@@ -161,10 +180,31 @@ func (f *files) Remove(number uint64) error {
 
 func (f *files) unmap(number uint64) {
 	f.mu.Lock()
-	data := f.mapped[number]
+	m := f.mapped[number]
 	delete(f.mapped, number)
 	f.mu.Unlock()
-	_ = unix.Munmap(data) // fails only if the file was not mapped
+	_, _ = unix.Munmap(m.data), m.file.Close() // they fail only if the file was not mapped
+}
+
+// Epoch implements [indexer.Files].
+func (f *files) Epoch() *block.Epoch { return &f.epoch }
+
+// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back.
+func (f *files) Stamp(number uint64) int64 {
+	f.mu.Lock()
+	file := f.mapped[number].file
+	f.mu.Unlock()
+	var status unix.Stat_t
+	if unix.Fstat(int(file.Fd()), &status) != nil {
+		return -int64(clock.Monotonic()) // it may have been modified
+	}
+	return status.Ctim.Nano()
+}
+
+// Exists implements [indexer.Files].
+func (f *files) Exists(number uint64) bool {
+	_, err := os.Stat(f.path(number))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // SetManifest implements [indexer.Files].
@@ -186,14 +226,25 @@ func (f *files) Poll() {
 	limit := f.cfg.MemoryBytes
 	reserve := max(limit/reserveShare, minReserveBytes)
 	if total, shared := f.resident(); total > limit-reserve && shared > f.unreleased+limit/releaseShare {
-		for _, data := range f.mapped {
-			_ = unix.Madvise(data, unix.MADV_DONTNEED) // only advice
+		for _, m := range f.mapped {
+			_ = unix.Madvise(m.data, unix.MADV_DONTNEED) // only advice
 		}
 		if _, shared = f.resident(); f.unreleased == 0 || shared < f.unreleased {
 			f.unreleased = shared
 		}
 	}
+	f.advanceEpochLocked()
 	f.nextPoll.Store(int64(clock.Monotonic() + pollInterval))
+}
+
+// advanceEpochLocked ends the epoch if it is old, or if the process has read mapped pages from the disk.
+func (f *files) advanceEpochLocked() {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	if now := clock.Monotonic(); now >= f.epochEnd || usage.Majflt != f.majorFaults {
+		f.epoch.Advance()
+		f.epochEnd, f.majorFaults = now+epochLength, usage.Majflt
+	}
 }
 
 // resident returns the resident bytes of the process, and those of them that belong to files; zero if unknown.

@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"context"
 	"runtime/debug"
 	"time"
@@ -12,15 +13,14 @@ import (
 )
 
 const (
-	// scrubInterval is the pause between two passes over all segments.
-	scrubInterval = 5 * time.Minute
+	defaultScrubInterval = 5 * time.Minute
 	// scrubBytesPerSecond takes little of a disk's bandwidth, and verifies 28 GiB in an hour.
 	scrubBytesPerSecond = 8 << 20
 )
 
-// scrub verifies all segments again and again, until ctx ends. Without it, only a merge or a restart would find damage.
+// scrub verifies all segments again and again, until ctx ends. It finds damage in blocks that no query reads.
 func (s *Service) scrub(ctx context.Context) {
-	for clock.SleepUnless(ctx.Done(), scrubInterval) {
+	for clock.SleepUnless(ctx.Done(), cmp.Or(s.files.cfg.ScrubInterval, defaultScrubInterval)) {
 		for _, shard := range s.Shards() {
 			s.VerifyAtRate(ctx.Done(), shard, scrubBytesPerSecond)
 		}

@@ -40,6 +40,8 @@ type Config struct {
 	Resume  func(katakv.ShardID)
 	Cluster Cluster
 	Logger  *slog.Logger
+	// ScrubInterval is the pause between two passes over all segments. Zero means five minutes.
+	ScrubInterval time.Duration
 }
 
 // Service is the indexer of a node.
@@ -53,7 +55,7 @@ type Service struct {
 
 // Open loads the indexes. It starts nothing yet.
 func Open(cfg Config) (_ *Service, err error) {
-	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte)}}
+	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64]mapping)}}
 	s.peers = &peers{Cluster: cfg.Cluster, stopped: make(chan struct{}), waiting: make(map[uint64]request)}
 	for lane := range s.wake {
 		s.wake[lane] = make(chan struct{}, 1)

@@ -32,13 +32,14 @@ import (
 // fixture is one shard on Pebble, with one index and running workers.
 type fixture struct {
 	*indexes.Service
-	t           *testing.T
-	dir         string
-	engine      engine.Engine
-	index       *schema.Index
-	shard       *kv.ShardState
-	writer      *kv.Writer
-	stopWorkers func()
+	t             *testing.T
+	dir           string
+	engine        engine.Engine
+	index         *schema.Index
+	shard         *kv.ShardState
+	writer        *kv.Writer
+	stopWorkers   func()
+	scrubInterval time.Duration
 }
 
 // singleNode is a cluster without other nodes.
@@ -74,6 +75,7 @@ func (f *fixture) start() {
 	f.Service, err = indexes.Open(indexes.Config{
 		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
 		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {}, Cluster: singleNode{},
+		ScrubInterval: f.scrubInterval,
 	})
 	must(f.t, err)
 	f.shard, err = kv.Open(f.engine, 1)
@@ -163,20 +165,58 @@ func TestConcurrentReadersSeeEveryWrite(t *testing.T) {
 	}
 }
 
-func TestFileTruncatedWhileMapped(t *testing.T) {
-	f := newFixture(t)
-	for i := range 300 {
+// damageFiles saves an index, searches its mapped files, and then changes them.
+func (f *fixture) damageFiles(documents int, damage func(name string) error) {
+	for i := range documents {
 		f.write(i)
 	}
-	f.await(300)
+	f.await(documents)
+	clock.Poll(f.t.Context(), time.Millisecond, func() (merged bool) { // or a merge would replace the files
+		must(f.t, f.Read(1, f.index, func() bool { return true }, func(v *indexer.View, _ func() bool) error {
+			merged = !v.Pending()
+			return nil
+		}))
+		return merged
+	})
 	f.stop()
 	f.start()
-	f.await(300)
+	f.await(documents)
 	names, _ := filepath.Glob(filepath.Join(f.dir, "*.seg"))
-	truncated := slices.DeleteFunc(names, func(name string) bool { return os.Truncate(name, 0) != nil })
-	if len(truncated) == 0 {
-		t.Fatal("there are no segment files")
+	if damaged := slices.DeleteFunc(names, func(name string) bool { return damage(name) != nil }); len(damaged) == 0 {
+		f.t.Fatal("there are no segment files")
 	}
+}
+
+func TestFileTruncatedWhileMapped(t *testing.T) {
+	f := newFixture(t)
+	f.damageFiles(300, func(name string) error { return os.Truncate(name, 0) })
+	f.await(300)
+}
+
+func TestFileWrittenWhileMapped(t *testing.T) {
+	f := newFixture(t)
+	f.damageFiles(300, func(name string) error {
+		file, err := os.OpenFile(name, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		info, err := file.Stat()
+		if err == nil {
+			_, err = file.WriteAt(make([]byte, info.Size()), 0)
+		}
+		return err
+	})
+	if f.await(300); f.Counts().Damaged == 0 {
+		t.Error("the search has not noticed the damage")
+	}
+}
+
+func TestScrubFindsDamageWithoutSearches(t *testing.T) {
+	f := newFixture(t)
+	f.scrubInterval = time.Millisecond
+	f.damageFiles(300, os.Remove)
+	clock.Poll(t.Context(), time.Millisecond, func() bool { return f.Counts().Damaged > 0 })
 	f.await(300)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/search"
+	"github.com/katakv/katakv/internal/store/search/block"
 	"github.com/katakv/katakv/internal/store/search/definitions"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -26,6 +27,7 @@ type searchNode struct {
 	opts    Search
 	rng     *rand.Rand
 	files   *indexFiles
+	epoch   block.Epoch
 	indexer *indexer.Indexer
 	lanes   [indexer.Lanes]struct {
 		workers int
@@ -221,6 +223,15 @@ func (s *searchNode) Remove(number uint64) error {
 
 // Poll implements [indexer.Files].
 func (*searchNode) Poll() {}
+
+// Epoch implements [indexer.Files].
+func (s *searchNode) Epoch() *block.Epoch { return &s.epoch }
+
+// Stamp implements [indexer.Files]. Faults damage files only while their node is down.
+func (*searchNode) Stamp(uint64) int64 { return 0 }
+
+// Exists implements [indexer.Files].
+func (s *searchNode) Exists(number uint64) bool { return s.files.segments[number] != nil }
 
 func (s *searchNode) checkDisk() error {
 	switch disk := s.node.disk; {

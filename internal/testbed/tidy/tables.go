@@ -152,6 +152,7 @@ var Packages = map[string]Rule{
 
 	// queries and jobs share the indexes; in the simulator nothing runs at the same time
 	"internal/store/search":         {Pure: true, Except: []string{"sync/atomic"}},
+	"internal/store/search/block":   {Pure: true, Except: []string{"sync/atomic"}},
 	"internal/store/search/indexer": {Pure: true, Except: []string{"sync", "sync/atomic"}},
 
 	"internal/store/search/definitions": {Pure: true},

@@ -118,10 +118,9 @@ func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
 	if complete {
 		p.tracked, p.updateAt, p.lanes[Update].failures = true, x.cfg.Now()+updateDelay, 0
 	}
-	if x.publishLocked(p, s); !p.staleLocked() {
-		done = p.backlog // including commits in the snapshot that were reported after it was taken
-	} else if s.awaitsTransfer() {
-		done = p.backlog // writes must not wait for the transfer
+	// The snapshot may include commits that were reported after it was taken. Writes must not wait for a transfer.
+	if x.publishLocked(p, s); !p.staleLocked() || s.awaitsTransfer() {
+		done = p.backlog
 	}
 	resumed := x.addBacklogLocked(p, -done)
 	x.mu.Unlock()

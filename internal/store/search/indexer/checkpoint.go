@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // Files stores the manifest and numbered, immutable segment files. It must be safe for concurrent use.
@@ -24,6 +25,12 @@ type Files interface {
 	SetManifest(data []byte) error
 	// Poll is called often while mapped files are read, so that their resident pages can be limited.
 	Poll()
+	// Epoch returns the epoch of all mapped files. Poll advances it.
+	Epoch() *block.Epoch
+	// Stamp returns a number that changes when a file is modified. Each query calls it.
+	Stamp(number uint64) int64
+	// Exists reports whether a mapped file is still in its place, so that a restart would find it.
+	Exists(number uint64) bool
 }
 
 const (
@@ -211,7 +218,7 @@ func (x *Indexer) adopt(p *partition, moved *piece) error {
 	x.edit(p, func(s *state) {
 		if at := indexOf(s.pieces, moved.id); at >= 0 {
 			c := &s.pieces[at]
-			c.Segment, c.file, c.offset = moved.Segment, moved.file, moved.offset
+			c.Segment, c.file, c.offset, c.stamp = moved.Segment, moved.file, moved.offset, moved.stamp
 		}
 	})
 	return nil

@@ -405,7 +405,7 @@ func (r *replica) behindSnapshotLocked() bool {
 
 // Counts are events since the start, each of one index in one replica.
 type Counts struct {
-	// Copies were received from other nodes. Rebuilds are backfills of existing indexes that took more than one step.
+	// Copies were received from other nodes. Rebuilds are backfills of existing indexes.
 	Copies, Rebuilds uint64
 	// Damaged counts those that were discarded because a segment was damaged.
 	Damaged uint64

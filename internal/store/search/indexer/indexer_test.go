@@ -381,3 +381,28 @@ func TestReplayedSplitKeepsNotes(t *testing.T) {
 		t.Errorf("notes up to %d count as obsolete, but the child has not read them", obsolete)
 	}
 }
+
+// A replay can put a flush from before the position into one block with later entries.
+func TestCrashAfterAFlushWasReadAgain(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 1)
+	n.settle()
+	n.flush()
+	n.execute(keyspace.FlushRange(slot.All, true))
+	n.fill(0, 100)
+	n.settle()
+	n.fill(100, 101)
+	n.crash()
+	n.work()
+	n.replay(len(n.log))
+	n.now += time.Minute
+	n.runOne(indexer.Update)
+	n.Flush()
+	n.crash()
+	for range n.log {
+		n.replay(1)
+	}
+	n.settle()
+	n.wantCount(ix, 101)
+}

@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -121,10 +122,11 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 			return segment.ErrStopped
 		}
 		defer p.turn.Release()
-		if err := u.begin(); err != nil {
-			return err
+		err := u.begin()
+		if err == nil {
+			err = u.step()
 		}
-		return u.step()
+		return cmp.Or(x.verifyModified(u.opened, goOn), err)
 	}, now
 }
 

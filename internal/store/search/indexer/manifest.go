@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -19,24 +18,20 @@ import (
 
 // The manifest describes all partitions of a node. Numbers are uvarints, and strings and lists follow their lengths.
 //
-//	manifest     version, definitions, partitions, CRC-32C of all that (u32, big endian)
+//	manifest     version, definitions, partitions, revision, CRC-32C of all that (u32, big endian)
 //	definition   ID, database, arguments of FT.CREATE
 //	partition    shard, replica, its first slot, index ID, state
 //	state        first slot, last slot, position, horizon, backfill cursor, segments
 //	segment      file, offset, bytes, entries, has graphs, recheck, deleted entries (Roaring bitmap or empty)
 //
-// Version 2 has the same form. It is written only if an index has [schema.Index.ChangedSinceLevel12], so that the two
-// releases rebuild each other's segments of that index, and no others without need.
-const manifestVersion, changedIndexesVersion = 1, 2
+// The release of feature level 12 has no revision: it ignores the number, and omits it in its own manifests. So it can
+// use all indexes after a rollback, and those with [schema.Index.ChangedSinceLevel12] are rebuilt if it has saved them.
+const manifestVersion, manifestRevision = 1, 1
 
 var errManifest = errors.New("the manifest is damaged or has an unknown version")
 
 func encodeManifest(definitions []*definition, all []saved) []byte {
-	version := uint64(manifestVersion)
-	if slices.ContainsFunc(definitions, (*definition).ChangedSinceLevel12) {
-		version = changedIndexesVersion
-	}
-	b := layout.AppendUvarints(nil, version, uint64(len(definitions)))
+	b := layout.AppendUvarints(nil, manifestVersion, uint64(len(definitions)))
 	for _, d := range definitions {
 		args := d.Args()
 		b = layout.AppendUvarints(b, d.ID, uint64(d.Database), uint64(len(args)))
@@ -49,7 +44,7 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 		b = layout.AppendUvarints(b, uint64(p.replica.shard), uint64(p.replica.id), uint64(p.replica.first), p.index.ID)
 		b = appendState(b, &p.state)
 	}
-	return withChecksum(b)
+	return withChecksum(layout.AppendUvarints(b, manifestRevision))
 }
 
 func appendState(b []byte, s *state) []byte {
@@ -115,7 +110,7 @@ func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data)))
 
 func (x *Indexer) decodeManifest(data []byte) error {
 	data, ok := checked(data)
-	if !ok || data[0] != manifestVersion && data[0] != changedIndexesVersion {
+	if !ok || data[0] != manifestVersion {
 		return errManifest
 	}
 	d := &manifestDecoder{codec.Decoder{Data: data[1:]}}
@@ -137,13 +132,17 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		if d.Failed || index == nil {
 			return errManifest
 		}
-		if data[0] == manifestVersion && index.ChangedSinceLevel12() {
-			s = state{rebuild: true}
-		}
 		if x.replicas[shard] == nil {
 			x.addReplicaLocked(shard, id, first)
 		}
 		x.addLocked(x.replicas[shard], index, s)
+	}
+	if len(d.Data) == 0 { // no revision
+		for p := range x.partitionsLocked() {
+			if p.index.ChangedSinceLevel12() {
+				x.publishLocked(p, &state{rebuild: true})
+			}
+		}
 	}
 	return nil
 }

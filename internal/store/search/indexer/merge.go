@@ -2,6 +2,7 @@ package indexer
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 	"time"
@@ -113,7 +114,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	var moved [][]uint32
 	write := func(w io.Writer) (err error) {
 		moved, err = segment.Merge(w, sources, segment.MergeOptions{Graphs: m.graph}, goOn)
-		return err
+		return cmp.Or(x.verifyModified(m.inputs, goOn), err)
 	}
 	if inMemory {
 		err = out.build(p.index, sizeOf(m.inputs).bytes, write)

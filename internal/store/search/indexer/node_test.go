@@ -19,6 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/search/block"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
@@ -29,6 +30,8 @@ type disk struct {
 	files    map[uint64][]byte
 	full     bool
 	syncs    int
+	epoch    block.Epoch
+	stamp    int64 // of all files
 	// writing is called before each write, to let other events happen in the middle of a job.
 	writing func()
 }
@@ -37,6 +40,9 @@ var errFull = errors.New("no space left")
 
 func (d *disk) Load() ([]byte, map[uint64][]byte, error) { return d.manifest, maps.Clone(d.files), nil }
 func (d *disk) Poll()                                    {}
+func (d *disk) Epoch() *block.Epoch                      { return &d.epoch }
+func (d *disk) Stamp(uint64) int64                       { return d.stamp }
+func (d *disk) Exists(number uint64) bool                { return d.files[number] != nil }
 
 func (d *disk) store(change func()) error {
 	d.writing()
@@ -103,6 +109,7 @@ func newNode(t testing.TB, shards, memory int) *node {
 	n.must(n.engine.Commit(b))
 	n.flush()
 	n.crash()
+	n.work() // lists the replicas before they have indexes, as a node does
 	return n
 }
 

@@ -106,18 +106,23 @@ func TestChangedIndexesOfLevel12AreRebuilt(t *testing.T) {
 	n.settle()
 	n.flush()
 	n.Flush()
-	for _, version := range []byte{2, 1} {
-		end := len(n.disk.manifest) - crc32.Size
-		n.disk.manifest[0] = version
-		binary.BigEndian.PutUint32(n.disk.manifest[end:], crc32.Checksum(n.disk.manifest[:end], layout.Castagnoli))
+	if version := n.disk.manifest[0]; version != 1 {
+		t.Errorf("got version %d, which level 12 cannot read after a rollback", version)
+	}
+	for _, level12 := range []bool{false, true} {
+		if level12 { // its manifests have no revision
+			body := n.disk.manifest[:len(n.disk.manifest)-crc32.Size-1]
+			n.disk.manifest = binary.BigEndian.AppendUint32(body, crc32.Checksum(body, layout.Castagnoli))
+		}
 		n.crash()
 		for _, status := range n.Status() {
-			if want := version == 1 && status.Index == changed.ID; status.Building != want {
-				t.Errorf("version %d: got %+v", version, status)
+			if want := level12 && status.Index == changed.ID; status.Building != want {
+				t.Errorf("written by level 12: %t; got %+v", level12, status)
 			}
 		}
 	}
 	n.Define(n.indexes)
 	n.wantCount(same, 1)
+	n.settle()
 	n.wantCount(changed, 1)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -86,8 +87,9 @@ type state struct {
 	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
 	cursor []byte
 	pieces []piece
-	// backfilled is set after the first step of a backfill. rebuild is set during one that other replicas do not need.
-	backfilled, rebuild bool
+	// rebuild is set during a backfill that other replicas do not need. stepped is set after the first step of any
+	// backfill, which reads no keys in a rebuild: see [state.awaitsTransfer].
+	rebuild, stepped bool
 	// transferFailed means that the backfill has to continue, because no other replica could provide the index.
 	transferFailed bool
 	// catchingUp is set for a state from the manifest or from another replica, until all its notes have been read.
@@ -126,6 +128,8 @@ type piece struct {
 	offset  int
 	bytes   int
 	entries int // documents and failures, including deleted ones
+	// stamp is the [Files.Stamp] of the file before the segment was last verified as a whole; nil until then.
+	stamp *atomic.Int64
 	// graph means that the segment was written with vector graphs, where they are useful.
 	graph bool
 	// recheck means that a key may outlive its entry's expiry time: that of a hash field, or one that was extended.
@@ -143,7 +147,9 @@ func (c *piece) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
-	s, err := segment.OpenPolling(ix.Index, c.file.data[c.offset:c.offset+c.bytes], files.Poll)
+	c.stamp = new(atomic.Int64)
+	c.stamp.Store(files.Stamp(c.file.number))
+	s, err := segment.OpenMapped(ix.Index, c.file.data[c.offset:c.offset+c.bytes], files.Epoch(), files.Poll)
 	if err != nil && !errors.Is(err, segment.ErrDamaged) { // another format version needs a rebuild too
 		err = fmt.Errorf("%w: %w", segment.ErrDamaged, err)
 	}

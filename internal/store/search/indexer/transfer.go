@@ -13,7 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/segment"
 )
 
-// A partition whose backfill takes more than one step copies the state of another replica instead, if it can.
+// A partition that has lost its state copies that of another replica, and begins a backfill only if it cannot. One
+// of a new index asks for a copy only if the first step of its backfill does not complete it.
 //
 // All replicas apply the same entries, so the invariants of a state hold in any of them. The source first advances its
 // state to the target's applied index or beyond. The target has notes from that index on, and keeps them because its
@@ -70,7 +71,7 @@ func decodeTransferRequest(data []byte) (r transferRequest, ok bool) {
 }
 
 // awaitsTransfer reports whether the backfill is suspended in favor of a transfer.
-func (s *state) awaitsTransfer() bool { return s.building() && s.backfilled && !s.transferFailed }
+func (s *state) awaitsTransfer() bool { return s.building() && s.stepped && !s.transferFailed }
 
 // planTransferLocked returns a round of requests to the sources of a partition.
 func (x *Indexer) planTransferLocked(p *partition, now time.Duration) (task, time.Duration) {

@@ -90,6 +90,26 @@ func TestIndexIsCopiedWhileWritesContinue(t *testing.T) {
 	wantSameDocuments(t, source, target, ix, indexer.Counts{})
 }
 
+func TestTinyIndexIsCopiedWithoutReadingKeys(t *testing.T) {
+	source, target := newNode(t, 1, plenty), newNode(t, 1, plenty)
+	var ix *schema.Index
+	for _, n := range []*node{source, target} {
+		ix = n.create(0, numbers)
+		n.settle()
+	}
+	fill := func(n *node) { n.do(0, "HSET a:1 n 1 text %s", padding) }
+	fill(source)
+	target.install(func() { fill(target) })
+	target.link.source, target.readBytes = source, 0
+	if _, err := target.search(ix); !errors.As(err, new(*indexer.BuildingError)) {
+		t.Errorf("got %v before the copy", err)
+	}
+	if target.settle(); target.readBytes >= len(padding) {
+		t.Errorf("the target has read %d bytes of its engine", target.readBytes)
+	}
+	wantSameDocuments(t, source, target, ix, indexer.Counts{Copies: 1})
+}
+
 func TestReplicaIsNotReadyOnceASnapshotBeginsToArrive(t *testing.T) {
 	source, target, ix := newLaggingReplica(t, 1)
 	applied := target.shards[1].Meta().Applied

@@ -37,6 +37,7 @@ type update struct {
 	state  state
 	span   engine.Span // of the records that the partition may hold
 	pinned []piece
+	opened []piece // the pinned pieces, all with their segments
 	// backlog is what remains of the work that was reported before the snapshot.
 	backlog int
 	// complete means that the state matches the snapshot.
@@ -60,7 +61,12 @@ type batch struct {
 	work, polled int
 	skipped      int // the part of work that was spent on keys of no interest
 	full         bool
-	err          error
+	// flushBlock is the last block of notes with a flush. While that is being read, mustFit lifts the limit on work.
+	// The flush may precede the position, and then so may the notes that restore the entries. A state without those
+	// entries must not be saved, because a replay of the log can put their notes into an earlier block.
+	flushBlock katakv.Index
+	mustFit    bool
+	err        error
 }
 
 func (x *Indexer) newUpdate(p *partition, goOn func() bool) *update {
@@ -80,6 +86,7 @@ func (u *update) close() {
 // begin takes the state and then the snapshot, which therefore is not older, except during log replay.
 func (u *update) begin() (err error) {
 	x, p := u.x, u.p
+	x.cfg.Files.Poll() // may advance the epoch
 	x.mu.Lock()
 	u.state, u.backlog = p.currentLocked(), p.backlog
 	u.pinned = pin(u.state.pieces)
@@ -101,7 +108,7 @@ func (u *update) begin() (err error) {
 			}
 		}
 	}
-	if u.state.slots != *u.meta.Slots {
+	if u.opened = u.state.pieces; u.state.slots != *u.meta.Slots {
 		err = u.narrow()
 	}
 	return errors.Join(err, u.index.invalid)
@@ -156,8 +163,12 @@ func (u *update) narrow() error {
 // step indexes one batch, and publishes the new state.
 func (u *update) step() error {
 	s := &u.state
+	if s.awaitsTransfer() { // since this update began to wait for its turn
+		return nil
+	}
 	u.batch, s.pieces, s.horizon = batch{}, slices.Clone(s.pieces), u.meta.Applied
 	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.takeNote)
+	u.mustFit = false
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, notes.ErrGap) {
 		u.restart(true)
 	}
@@ -167,7 +178,9 @@ func (u *update) step() error {
 	}
 	u.measureKeys()
 	u.expire()
-	if s.building() && u.err == nil {
+	if s.building() && s.rebuild && !s.stepped {
+		s.stepped = true // the transfer comes first
+	} else if s.building() && u.err == nil {
 		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that notes cannot starve the backfill
 		wasFull := u.full
 		u.full = false
@@ -227,7 +240,7 @@ func (u *update) spend(work int) bool {
 	}
 	u.full = u.full || u.work >= u.x.stepWork || u.err != nil
 	u.work += work
-	return !u.full
+	return !u.full || u.mustFit && u.err == nil
 }
 
 func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
@@ -236,8 +249,10 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 			delete(u.seen, key)
 		}
 		u.p.readAt, u.large, u.kept = nil, nil, nil
+		u.flushBlock = block
 		return u.takeFlush(key, end)
 	}
+	u.mustFit = block == u.flushBlock
 	if !u.span.Contains(key) || !u.index.covers(key) ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
@@ -429,7 +444,7 @@ func (u *update) expire() {
 func (u *update) backfill() {
 	s := &u.state
 	rest := engine.Span{Start: s.cursor, End: u.span.End}
-	s.cursor, s.backfilled = nil, true
+	s.cursor, s.stepped = nil, true
 	err := u.scan(rest, func(key, data []byte) bool {
 		if !u.spend(skipWork) {
 			s.cursor = bytes.Clone(key)

@@ -2,15 +2,17 @@ package indexer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/store/search/block"
 	"github.com/katakv/katakv/internal/store/search/segment"
 )
 
-// Verify checks the open segments of a replica against their checksums, and returns how many of its indexes were
-// damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each part that it has
-// read, and stops if that returns false.
+// Verify checks that the open segments of a replica have their files and match their checksums, and returns how many
+// of its indexes were damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each part
+// that it has read, and stops if that returns false.
 func (x *Indexer) Verify(shard katakv.ShardID, goOn func(bytes int) bool) (damaged int) {
 	x.mu.Lock()
 	definitions := x.definitions
@@ -49,10 +51,62 @@ func (x *Indexer) verifyPiece(p *partition, id uint64, goOn func(bytes int) bool
 	if len(pinned) == 0 || pinned[0].Segment == nil { // the first use verifies it
 		return nil
 	}
+	if f := pinned[0].file; f != nil && !x.cfg.Files.Exists(f.number) {
+		return fmt.Errorf("file %d has been deleted: %w", f.number, segment.ErrDamaged)
+	}
 	return pinned[0].Verify(func(bytes int) bool {
 		x.cfg.Files.Poll()
 		return goOn(bytes)
 	})
+}
+
+// verifyModified verifies those of some open, pinned pieces whose files have been modified. Call it after reading
+// them: a write to a file changes its mapping at once, also in blocks that count as verified.
+func (x *Indexer) verifyModified(pieces []piece, goOn func() bool) error {
+	for i := range pieces {
+		c := &pieces[i]
+		if c.file == nil {
+			continue
+		}
+		if stamp := x.cfg.Files.Stamp(c.file.number); stamp != c.stamp.Load() {
+			if err := c.Verify(func(int) bool { return goOn() }); err != nil {
+				return fmt.Errorf("file %d has been modified: %w", c.file.number, err)
+			}
+			c.stamp.Store(stamp)
+		}
+	}
+	return nil
+}
+
+// guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
+// guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
+func (x *Indexer) guard(p *partition, f func() error) (err error) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case block.Mismatch:
+			err = fmt.Errorf("%w: %w", segment.ErrDamaged, cause)
+		case interface{ Addr() uintptr }:
+			err = fmt.Errorf("%w: its file is truncated or unreadable", segment.ErrDamaged)
+		default:
+			if x.intact(p) {
+				panic(cause)
+			}
+			err = fmt.Errorf("%w: %v", segment.ErrDamaged, cause)
+		}
+		if errors.Is(err, segment.ErrDamaged) {
+			x.counts.damaged.Add(1)
+			x.cfg.Warn(fmt.Errorf("replacing index %q of %v: %w", p.index.Name, p.replica.shard, err))
+			x.edit(p, func(s *state) { *s = state{rebuild: true} })
+		}
+	}()
+	return f()
+}
+
+// intact reports whether a partition passes verification.
+func (x *Indexer) intact(p *partition) bool {
+	defer func() { _ = recover() }() // reading a truncated file faults
+	return x.verify(p, func(int) bool { return true }) == nil
 }
 
 // Shards returns the shards that have a replica here, ascending.

@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -49,7 +50,8 @@ var (
 )
 
 // Read calls use with a view that includes all entries that the replica had applied before the call. The view and its
-// segments are valid until use returns. use must poll the goOn that it is given.
+// segments are valid until use returns. use must poll the goOn that it is given. Its results are valid only if Read
+// succeeds, because damage may be found afterwards.
 //
 // Read may block on the disk. It returns a [*BuildingError] during a backfill, and an error with
 // [katakv.CodeTryAgain] if the replica or the index is not available here now.
@@ -71,13 +73,15 @@ func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use fu
 	u := x.newUpdate(p, x.polling(goOn))
 	defer u.close()
 	err := x.guard(p, func() error {
-		if err := u.runForQuery(); err != nil {
-			return err
+		err := u.runForQuery()
+		switch {
+		case err != nil:
+		case u.meta.Step.Pending: // the segments have the old expiry times of records that are not rewritten yet
+			err = errRebasing
+		default:
+			err = use(u)
 		}
-		if u.meta.Step.Pending { // the segments have the old expiry times of records that are not rewritten yet
-			return errRebasing
-		}
-		return use(u)
+		return cmp.Or(x.verifyModified(u.opened, u.goOn), err)
 	})
 	if errors.Is(err, segment.ErrDamaged) {
 		return errUnavailable
@@ -88,10 +92,11 @@ func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use fu
 	return err
 }
 
-// runForQuery brings the partition up to date. It also takes the first step of a backfill, which completes a small one.
+// runForQuery brings the partition up to date. It also takes the first step of a backfill, which completes a small,
+// new index.
 func (u *update) runForQuery() error {
 	switch s := u.x.stateOf(u.p); {
-	case s.building() && s.backfilled:
+	case s.building() && s.stepped:
 		return s.buildingError(u.p.index)
 	case sizeOf(s.pieces).unverifiedBytes > maxVerifiedByQuery:
 		return errVerifying
@@ -118,43 +123,6 @@ func (u *update) view() *View {
 		v.Segments[i], v.NextExpiry = c.Live, earliest(v.NextExpiry, c.nextExpiry)
 	}
 	return v
-}
-
-// guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
-// guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
-func (x *Indexer) guard(p *partition, f func() error) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			// The file that has faulted may have left the partition since.
-			if _, fault := cause.(interface{ Addr() uintptr }); fault {
-				cause = "its file is truncated or unreadable"
-			} else if x.intact(p) {
-				panic(cause)
-			}
-			err = fmt.Errorf("%w: %v", segment.ErrDamaged, cause)
-		}
-		if errors.Is(err, segment.ErrDamaged) {
-			x.counts.damaged.Add(1)
-			x.cfg.Warn(fmt.Errorf("replacing index %q of %v: %w", p.index.Name, p.replica.shard, err))
-			x.edit(p, func(s *state) { *s = state{rebuild: true} })
-		}
-	}()
-	return f()
-}
-
-// intact verifies the checksums of a partition.
-func (x *Indexer) intact(p *partition) bool {
-	x.mu.Lock()
-	pieces := pin(p.state.pieces)
-	x.mu.Unlock()
-	defer x.unpin(pieces)
-	defer func() { _ = recover() }() // reading a truncated file faults
-	for _, c := range pieces {
-		if c.file != nil && c.open(p.index, x.cfg.Files) != nil {
-			return false
-		}
-	}
-	return true
 }
 
 // earliest returns the lower of two expiry times, where zero means never.

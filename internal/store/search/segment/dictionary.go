@@ -38,7 +38,12 @@ func (d *Dictionary) NextWith(part []byte, i, end int) int {
 		return i
 	}
 	start := d.terms.offset(i)
-	found := bytes.Index(d.terms.data[start:d.terms.offset(end)], part)
+	searched := d.terms.data[start:d.terms.offset(end)]
+	found := bytes.Index(searched, part)
+	if found >= 0 {
+		searched = searched[:found+len(part)]
+	}
+	d.terms.blocks.Check(searched)
 	switch {
 	case found < 0:
 		return end
@@ -50,7 +55,7 @@ func (d *Dictionary) NextWith(part []byte, i, end int) int {
 
 // Postings returns the documents of term i.
 func (d *Dictionary) Postings(i int) (p Postings) {
-	p.reset(d.lists.at(i), d.words)
+	p.reset(d, i)
 	return p
 }
 

@@ -1,8 +1,8 @@
 // Package segment stores the immutable parts of a search index.
 //
 // A [Builder] turns analyzed documents into a segment, and [Merge] combines segments. A [Segment] reads its bytes in
-// place, from the heap or from a mapped file, so its heap use depends only on the number of fields. Slices that it
-// returns alias those bytes. Deletions are kept outside, in a [Live]. The layout is described in format.go.
+// place, from the heap or from a mapped file, and verifies those of a file as it reads them (package block). Slices
+// that it returns alias those bytes. Deletions are kept outside, in a [Live]. The layout is described in format.go.
 //
 // # Concurrency
 //

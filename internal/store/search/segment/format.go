@@ -7,7 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
-	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // A segment is a sequence of sections. Fixed-width integers are little-endian.
@@ -169,32 +170,39 @@ func (o *output) finish() error {
 // input reads sections in order, and remembers whether any was malformed.
 type input struct {
 	data, ends []byte
+	blocks     *block.Checker
 	start      uint64
 	malformed  bool
 }
 
-func newInput(data []byte, goOn func(bytes int) bool) (*input, error) {
+// checksummed returns the part of a segment that its checksum covers.
+func checksummed(data []byte) []byte { return data[:max(len(data)-crc32.Size, 0)] }
+
+// checkFooter compares the footer of a segment with the checksum of its bytes.
+func checkFooter(data []byte, checksum uint32) error {
 	end := len(data) - footerBytes
-	if end < 0 || string(data[end+4:end+8]) != magic {
-		return nil, fmt.Errorf("%w: no footer", ErrDamaged)
-	}
-	var checksum uint32
-	for chunk := range slices.Chunk(data[:end+12], verifyBytes) {
-		if checksum = crc32.Update(checksum, castagnoli, chunk); !goOn(len(chunk)) {
-			return nil, ErrStopped
-		}
-	}
-	if checksum != le.Uint32(data[end+12:]) {
-		return nil, fmt.Errorf("%w: wrong checksum", ErrDamaged)
+	switch {
+	case end < 0 || string(data[end+4:end+8]) != magic:
+		return fmt.Errorf("%w: no footer", ErrDamaged)
+	case checksum != le.Uint32(data[end+12:]):
+		return fmt.Errorf("%w: wrong checksum", ErrDamaged)
 	}
 	if v := le.Uint32(data[end+8:]); v != version {
-		return nil, fmt.Errorf("search segment has version %d, but this release reads version %d", v, version)
+		return fmt.Errorf("search segment has version %d, but this release reads version %d", v, version)
 	}
+	return nil
+}
+
+func newInput(data []byte, checksum uint32, blocks *block.Checker) (*input, error) {
+	if err := checkFooter(data, checksum); err != nil {
+		return nil, err
+	}
+	end := len(data) - footerBytes
 	body := int64(end) - 8*int64(le.Uint32(data[end:]))
 	if body < 0 {
 		return nil, fmt.Errorf("%w: too many sections", ErrDamaged)
 	}
-	return &input{data: data[:body], ends: data[body:end]}, nil
+	return &input{data: data[:body], ends: data[body:end], blocks: blocks}, nil
 }
 
 func (in *input) check(ok bool) bool {
@@ -211,5 +219,5 @@ func (in *input) section() []byte {
 		return nil
 	}
 	in.start, in.ends = end, in.ends[8:]
-	return in.data[start:end:end]
+	return in.data[start:end] // a block.Checker needs the capacity
 }

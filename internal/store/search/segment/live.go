@@ -20,7 +20,7 @@ func (l Live) Deletions() int {
 }
 
 // Documents returns the number of live documents, without failures.
-func (l Live) Documents() int { return l.Len() - l.Deletions() - l.Count(l.failed) }
+func (l Live) Documents() int { return l.Len() - l.Deletions() - l.Count(l.Failed()) }
 
 // Length returns the total length of the live documents.
 func (l Live) Length() uint64 {
@@ -71,7 +71,7 @@ func (l Live) deletedBatches(visit func(docs []uint32)) {
 // Failures returns the number of live keys that could not be indexed, and the last of them.
 func (l Live) Failures() (count int, lastKey []byte, lastReason string) {
 	var reason []byte
-	for p := l.failed; p.Doc() != None; p.Next() {
+	for p := l.Failed(); p.Doc() != None; p.Next() {
 		if doc := p.Doc(); !l.IsDeleted(doc) && len(l.tables[reasonTable].at(int(doc))) > 0 {
 			count, lastKey, reason = count+1, l.Key(doc), l.tables[reasonTable].at(int(doc))
 		}

@@ -22,7 +22,7 @@ type MergeOptions struct {
 func Merge(w io.Writer, sources []Live, options MergeOptions, goOn func() bool) (moved [][]uint32, err error) {
 	for _, source := range sources {
 		// A mapped file may have been damaged since it was opened. Its bytes must not get a new checksum.
-		if _, err := newInput(source.data, func(int) bool { return goOn() }); err != nil {
+		if err := source.Verify(func(int) bool { return goOn() }); err != nil {
 			return nil, err
 		}
 	}
@@ -94,14 +94,14 @@ func (m *merger) table(number int) {
 
 func (m *merger) list(number int) {
 	type head struct {
-		code  uint64
+		pair
 		rest  Sorted
 		moved []uint32
 	}
 	var heads []head
 	for i, source := range m.sources {
-		if list := source.lists[number]; len(list) > 0 {
-			heads = append(heads, head{list.Code(0), list, m.moved[i]})
+		if list := source.lists[number]; list.Len() > 0 {
+			heads = append(heads, head{list.at(0), list, m.moved[i]})
 		}
 	}
 	for len(heads) > 0 && m.out.err == nil {
@@ -112,11 +112,11 @@ func (m *merger) list(number int) {
 			}
 		}
 		h := &heads[least]
-		if doc := h.moved[h.rest.Doc(0)]; doc != None {
+		if doc := h.moved[h.doc]; doc != None {
 			m.out.pair(pair{code, doc})
 		}
-		if h.rest = h.rest[pairBytes:]; len(h.rest) > 0 {
-			h.code = h.rest.Code(0)
+		if h.rest.pairs = h.rest.pairs[pairBytes:]; h.rest.Len() > 0 {
+			h.pair = h.rest.at(0)
 		} else {
 			heads = slices.Delete(heads, least, least+1)
 		}
@@ -151,7 +151,7 @@ func (m *merger) dictionary(number int) {
 		for _, i := range least {
 			h := &heads[i-removed]
 			d, moved := &m.sources[h.source].dictionaries[number], m.moved[h.source]
-			for p.reset(d.lists.at(int(h.position)), d.words); p.doc != None; p.Next() {
+			for p.reset(d, int(h.position)); p.doc != None; p.Next() {
 				if doc := moved[p.doc]; doc != None {
 					list.add(doc, p.data[p.payload:p.next])
 				}

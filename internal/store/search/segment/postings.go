@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // A posting list has the documents of one term in ascending order. Integers without a width are uvarints.
@@ -26,14 +28,18 @@ type Postings struct {
 	data, skips   []byte
 	len, consumed int // postings
 	payload, next int // offsets in data: of the current payload, and of the next posting
+	verified      int // offset in data up to which the rest of the list is verified
+	blocks        *block.Checker
 	doc           uint32
 	words         bool
 }
 
-func (p *Postings) reset(list []byte, words bool) {
+func (p *Postings) reset(d *Dictionary, term int) {
+	list := d.lists.unverified(term)
 	count, start := uvarint(list, 0)
+	d.lists.blocks.Check(list[:start])
 	end := start + int(count-1)/blockPostings*skipBytes
-	*p = Postings{data: list[end:], skips: list[start:end], len: int(count), words: words}
+	*p = Postings{data: list[end:], skips: list[start:end], len: int(count), blocks: d.lists.blocks, words: d.words}
 	p.Next()
 }
 
@@ -66,7 +72,11 @@ func (p *Postings) Next() uint32 {
 	if p.words {
 		size, at = uvarint(p.data, at)
 	}
-	p.payload, p.next = at, at+int(size)
+	end := at + int(size)
+	if end > p.verified { // a search that skips most of a long list must not read it all
+		p.verified = p.next + p.blocks.Check(p.data[p.next:end])
+	}
+	p.payload, p.next = at, end
 	p.consumed++
 	p.doc += delta
 	return p.doc
@@ -78,7 +88,7 @@ func (p *Postings) Advance(target uint32) uint32 {
 		return p.doc
 	}
 	endsBefore := func(block int) bool {
-		return block*skipBytes < len(p.skips) && le.Uint32(p.skips[block*skipBytes:]) < target
+		return block*skipBytes < len(p.skips) && le.Uint32(p.skip(block)) < target
 	}
 	if block := p.consumed / blockPostings; endsBefore(block) {
 		step := 1
@@ -86,13 +96,19 @@ func (p *Postings) Advance(target uint32) uint32 {
 			block += step
 		}
 		block += sort.Search(step-1, func(i int) bool { return !endsBefore(block + 1 + i) })
-		skip := p.skips[block*skipBytes:]
+		skip := p.skip(block)
 		p.doc, p.next, p.consumed = le.Uint32(skip), int(le.Uint32(skip[4:])), (block+1)*blockPostings
 	}
 	for p.doc < target {
 		p.Next()
 	}
 	return p.doc
+}
+
+func (p *Postings) skip(i int) []byte {
+	skip := p.skips[i*skipBytes:][:skipBytes]
+	p.blocks.Check(skip)
+	return skip
 }
 
 // Frequency returns the weighted frequency of the term in all fields of the current document. That of a tag is 1.

@@ -3,42 +3,55 @@ package segment
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"math"
+	"slices"
 	"sort"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/zeebo/xxh3"
 
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/search/block"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/vector"
 )
 
 // Segment is an immutable index of some documents, which are numbered from zero.
 type Segment struct {
-	index *schema.Index
-	data  []byte
+	index  *schema.Index
+	data   []byte
+	blocks *block.Checker // nil on the heap
 
 	summary      summary
 	tables       []table
 	lists        []Sorted
 	dictionaries []Dictionary
 	vectors      []Vectors
-	failed       Postings
+	hasFailures  bool
 }
 
 // Open verifies the checksum of data and the sizes of its sections. Later reads trust data, which must not change.
-func Open(ix *schema.Index, data []byte) (*Segment, error) { return OpenPolling(ix, data, func() {}) }
+func Open(ix *schema.Index, data []byte) (*Segment, error) {
+	return open(ix, data, crc32.Checksum(checksummed(data), castagnoli), nil)
+}
 
-// OpenPolling is [Open] with a call of poll after each part that it has read, so that mapped pages can be released.
-func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
-	in, err := newInput(data, func(int) bool { poll(); return true })
+// OpenMapped is [Open] for a mapped file. Later reads verify the blocks that they use once in each epoch, and panic
+// with a [block.Mismatch] if one has changed. It calls poll after each part that it has read, so that mapped pages can
+// be released.
+func OpenMapped(ix *schema.Index, data []byte, epoch *block.Epoch, poll func()) (*Segment, error) {
+	blocks := block.NewChecker(checksummed(data), epoch, poll)
+	return open(ix, data, blocks.Checksum(), blocks)
+}
+
+func open(ix *schema.Index, data []byte, checksum uint32, blocks *block.Checker) (*Segment, error) {
+	in, err := newInput(data, checksum, blocks)
 	if err != nil {
 		return nil, err
 	}
 	fields := len(ix.Fields)
 	s := &Segment{
-		index: ix, data: data, summary: in.summary(ix),
+		index: ix, data: data, blocks: blocks, summary: in.summary(ix),
 		tables:       make([]table, sortKeyTable(fields)),
 		lists:        make([]Sorted, fieldLists+fields),
 		dictionaries: make([]Dictionary, fieldDictionaries+fields),
@@ -50,8 +63,8 @@ func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
 	}
 	in.check(len(s.tables[recordTable].data) == s.Len()*recordBytes)
 	for i := range s.lists {
-		s.lists[i] = in.section()
-		in.check(len(s.lists[i])%pairBytes == 0)
+		s.lists[i] = Sorted{in.section(), blocks}
+		in.check(len(s.lists[i].pairs)%pairBytes == 0)
 	}
 	for i := range s.dictionaries {
 		s.dictionaries[i] = Dictionary{lists: in.table(), terms: in.table(), words: i == wordDictionary}
@@ -65,14 +78,19 @@ func OpenPolling(ix *schema.Index, data []byte, poll func()) (*Segment, error) {
 	if in.malformed || len(in.ends) > 0 {
 		return nil, fmt.Errorf("%w: its sections do not match index %q", ErrDamaged, ix.Name)
 	}
-	s.failed = s.dictionaries[flagDictionary].lookup(failedFlag)
+	_, s.hasFailures = s.dictionaries[flagDictionary].Search(failedFlag)
 	return s, nil
 }
 
 // Verify checks the checksum again. It calls goOn with the size of each part that it has read.
 func (s *Segment) Verify(goOn func(bytes int) bool) error {
-	_, err := newInput(s.data, goOn)
-	return err
+	var checksum uint32
+	for chunk := range slices.Chunk(checksummed(s.data), verifyBytes) {
+		if checksum = crc32.Update(checksum, castagnoli, chunk); !goOn(len(chunk)) {
+			return ErrStopped
+		}
+	}
+	return checkFooter(s.data, checksum)
 }
 
 // Index returns the definition that the segment was opened with.
@@ -84,7 +102,7 @@ func (s *Segment) Len() int { return s.tables[recordTable].len }
 // Size returns the size in bytes.
 func (s *Segment) Size() int { return len(s.data) }
 
-// Data returns the encoded segment.
+// Data returns the encoded segment, without verifying it.
 func (s *Segment) Data() []byte { return s.data }
 
 // Key returns the key of a document.
@@ -146,9 +164,10 @@ func (s *Segment) Select(accept func(code uint64) bool, lists ...Sorted) *roarin
 	}
 	selected := roaring.New()
 	for _, list := range lists {
-		for i := range list.Len() {
-			switch doc := list.Doc(i); {
-			case !accept(list.Code(i)):
+		s.blocks.Check(list.pairs)
+		for rest := list.pairs; len(rest) > 0; rest = rest[pairBytes:] {
+			switch doc := le.Uint32(rest[8:]); {
+			case !accept(le.Uint64(rest)):
 			case dense != nil:
 				dense[doc/64] |= 1 << (doc % 64)
 			default:
@@ -169,7 +188,12 @@ func (s *Segment) Words() *Dictionary { return &s.dictionaries[wordDictionary] }
 func (s *Segment) Tags(field int) *Dictionary { return &s.dictionaries[fieldDictionaries+field] }
 
 // Failed returns the keys that could not be indexed.
-func (s *Segment) Failed() Postings { return s.failed }
+func (s *Segment) Failed() Postings {
+	if s.hasFailures {
+		return s.dictionaries[flagDictionary].lookup(failedFlag)
+	}
+	return Postings{doc: None}
+}
 
 // Missing returns the documents that lack an INDEXMISSING field.
 func (s *Segment) Missing(field int) Postings {
@@ -209,6 +233,7 @@ type Vectors struct {
 	Column         *vector.Column // nil if there are no rows
 	OnePerDocument bool           // row numbers equal document numbers
 	documents      []byte
+	blocks         *block.Checker
 }
 
 func (in *input) vectors(spec vector.Spec, count int) Vectors {
@@ -216,9 +241,9 @@ func (in *input) vectors(spec vector.Spec, count int) Vectors {
 	if len(documents) == 0 {
 		return Vectors{}
 	}
-	column, err := vector.Open(spec, data)
+	column, err := vector.Open(spec, data, in.blocks)
 	in.check(err == nil && 4*column.Rows() == len(documents))
-	v := Vectors{column, len(documents) == 4*count, documents}
+	v := Vectors{column, len(documents) == 4*count, documents, in.blocks}
 	for row := uint32(0); v.OnePerDocument && row < uint32(count); row++ {
 		v.OnePerDocument = v.Doc(row) == row
 	}
@@ -229,7 +254,11 @@ func (in *input) vectors(spec vector.Spec, count int) Vectors {
 func (v *Vectors) Len() int { return len(v.documents) / 4 }
 
 // Doc returns the document of a row.
-func (v *Vectors) Doc(row uint32) uint32 { return le.Uint32(v.documents[4*int(row):]) }
+func (v *Vectors) Doc(row uint32) uint32 {
+	doc := v.documents[4*int(row):][:4]
+	v.blocks.Check(doc)
+	return le.Uint32(doc)
+}
 
 // AddRows adds the rows of a document to a set.
 func (v *Vectors) AddRows(rows *roaring.Bitmap, doc uint32) {

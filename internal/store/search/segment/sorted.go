@@ -6,13 +6,17 @@ import (
 	"sort"
 
 	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/store/search/block"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
 // Sorted is a list of pairs in ascending order:
 //
 //	code u64 | document u32
-type Sorted []byte
+type Sorted struct {
+	pairs  []byte
+	blocks *block.Checker
+}
 
 const pairBytes = 12
 
@@ -27,18 +31,25 @@ func (o *output) pair(p pair) {
 }
 
 // Len returns the number of pairs.
-func (s Sorted) Len() int { return len(s) / pairBytes }
+func (s Sorted) Len() int { return len(s.pairs) / pairBytes }
+
+func (s Sorted) at(i int) pair {
+	p := s.pairs[i*pairBytes:][:pairBytes]
+	s.blocks.Check(p)
+	return pair{le.Uint64(p), le.Uint32(p[8:])}
+}
 
 // Code returns the code of pair i.
-func (s Sorted) Code(i int) uint64 { return le.Uint64(s[i*pairBytes:]) }
+func (s Sorted) Code(i int) uint64 { return s.at(i).code }
 
 // Doc returns the document of pair i.
-func (s Sorted) Doc(i int) uint32 { return le.Uint32(s[i*pairBytes+8:]) }
+func (s Sorted) Doc(i int) uint32 { return s.at(i).doc }
 
 // Between returns the pairs with codes from low to high, inclusive.
 func (s Sorted) Between(low, high uint64) Sorted {
-	s = s[pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) >= low }):]
-	return s[:pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) > high })]
+	s.pairs = s.pairs[pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) >= low }):]
+	s.pairs = s.pairs[:pairBytes*sort.Search(s.Len(), func(i int) bool { return s.Code(i) > high })]
+	return s
 }
 
 // seekHash returns the position of the first code that is at least hash. Hashes are uniformly distributed, so

@@ -3,6 +3,8 @@ package segment
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // table is an array of byte strings:
@@ -16,17 +18,38 @@ type table struct {
 	len     int
 	width   int
 	size    int // of each entry, if the width is zero
+	blocks  *block.Checker
 }
 
 const tableTrailerBytes = 8
 
-func (t *table) at(i int) []byte { return slices.Clip(t.data[t.offset(i):t.offset(i+1)]) }
+func (t *table) at(i int) []byte {
+	entry := t.unverified(i)
+	if len(entry) > 0 {
+		t.blocks.Check(entry)
+	}
+	return slices.Clip(entry)
+}
+
+// unverified returns entry i, of which the caller verifies the parts that it reads.
+func (t *table) unverified(i int) []byte {
+	if t.width == 0 {
+		return t.data[i*t.size:][:t.size]
+	}
+	t.blocks.Check(t.offsets[i*t.width:][:2*t.width])
+	return t.data[t.storedOffset(i):t.storedOffset(i+1)]
+}
 
 // offset returns the start of entry i, which is also the end of the one before.
 func (t *table) offset(i int) int {
 	if t.width == 0 {
 		return i * t.size
 	}
+	t.blocks.Check(t.offsets[i*t.width:][:t.width])
+	return t.storedOffset(i)
+}
+
+func (t *table) storedOffset(i int) int {
 	return int(le.Uint64(t.offsets[i*t.width:]) & (1<<(8*t.width&63) - 1))
 }
 
@@ -41,7 +64,7 @@ func (in *input) table() table {
 	if !in.check(entries > 0 && width < 8 && end >= 0) {
 		return table{}
 	}
-	return table{data: data[:end], offsets: data[end:], len: entries, width: width, size: end / entries}
+	return table{data: data[:end], offsets: data[end:], len: entries, width: width, size: end / entries, blocks: in.blocks}
 }
 
 // entry appends data to the current entry of a table, and ends the entry.

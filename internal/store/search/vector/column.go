@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // MinGraphRows is the size below which a scan is as fast as a graph, and Merge builds none.
@@ -31,10 +33,12 @@ type Column struct {
 	rows    int
 	vectors []byte
 	graph   *graph // or nil
+	blocks  *block.Checker
 }
 
-// Open reads a column in place. It checks only the sizes: the caller verifies a checksum first.
-func Open(spec Spec, data []byte) (*Column, error) {
+// Open reads a column in place. It checks only the sizes: the caller verifies a checksum first. Later reads are
+// verified by blocks, which may be nil.
+func Open(spec Spec, data []byte, blocks *block.Checker) (*Column, error) {
 	if len(data) < headerBytes {
 		return nil, fmt.Errorf("vector column of %d bytes has no header", len(data))
 	}
@@ -43,12 +47,12 @@ func Open(spec Spec, data []byte) (*Column, error) {
 		end += n
 		return data[min(end-n, len(data)):min(end, len(data))]
 	}
-	c := &Column{spec: spec, rows: int(header.at(0))}
+	c := &Column{spec: spec, rows: int(header.at(0)), blocks: blocks}
 	c.vectors = take(c.rows * spec.Bytes())
 	if header.at(1) != 0 {
 		end = roundUp(end, alignment)
 		c.graph = newGraph(&spec, c.rows, int(header.at(3)), take)
-		c.graph.entry = header.at(2)
+		c.graph.entry, c.graph.blocks = header.at(2), blocks
 		c.graph.loose, c.graph.seeds = take(4*int(header.at(4))), take(4*int(header.at(5)))
 	}
 	if end != len(data) {
@@ -65,7 +69,16 @@ func (c *Column) HasGraph() bool { return c.graph != nil }
 
 func (c *Column) vector(row uint32) []byte {
 	size := c.spec.Dim * c.spec.Type.Bytes()
-	return c.vectors[int(row)*size:][:size]
+	v := c.vectors[int(row)*size:][:size]
+	c.blocks.Check(v)
+	return v
+}
+
+// verifiedCode returns the code of a row in the graph.
+func (c *Column) verifiedCode(row uint32) code {
+	code := c.graph.code(row)
+	c.blocks.Check(code)
+	return code
 }
 
 // Write encodes a column without a graph.

@@ -51,7 +51,7 @@ func generate(spec Spec, rows int, next func() []float64) *Column {
 	}
 	var out bytes.Buffer
 	must(0, Write(&out, spec, vectors))
-	return must(Open(spec, out.Bytes()))
+	return must(Open(spec, out.Bytes(), nil))
 }
 
 func origins(columns ...*Column) (rows []Origin) {
@@ -69,7 +69,7 @@ func merged(rows []Origin, columns ...*Column) []byte {
 	return out.Bytes()
 }
 
-func indexed(c *Column) *Column { return must(Open(c.spec, merged(origins(c), c))) }
+func indexed(c *Column) *Column { return must(Open(c.spec, merged(origins(c), c), nil)) }
 
 // ranking sorts all allowed rows.
 func ranking(c *Column, query []byte, allowed *roaring.Bitmap) (all []Neighbor) {
@@ -129,7 +129,7 @@ func TestAwkwardVectors(t *testing.T) {
 		}
 		flat := generate(spec, 600, next)
 		first := indexed(flat)
-		for _, c := range []*Column{flat, first, must(Open(spec, merged(origins(first, flat)[200:900], first, flat)))} {
+		for _, c := range []*Column{flat, first, must(Open(spec, merged(origins(first, flat)[200:900], first, flat), nil))} {
 			for _, allowed := range []*roaring.Bitmap{nil, nil, sample(r, c.rows, 0.8), sample(r, c.rows, 0.1)} {
 				query, k := blob(spec.Type, next()), 1+r.IntN(20)
 				all := ranking(c, query, allowed)
@@ -190,7 +190,7 @@ func TestWrongSizesAreErrors(t *testing.T) {
 	c := generate(hnsw(L2, 3), MinGraphRows, embeddings(seeded(), 3))
 	data := merged(origins(c), c)
 	for n := 0; n < len(data); n += 61 {
-		if _, err := Open(c.spec, data[:n]); err == nil {
+		if _, err := Open(c.spec, data[:n], nil); err == nil {
 			t.Fatalf("opened %d of %d bytes", n, len(data))
 		}
 	}

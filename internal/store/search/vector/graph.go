@@ -3,6 +3,8 @@ package vector
 import (
 	"iter"
 	"math"
+
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // none is the absence of a row.
@@ -54,7 +56,8 @@ func (l links) all() iter.Seq[uint32] {
 type graph struct {
 	m         int
 	codeBytes int
-	entry     uint32 // a node of the top layer, or none
+	entry     uint32         // a node of the top layer, or none
+	blocks    *block.Checker // nil unless the graph is in a mapped file
 
 	// The sections, in stored order:
 	codes      []byte // by row
@@ -82,25 +85,35 @@ func newGraph(spec *Spec, rows, upperLists int, take func(bytes int) []byte) *gr
 
 func (g *graph) rows() uint32 { return g.duplicates.count() }
 
+// code does not verify its result: see [Column.verifiedCode].
 func (g *graph) code(row uint32) code { return g.codes[int(row)*g.codeBytes:][:g.codeBytes] }
 
 // level returns the highest layer of a node.
-func (g *graph) level(node uint32) int { return int(g.firstUpper.at(node+1) - g.firstUpper.at(node)) }
+func (g *graph) level(node uint32) int {
+	return int(g.word(g.firstUpper, node+1) - g.word(g.firstUpper, node))
+}
 
 func (g *graph) links(node uint32, layer int) links {
-	if layer == 0 {
-		size := (1 + 2*g.m) * 4
-		return g.bottom[int(node)*size:][:size]
+	lists, i, size := g.bottom, int(node), (1+2*g.m)*4
+	if layer > 0 {
+		lists, i, size = g.upper, int(g.word(g.firstUpper, node))+layer-1, (1+g.m)*4
 	}
-	size := (1 + g.m) * 4
-	return g.upper[(int(g.firstUpper.at(node))+layer-1)*size:][:size]
+	list := lists[i*size:][:size]
+	g.blocks.Check(list)
+	return list
+}
+
+// word returns a verified element of a section.
+func (g *graph) word(section words, i uint32) uint32 {
+	g.blocks.Check(section[4*int(i):][:4])
+	return section.at(i)
 }
 
 // members yields a node's own row and its duplicates.
 func (g *graph) members(node uint32) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for row := node; row != none && yield(row); {
-			row = g.duplicates.at(row)
+			row = g.word(g.duplicates, row)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func TestRecallSurvivesChurn(t *testing.T) {
 		fresh := generate(spec, c.rows/2, next)
 		rows := origins(c, fresh)
 		r.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
-		c = must(Open(spec, merged(rows[:c.rows], c, fresh)))
+		c = must(Open(spec, merged(rows[:c.rows], c, fresh), nil))
 	}
 	want, _ := recall(t, indexed(generate(spec, c.rows, next)), 24, next, nil)
 	got, walked := recall(t, c, 24, next, nil)

@@ -82,6 +82,7 @@ func (c *Column) newSearch(query []byte, allowed *roaring.Bitmap, goOn func() bo
 	few := allowed != nil && allowed.GetCardinality() < 32 // measuring them costs less than quantizing the query
 	if c.graph != nil && !few && quantizable(c.spec.length(s.query)) {
 		center := c.graph.center
+		c.blocks.Check(center)
 		if c.spec.Metric == IP { // q·v = q·center + q·(v - center), so the query itself is not shifted
 			s.centerDot, center = c.spec.Type.portableDot(query, center), make([]byte, len(center))
 		}
@@ -114,7 +115,7 @@ func (s *search) scan() {
 
 // examine records a row if it is within the limit, and reports whether the search continues.
 func (s *search) examine(row uint32) bool {
-	if s.code != nil && s.lowerBound(s.graph.code(row)) > s.limit {
+	if s.code != nil && s.lowerBound(s.verifiedCode(row)) > s.limit {
 		return s.step()
 	}
 	if n := (Neighbor{row, s.exact(row)}); n.Distance <= s.limit {
@@ -163,7 +164,7 @@ func (s *search) dotError(c code) float64 {
 
 // estimate orders nodes about as their exact distances do.
 func (s *search) estimate(node uint32) float64 {
-	c := s.graph.code(node)
+	c := s.verifiedCode(node)
 	if s.spec.Metric == IP {
 		return -s.code.dot(c)
 	}
@@ -216,7 +217,7 @@ func (s *search) walk(ef int) bool {
 		rerank(n.Row)
 	}
 	for i := range g.loose.count() {
-		rerank(g.loose.at(i))
+		rerank(g.word(g.loose, i))
 	}
 	return true
 }
@@ -224,7 +225,7 @@ func (s *search) walk(ef int) bool {
 // blurred reports whether estimated inner products differ by little more than their typical error.
 func (s *search) blurred(nodes []Neighbor) bool {
 	middle, last := nodes[len(nodes)/4], nodes[len(nodes)-1]
-	return last.Distance-middle.Distance < 4*s.dotError(s.graph.code(last.Row))/math.Sqrt(float64(s.spec.Dim))
+	return last.Distance-middle.Distance < 4*s.dotError(s.verifiedCode(last.Row))/math.Sqrt(float64(s.spec.Dim))
 }
 
 func (s *search) allows(row uint32) bool { return s.allowed == nil || s.allowed.Contains(row) }

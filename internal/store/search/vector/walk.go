@@ -25,7 +25,8 @@ type walker struct {
 func (w *walker) find(ef int) []Neighbor {
 	starts := w.descend(0)
 	for i := range w.seeds.count() {
-		starts = append(starts, Neighbor{w.seeds.at(i), w.distance(w.seeds.at(i))})
+		seed := w.word(w.seeds, i)
+		starts = append(starts, Neighbor{seed, w.distance(seed)})
 	}
 	return w.walk(starts, 0, ef)
 }

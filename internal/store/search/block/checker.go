@@ -1,0 +1,99 @@
+package block
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math"
+	"sync/atomic"
+)
+
+const (
+	// Bytes is the size of a block: usually one page. A Checker keeps 8 bytes for each block.
+	Bytes = 4 << 10
+	// pollBlocks is the number of blocks between two calls of poll.
+	pollBlocks = 256
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Epoch is a period in which mapped memory is assumed not to change.
+type Epoch struct{ number atomic.Uint32 }
+
+// Advance makes all checkers verify each block again before its next use.
+func (e *Epoch) Advance() { e.number.Add(1) }
+
+// Mismatch is the value with which [Checker.Check] panics.
+type Mismatch struct {
+	Offset int // of the block
+}
+
+// Error implements error.
+func (m Mismatch) Error() string {
+	return fmt.Sprintf("wrong checksum of the block at offset %d", m.Offset)
+}
+
+// Checker detects changes of some data. A nil Checker accepts everything.
+type Checker struct {
+	data  []byte
+	epoch *Epoch
+	// sums[i] is the CRC-32C of all blocks before block i.
+	sums []uint32
+	// verified has the epoch in which each block last matched.
+	verified []atomic.Uint32
+}
+
+// NewChecker reads all data, and calls poll after each MiB. The caller must verify [Checker.Checksum].
+func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
+	blocks := (len(data) + Bytes - 1) / Bytes
+	c := &Checker{data: data, epoch: epoch, sums: make([]uint32, blocks+1), verified: make([]atomic.Uint32, blocks)}
+	for i := range blocks {
+		c.verified[i].Store(epoch.number.Load())
+		if c.sums[i+1] = c.sumAfter(i); (i+1)%pollBlocks == 0 || i+1 == blocks {
+			poll()
+		}
+	}
+	return c
+}
+
+// Checksum returns the CRC-32C of the data as NewChecker has read it.
+func (c *Checker) Checksum() uint32 { return c.sums[len(c.sums)-1] }
+
+// Check verifies the blocks that a part of the data overlaps, unless that was done in the current epoch. It returns
+// the distance from the start of the part to the end of those blocks. The part is located by its capacity, so it must
+// have been sliced from the data without limiting that.
+//
+// Check panics with a [Mismatch], as reading a mapped file can fault: readers have no error path for either.
+func (c *Checker) Check(part []byte) (verifiedBytes int) {
+	if c == nil {
+		return math.MaxInt32
+	}
+	return c.check(cap(part), len(part))
+}
+
+func (c *Checker) check(capacity, size int) (verifiedBytes int) {
+	start := uint(cap(c.data) - capacity)
+	first := start / Bytes
+	if rest := int(Bytes - start%Bytes); size <= rest && c.verified[first].Load() == c.epoch.number.Load() {
+		return rest
+	}
+	return c.checkBlocks(int(start), size)
+}
+
+func (c *Checker) checkBlocks(start, size int) (verifiedBytes int) {
+	i, epoch := start/Bytes, c.epoch.number.Load()
+	for ; i*Bytes < start+size; i++ {
+		if c.verified[i].Load() == epoch {
+			continue
+		}
+		if c.sumAfter(i) != c.sums[i+1] {
+			panic(Mismatch{i * Bytes})
+		}
+		c.verified[i].Store(epoch)
+	}
+	return i*Bytes - start
+}
+
+func (c *Checker) sumAfter(block int) uint32 {
+	start := block * Bytes
+	return crc32.Update(c.sums[block], castagnoli, c.data[start:min(start+Bytes, len(c.data))])
+}
