@@ -67,19 +67,20 @@ func (c *Checker) Check(part []byte) (verifiedBytes int) {
 	if c == nil {
 		return math.MaxInt32
 	}
-	return c.check(cap(part), len(part))
+	return c.check(cap(c.data)-cap(part), len(part))
 }
 
-func (c *Checker) check(capacity, size int) (verifiedBytes int) {
-	start := uint(cap(c.data) - capacity)
-	first := start / Bytes
-	if rest := int(Bytes - start%Bytes); size <= rest && c.verified[first].Load() == c.epoch.number.Load() {
-		return rest
+// Verified is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the
+// caller must call that.
+func (c *Checker) Verified(part []byte) bool {
+	if c == nil {
+		return true
 	}
-	return c.checkBlocks(int(start), size)
+	start := uint(cap(c.data) - cap(part))
+	return start%Bytes+uint(len(part)) <= Bytes && c.verified[start/Bytes].Load() == c.epoch.number.Load()
 }
 
-func (c *Checker) checkBlocks(start, size int) (verifiedBytes int) {
+func (c *Checker) check(start, size int) (verifiedBytes int) {
 	i, epoch := start/Bytes, c.epoch.number.Load()
 	for ; i*Bytes < start+size; i++ {
 		if c.verified[i].Load() == epoch {

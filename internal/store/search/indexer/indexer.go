@@ -241,7 +241,7 @@ func (x *Indexer) listReplicas() error {
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
 				x.noteLocked(p, m.Applied, 0)
-				p.updateAt, p.lanes[Update].retryAt = 0, 0 // leadership must not move here before a gap is found
+				p.updateAt, p.lanes[Update].retryAt = 0, 0 // so that a gap is found without delay
 				x.enqueueLocked(p, Update)
 			}
 		}

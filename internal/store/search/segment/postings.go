@@ -35,11 +35,12 @@ type Postings struct {
 }
 
 func (p *Postings) reset(d *Dictionary, term int) {
-	list := d.lists.unverified(term)
+	list := d.lists.data[d.lists.offset(term):d.lists.offset(term+1)]
 	count, start := uvarint(list, 0)
-	d.lists.blocks.Check(list[:start])
+	verified := d.lists.blocks.Check(list[:start])
 	end := start + int(count-1)/blockPostings*skipBytes
 	*p = Postings{data: list[end:], skips: list[start:end], len: int(count), blocks: d.lists.blocks, words: d.words}
+	p.verified = verified - end
 	p.Next()
 }
 
@@ -88,7 +89,7 @@ func (p *Postings) Advance(target uint32) uint32 {
 		return p.doc
 	}
 	endsBefore := func(block int) bool {
-		return block*skipBytes < len(p.skips) && le.Uint32(p.skip(block)) < target
+		return block*skipBytes < len(p.skips) && le.Uint32(p.skips[block*skipBytes:]) < target
 	}
 	if block := p.consumed / blockPostings; endsBefore(block) {
 		step := 1
@@ -96,19 +97,14 @@ func (p *Postings) Advance(target uint32) uint32 {
 			block += step
 		}
 		block += sort.Search(step-1, func(i int) bool { return !endsBefore(block + 1 + i) })
-		skip := p.skip(block)
+		skip := p.skips[block*skipBytes:][:skipBytes]
+		p.blocks.Check(skip) // damage in the others can only have shortened the jump
 		p.doc, p.next, p.consumed = le.Uint32(skip), int(le.Uint32(skip[4:])), (block+1)*blockPostings
 	}
 	for p.doc < target {
 		p.Next()
 	}
 	return p.doc
-}
-
-func (p *Postings) skip(i int) []byte {
-	skip := p.skips[i*skipBytes:][:skipBytes]
-	p.blocks.Check(skip)
-	return skip
 }
 
 // Frequency returns the weighted frequency of the term in all fields of the current document. That of a tag is 1.

@@ -19,7 +19,9 @@ type Record struct {
 // Record returns the record of a document.
 func (s *Segment) Record(doc uint32) Record {
 	r := s.tables[recordTable].data[int(doc)*recordBytes:][:recordBytes]
-	s.blocks.Check(r)
+	if !s.blocks.Verified(r) {
+		s.blocks.Check(r)
+	}
 	score := math.Float32frombits(le.Uint32(r))
 	return Record{score, le.Uint32(r[4:]), le.Uint32(r[8:]), katakv.Slot(le.Uint16(r[12:]))}
 }
@@ -27,7 +29,9 @@ func (s *Segment) Record(doc uint32) Record {
 // length is a faster Record(doc).Length.
 func (s *Segment) length(doc uint32) uint32 {
 	length := s.tables[recordTable].data[int(doc)*recordBytes+4:][:4]
-	s.blocks.Check(length)
+	if !s.blocks.Verified(length) {
+		s.blocks.Check(length)
+	}
 	return le.Uint32(length)
 }
 

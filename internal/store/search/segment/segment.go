@@ -256,7 +256,9 @@ func (v *Vectors) Len() int { return len(v.documents) / 4 }
 // Doc returns the document of a row.
 func (v *Vectors) Doc(row uint32) uint32 {
 	doc := v.documents[4*int(row):][:4]
-	v.blocks.Check(doc)
+	if !v.blocks.Verified(doc) {
+		v.blocks.Check(doc)
+	}
 	return le.Uint32(doc)
 }
 
@@ -264,7 +266,11 @@ func (v *Vectors) Doc(row uint32) uint32 {
 func (v *Vectors) AddRows(rows *roaring.Bitmap, doc uint32) {
 	row, end := doc, uint32(v.Len())
 	if !v.OnePerDocument {
-		row = uint32(sort.Search(v.Len(), func(i int) bool { return v.Doc(uint32(i)) >= doc }))
+		row = uint32(sort.Search(v.Len(), func(i int) bool { return le.Uint32(v.documents[4*i:]) >= doc }))
+		// A binary search is right if the elements on both sides of its result are. The loop verifies the second.
+		if row > 0 {
+			v.Doc(row - 1)
+		}
 	}
 	for ; row < end && v.Doc(row) == doc; row++ {
 		rows.Add(row)

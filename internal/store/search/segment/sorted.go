@@ -35,7 +35,9 @@ func (s Sorted) Len() int { return len(s.pairs) / pairBytes }
 
 func (s Sorted) at(i int) pair {
 	p := s.pairs[i*pairBytes:][:pairBytes]
-	s.blocks.Check(p)
+	if !s.blocks.Verified(p) {
+		s.blocks.Check(p)
+	}
 	return pair{le.Uint64(p), le.Uint32(p[8:])}
 }
 

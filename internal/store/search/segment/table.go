@@ -24,20 +24,19 @@ type table struct {
 const tableTrailerBytes = 8
 
 func (t *table) at(i int) []byte {
-	entry := t.unverified(i)
-	if len(entry) > 0 {
+	var entry []byte
+	if t.width == 0 {
+		entry = t.data[i*t.size:][:t.size]
+	} else {
+		if bounds := t.offsets[i*t.width:][:2*t.width]; !t.blocks.Verified(bounds) {
+			t.blocks.Check(bounds)
+		}
+		entry = t.data[t.storedOffset(i):t.storedOffset(i+1)]
+	}
+	if len(entry) > 0 && !t.blocks.Verified(entry) {
 		t.blocks.Check(entry)
 	}
 	return slices.Clip(entry)
-}
-
-// unverified returns entry i, of which the caller verifies the parts that it reads.
-func (t *table) unverified(i int) []byte {
-	if t.width == 0 {
-		return t.data[i*t.size:][:t.size]
-	}
-	t.blocks.Check(t.offsets[i*t.width:][:2*t.width])
-	return t.data[t.storedOffset(i):t.storedOffset(i+1)]
 }
 
 // offset returns the start of entry i, which is also the end of the one before.
@@ -45,7 +44,9 @@ func (t *table) offset(i int) int {
 	if t.width == 0 {
 		return i * t.size
 	}
-	t.blocks.Check(t.offsets[i*t.width:][:t.width])
+	if stored := t.offsets[i*t.width:][:t.width]; !t.blocks.Verified(stored) {
+		t.blocks.Check(stored)
+	}
 	return t.storedOffset(i)
 }
 

@@ -70,14 +70,18 @@ func (c *Column) HasGraph() bool { return c.graph != nil }
 func (c *Column) vector(row uint32) []byte {
 	size := c.spec.Dim * c.spec.Type.Bytes()
 	v := c.vectors[int(row)*size:][:size]
-	c.blocks.Check(v)
+	if !c.blocks.Verified(v) {
+		c.blocks.Check(v)
+	}
 	return v
 }
 
 // verifiedCode returns the code of a row in the graph.
 func (c *Column) verifiedCode(row uint32) code {
 	code := c.graph.code(row)
-	c.blocks.Check(code)
+	if !c.blocks.Verified(code) {
+		c.blocks.Check(code)
+	}
 	return code
 }
 

@@ -99,7 +99,9 @@ func (g *graph) links(node uint32, layer int) links {
 		lists, i, size = g.upper, int(g.word(g.firstUpper, node))+layer-1, (1+g.m)*4
 	}
 	list := lists[i*size:][:size]
-	g.blocks.Check(list)
+	if !g.blocks.Verified(list) {
+		g.blocks.Check(list)
+	}
 	return list
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // embeddings imitates text embeddings: unit vectors around topics, with a common offset, one dominant dimension and a
@@ -168,7 +169,8 @@ func BenchmarkGraph(b *testing.B) {
 		}
 	})
 	b.Run("search", func(b *testing.B) {
-		c, queries := indexed(flat), generate(flat.spec, 256, next)
+		data, queries := merged(origins(flat), flat), generate(flat.spec, 256, next)
+		c := must(Open(flat.spec, data, block.NewChecker(data, new(block.Epoch), func() {})))
 		for i := uint32(0); b.Loop(); i++ {
 			must(c.Nearest(queries.vector(i%256), 10, 0, nil, always))
 		}
