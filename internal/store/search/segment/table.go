@@ -65,7 +65,9 @@ func (in *input) table() table {
 	if !in.check(entries > 0 && width < 8 && end >= 0) {
 		return table{}
 	}
-	return table{data: data[:end], offsets: data[end:], len: entries, width: width, size: end / entries, blocks: in.blocks}
+	return table{
+		data: data[:end], offsets: data[end:], len: entries, width: width, size: end / entries, blocks: in.blocks,
+	}
 }
 
 // entry appends data to the current entry of a table, and ends the entry.
