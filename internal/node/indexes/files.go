@@ -49,19 +49,13 @@ type files struct {
 	epoch    block.Epoch
 
 	mu     sync.Mutex
-	mapped map[uint64]mapping
+	mapped map[uint64][]byte
 	statm  *os.File // nil until a file is mapped, and where the system has none
 	// unreleased is what stayed resident of all files after the last release: mostly the program.
 	unreleased int64
 	// epochEnd is when the epoch ends, unless the process has more than majorFaults by then.
 	epochEnd    time.Duration
 	majorFaults int64
-}
-
-// mapping is a mapped file. It stays open, so that its status can be read cheaply.
-type mapping struct {
-	file *os.File
-	data []byte
 }
 
 func (f *files) path(number uint64) string {
@@ -88,16 +82,12 @@ func (f *files) Load() ([]byte, map[uint64][]byte, error) {
 	return manifest, all, nil
 }
 
-func (f *files) mapFile(number uint64) (_ []byte, err error) {
+func (f *files) mapFile(number uint64) ([]byte, error) {
 	file, err := os.Open(f.path(number))
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			_ = file.Close() // only read
-		}
-	}()
+	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
 		return nil, err
@@ -109,7 +99,7 @@ func (f *files) mapFile(number uint64) (_ []byte, err error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mapped[number] = (mapping{file, data}); f.statm == nil {
+	if f.mapped[number] = data; f.statm == nil {
 		f.statm, _ = os.Open("/proc/self/statm") // macOS does not count mapped files as a process's memory
 	}
 	return data, nil
@@ -180,23 +170,21 @@ func (f *files) Remove(number uint64) error {
 
 func (f *files) unmap(number uint64) {
 	f.mu.Lock()
-	m := f.mapped[number]
+	data := f.mapped[number]
 	delete(f.mapped, number)
 	f.mu.Unlock()
-	_, _ = unix.Munmap(m.data), m.file.Close() // they fail only if the file was not mapped
+	_ = unix.Munmap(data) // fails only if the file was not mapped
 }
 
 // Epoch implements [indexer.Files].
 func (f *files) Epoch() *block.Epoch { return &f.epoch }
 
-// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back.
+// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back. Keeping the files
+// open would be a little faster, but their number has no limit.
 func (f *files) Stamp(number uint64) int64 {
-	f.mu.Lock()
-	file := f.mapped[number].file
-	f.mu.Unlock()
 	var status unix.Stat_t
-	if unix.Fstat(int(file.Fd()), &status) != nil {
-		return -int64(clock.Monotonic()) // it may have been modified
+	if unix.Stat(f.path(number), &status) != nil {
+		return 0 // the mapping outlives a deleted file
 	}
 	return status.Ctim.Nano()
 }
@@ -226,8 +214,8 @@ func (f *files) Poll() {
 	limit := f.cfg.MemoryBytes
 	reserve := max(limit/reserveShare, minReserveBytes)
 	if total, shared := f.resident(); total > limit-reserve && shared > f.unreleased+limit/releaseShare {
-		for _, m := range f.mapped {
-			_ = unix.Madvise(m.data, unix.MADV_DONTNEED) // only advice
+		for _, data := range f.mapped {
+			_ = unix.Madvise(data, unix.MADV_DONTNEED) // only advice
 		}
 		if _, shared = f.resident(); f.unreleased == 0 || shared < f.unreleased {
 			f.unreleased = shared

@@ -55,7 +55,7 @@ type Service struct {
 
 // Open loads the indexes. It starts nothing yet.
 func Open(cfg Config) (_ *Service, err error) {
-	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64]mapping)}}
+	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte)}}
 	s.peers = &peers{Cluster: cfg.Cluster, stopped: make(chan struct{}), waiting: make(map[uint64]request)}
 	for lane := range s.wake {
 		s.wake[lane] = make(chan struct{}, 1)
