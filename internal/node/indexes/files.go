@@ -18,6 +18,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/disk"
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 const (
@@ -33,6 +34,10 @@ const (
 	reserveShare, releaseShare = 12, 64
 	// minReserveBytes is the reserve of small nodes. Scattered reads can map tens of MiB between two measurements.
 	minReserveBytes = 128 << 20
+
+	// epochLength is how long a block counts as verified at most. The kernel drops a page so soon after its use only if
+	// memory is short, and then the major page faults of the process end the epoch earlier.
+	epochLength = 10 * time.Second
 )
 
 var errDiskFull = errors.New("the disk is nearly full")
@@ -41,12 +46,16 @@ var errDiskFull = errors.New("the disk is nearly full")
 type files struct {
 	cfg      Config
 	nextPoll atomic.Int64
+	epoch    block.Epoch
 
 	mu     sync.Mutex
 	mapped map[uint64][]byte
 	statm  *os.File // nil until a file is mapped, and where the system has none
 	// unreleased is what stayed resident of all files after the last release: mostly the program.
 	unreleased int64
+	// epochEnd is when the epoch ends, unless the process has more than majorFaults by then.
+	epochEnd    time.Duration
+	majorFaults int64
 }
 
 func (f *files) path(number uint64) string {
@@ -167,6 +176,25 @@ func (f *files) unmap(number uint64) {
 	_ = unix.Munmap(data) // fails only if the file was not mapped
 }
 
+// Epoch implements [indexer.Files].
+func (f *files) Epoch() *block.Epoch { return &f.epoch }
+
+// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back. Keeping the files
+// open would be a little faster, but their number has no limit.
+func (f *files) Stamp(number uint64) int64 {
+	var status unix.Stat_t
+	if unix.Stat(f.path(number), &status) != nil {
+		return 0 // the mapping outlives a deleted file
+	}
+	return status.Ctim.Nano()
+}
+
+// Exists implements [indexer.Files].
+func (f *files) Exists(number uint64) bool {
+	_, err := os.Stat(f.path(number))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // SetManifest implements [indexer.Files].
 func (f *files) SetManifest(data []byte) error {
 	if err := errors.Join(f.makeDir(), disk.SyncDir(f.cfg.Dir)); err != nil { // for the names of new files
@@ -193,7 +221,18 @@ func (f *files) Poll() {
 			f.unreleased = shared
 		}
 	}
+	f.advanceEpochLocked()
 	f.nextPoll.Store(int64(clock.Monotonic() + pollInterval))
+}
+
+// advanceEpochLocked ends the epoch if it is old, or if the process has read mapped pages from the disk.
+func (f *files) advanceEpochLocked() {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	if now := clock.Monotonic(); now >= f.epochEnd || usage.Majflt != f.majorFaults {
+		f.epoch.Advance()
+		f.epochEnd, f.majorFaults = now+epochLength, usage.Majflt
+	}
 }
 
 // resident returns the resident bytes of the process, and those of them that belong to files; zero if unknown.

@@ -241,7 +241,7 @@ func (x *Indexer) listReplicas() error {
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
 				x.noteLocked(p, m.Applied, 0)
-				p.updateAt, p.lanes[Update].retryAt = 0, 0 // leadership must not move here before a gap is found
+				p.updateAt, p.lanes[Update].retryAt = 0, 0 // so that a gap is found without delay
 				x.enqueueLocked(p, Update)
 			}
 		}
@@ -405,7 +405,7 @@ func (r *replica) behindSnapshotLocked() bool {
 
 // Counts are events since the start, each of one index in one replica.
 type Counts struct {
-	// Copies were received from other nodes. Rebuilds are backfills of existing indexes that took more than one step.
+	// Copies were received from other nodes. Rebuilds are backfills of existing indexes.
 	Copies, Rebuilds uint64
 	// Damaged counts those that were discarded because a segment was damaged.
 	Damaged uint64

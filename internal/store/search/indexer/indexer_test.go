@@ -232,8 +232,8 @@ func TestGraphsAreBuiltWithoutBlockingUpdates(t *testing.T) {
 	n.settle()
 	n.wantCount(ix, 1000)
 	n.must(n.Read(1, ix, always, func(v *indexer.View, _ func() bool) error {
-		if len(v.Segments) != 1 || v.Pending || !v.Segments[0].Vectors(1).Column.HasGraph() {
-			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending)
+		if len(v.Segments) != 1 || v.Pending() || !v.Segments[0].Vectors(1).Column.HasGraph() {
+			t.Errorf("got %d segments, pending %v; want one with a graph", len(v.Segments), v.Pending())
 		}
 		return nil
 	}))
@@ -380,4 +380,29 @@ func TestReplayedSplitKeepsNotes(t *testing.T) {
 	if obsolete := n.Noted(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
 		t.Errorf("notes up to %d count as obsolete, but the child has not read them", obsolete)
 	}
+}
+
+// A replay can put a flush from before the position into one block with later entries.
+func TestCrashAfterAFlushWasReadAgain(t *testing.T) {
+	n := newNode(t, 1, little)
+	ix := n.create(0, numbers)
+	n.fill(0, 1)
+	n.settle()
+	n.flush()
+	n.execute(keyspace.FlushRange(slot.All, true))
+	n.fill(0, 100)
+	n.settle()
+	n.fill(100, 101)
+	n.crash()
+	n.work()
+	n.replay(len(n.log))
+	n.now += time.Minute
+	n.runOne(indexer.Update)
+	n.Flush()
+	n.crash()
+	for range n.log {
+		n.replay(1)
+	}
+	n.settle()
+	n.wantCount(ix, 101)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 // embeddings imitates text embeddings: unit vectors around topics, with a common offset, one dominant dimension and a
@@ -149,7 +150,7 @@ func TestRecallSurvivesChurn(t *testing.T) {
 		fresh := generate(spec, c.rows/2, next)
 		rows := origins(c, fresh)
 		r.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
-		c = must(Open(spec, merged(rows[:c.rows], c, fresh)))
+		c = must(Open(spec, merged(rows[:c.rows], c, fresh), nil))
 	}
 	want, _ := recall(t, indexed(generate(spec, c.rows, next)), 24, next, nil)
 	got, walked := recall(t, c, 24, next, nil)
@@ -157,4 +158,21 @@ func TestRecallSurvivesChurn(t *testing.T) {
 	if got < want-0.02 || walked < 0.9 {
 		t.Error("the graph has degraded")
 	}
+}
+
+func BenchmarkGraph(b *testing.B) {
+	next := embeddings(seeded(), 128)
+	flat := generate(hnsw(Cosine, 128), 3000, next)
+	b.Run("build", func(b *testing.B) {
+		for b.Loop() {
+			indexed(flat)
+		}
+	})
+	b.Run("search", func(b *testing.B) {
+		data, queries := merged(origins(flat), flat), generate(flat.spec, 256, next)
+		c := must(Open(flat.spec, data, block.NewChecker(data, new(block.Epoch), func() {})))
+		for i := uint32(0); b.Loop(); i++ {
+			must(c.Nearest(queries.vector(i%256), 10, 0, nil, always))
+		}
+	})
 }

@@ -66,9 +66,9 @@ type search struct {
 	allowed   *roaring.Bitmap
 	goOn      func() bool
 
-	limit   float64    // the radius, or the k-th distance so far
-	nearest heap       // the k nearest so far
-	found   []Neighbor // rows that were within the limit when they were examined
+	limit   float64     // the radius, or the k-th distance so far
+	nearest nearestRows // the k nearest so far
+	found   []Neighbor  // rows that were within the limit when they were examined
 	steps   uint
 	stopped bool
 }
@@ -82,6 +82,7 @@ func (c *Column) newSearch(query []byte, allowed *roaring.Bitmap, goOn func() bo
 	few := allowed != nil && allowed.GetCardinality() < 32 // measuring them costs less than quantizing the query
 	if c.graph != nil && !few && quantizable(c.spec.length(s.query)) {
 		center := c.graph.center
+		c.blocks.Check(center)
 		if c.spec.Metric == IP { // q·v = q·center + q·(v - center), so the query itself is not shifted
 			s.centerDot, center = c.spec.Type.portableDot(query, center), make([]byte, len(center))
 		}
@@ -114,7 +115,7 @@ func (s *search) scan() {
 
 // examine records a row if it is within the limit, and reports whether the search continues.
 func (s *search) examine(row uint32) bool {
-	if s.code != nil && s.lowerBound(s.graph.code(row)) > s.limit {
+	if s.code != nil && s.lowerBound(s.verifiedCode(row)) > s.limit {
 		return s.step()
 	}
 	if n := (Neighbor{row, s.exact(row)}); n.Distance <= s.limit {
@@ -163,7 +164,7 @@ func (s *search) dotError(c code) float64 {
 
 // estimate orders nodes about as their exact distances do.
 func (s *search) estimate(node uint32) float64 {
-	c := s.graph.code(node)
+	c := s.verifiedCode(node)
 	if s.spec.Metric == IP {
 		return -s.code.dot(c)
 	}
@@ -191,7 +192,7 @@ func (s *search) walk(ef int) bool {
 	w := walker{
 		graph: g, distance: s.estimate, accepts: s.accepts, visited: newRowSet(s.rows),
 		proceeds: func(visits int) bool { return visits <= budget && s.step() },
-		beam:     make(heap, 0, ef), frontier: make(heap, 0, 4*ef),
+		beam:     make(nearestRows, 0, ef), frontier: make([]candidate, 0, 4*ef), result: make([]Neighbor, 0, ef),
 	}
 	nodes := w.find(ef)
 	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {
@@ -216,7 +217,7 @@ func (s *search) walk(ef int) bool {
 		rerank(n.Row)
 	}
 	for i := range g.loose.count() {
-		rerank(g.loose.at(i))
+		rerank(g.word(g.loose, i))
 	}
 	return true
 }
@@ -224,7 +225,7 @@ func (s *search) walk(ef int) bool {
 // blurred reports whether estimated inner products differ by little more than their typical error.
 func (s *search) blurred(nodes []Neighbor) bool {
 	middle, last := nodes[len(nodes)/4], nodes[len(nodes)-1]
-	return last.Distance-middle.Distance < 4*s.dotError(s.graph.code(last.Row))/math.Sqrt(float64(s.spec.Dim))
+	return last.Distance-middle.Distance < 4*s.dotError(s.verifiedCode(last.Row))/math.Sqrt(float64(s.spec.Dim))
 }
 
 func (s *search) allows(row uint32) bool { return s.allowed == nil || s.allowed.Contains(row) }
