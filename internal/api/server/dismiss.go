@@ -86,7 +86,11 @@ func (c *conn) answerTurn() bool {
 			until := deadline(dismissGrace)
 			c.closeAt.Store(&until)
 		}
-		runtime.Gosched() // a read right after the reply would find nothing, and cost a system call
+		// A read right after the reply would find nothing, and cost a system call, so others go first. If this is the
+		// only active client, yielding would wake an idle thread instead, which costs more.
+		if c.server.lastAnswered.Swap(c.status.id) != c.status.id {
+			runtime.Gosched()
+		}
 		return more
 	}
 	c.net.cork(1) // the last reply and the end of the stream leave in one segment

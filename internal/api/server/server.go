@@ -42,6 +42,8 @@ type Server struct {
 	stopOnce sync.Once
 	// suspended is set by Suspend to a channel that is closed when commands may run again.
 	suspended atomic.Pointer[chan struct{}]
+	// lastAnswered is the id of the connection that has last answered commands on its own goroutine.
+	lastAnswered atomic.Uint64
 
 	mu struct {
 		sync.Mutex

@@ -18,7 +18,6 @@ import (
 
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/store/disk"
-	"github.com/katakv/katakv/internal/store/search/block"
 )
 
 const (
@@ -35,27 +34,25 @@ const (
 	// minReserveBytes is the reserve of small nodes. Scattered reads can map tens of MiB between two measurements.
 	minReserveBytes = 128 << 20
 
-	// epochLength is how long a block counts as verified at most. The kernel drops a page so soon after its use only if
-	// memory is short, and then the major page faults of the process end the epoch earlier.
-	epochLength = 10 * time.Second
+	// maxOpenFiles is how many mapped files stay open, so that a query can check them without resolving their paths.
+	// The others would only compete with clients for descriptors.
+	maxOpenFiles = 256
 )
 
 var errDiskFull = errors.New("the disk is nearly full")
 
 // files implements [indexer.Files] in a directory.
 type files struct {
+	epochs
 	cfg      Config
 	nextPoll atomic.Int64
-	epoch    block.Epoch
 
 	mu     sync.Mutex
 	mapped map[uint64][]byte
-	statm  *os.File // nil until a file is mapped, and where the system has none
+	open   map[uint64]*os.File // some of the mapped files
+	statm  *os.File            // nil until a file is mapped, and where the system has none
 	// unreleased is what stayed resident of all files after the last release: mostly the program.
 	unreleased int64
-	// epochEnd is when the epoch ends, unless the process has more than majorFaults by then.
-	epochEnd    time.Duration
-	majorFaults int64
 }
 
 func (f *files) path(number uint64) string {
@@ -87,7 +84,12 @@ func (f *files) mapFile(number uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
+	keep := false
+	defer func() {
+		if !keep {
+			_ = file.Close() // only read
+		}
+	}()
 	info, err := file.Stat()
 	if err != nil {
 		return nil, err
@@ -99,6 +101,9 @@ func (f *files) mapFile(number uint64) ([]byte, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if keep = len(f.open) < maxOpenFiles; keep {
+		f.open[number] = file
+	}
 	if f.mapped[number] = data; f.statm == nil {
 		f.statm, _ = os.Open("/proc/self/statm") // macOS does not count mapped files as a process's memory
 	}
@@ -170,21 +175,24 @@ func (f *files) Remove(number uint64) error {
 
 func (f *files) unmap(number uint64) {
 	f.mu.Lock()
-	data := f.mapped[number]
+	data, file := f.mapped[number], f.open[number]
 	delete(f.mapped, number)
+	delete(f.open, number)
 	f.mu.Unlock()
+	_ = file.Close()      // only read, and may be nil
 	_ = unix.Munmap(data) // fails only if the file was not mapped
 }
 
-// Epoch implements [indexer.Files].
-func (f *files) Epoch() *block.Epoch { return &f.epoch }
-
-// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back. Keeping the files
-// open would be a little faster, but their number has no limit.
+// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back.
 func (f *files) Stamp(number uint64) int64 {
+	f.mu.Lock()
+	file := f.open[number] // it stays open while the caller uses its mapping
+	f.mu.Unlock()
 	var status unix.Stat_t
-	if unix.Stat(f.path(number), &status) != nil {
-		return 0 // the mapping outlives a deleted file
+	if file != nil {
+		_ = unix.Fstat(int(file.Fd()), &status)
+	} else {
+		_ = unix.Stat(f.path(number), &status) // the mapping outlives a deleted file, whose stamp is zero
 	}
 	return status.Ctim.Nano()
 }
@@ -209,6 +217,7 @@ func (f *files) Poll() {
 	if clock.Monotonic() < time.Duration(f.nextPoll.Load()) {
 		return
 	}
+	f.RenewEpoch()
 	f.mu.Lock() // other readers wait here during a release, instead of mapping more
 	defer f.mu.Unlock()
 	limit := f.cfg.MemoryBytes
@@ -221,18 +230,7 @@ func (f *files) Poll() {
 			f.unreleased = shared
 		}
 	}
-	f.advanceEpochLocked()
 	f.nextPoll.Store(int64(clock.Monotonic() + pollInterval))
-}
-
-// advanceEpochLocked ends the epoch if it is old, or if the process has read mapped pages from the disk.
-func (f *files) advanceEpochLocked() {
-	var usage unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for invalid arguments
-	if now := clock.Monotonic(); now >= f.epochEnd || usage.Majflt != f.majorFaults {
-		f.epoch.Advance()
-		f.epochEnd, f.majorFaults = now+epochLength, usage.Majflt
-	}
 }
 
 // resident returns the resident bytes of the process, and those of them that belong to files; zero if unknown.

@@ -3,6 +3,7 @@ package indexes
 import (
 	"context"
 	"log/slog"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -55,7 +56,7 @@ type Service struct {
 
 // Open loads the indexes. It starts nothing yet.
 func Open(cfg Config) (_ *Service, err error) {
-	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte)}}
+	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte), open: make(map[uint64]*os.File)}}
 	s.peers = &peers{Cluster: cfg.Cluster, stopped: make(chan struct{}), waiting: make(map[uint64]request)}
 	for lane := range s.wake {
 		s.wake[lane] = make(chan struct{}, 1)

@@ -58,7 +58,7 @@ func (s *Service) Shards(database uint8) int {
 
 // Run executes all rounds of a request on an index from Lookup. Each round sees every write that was acknowledged
 // before. The error is a [katakv.Error], such as [definitions.ErrChanged], or a [gather.Building].
-func (s *Service) Run(ctx context.Context, ix *schema.Index, request gather.Request, o Options) error {
+func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Request, o Options) error {
 	o.Timeout = cmp.Or(o.Timeout, search.DefaultTimeout)
 	c := &caller{o, ctx, clock.Monotonic()}
 	s.running.Add(1)
@@ -72,7 +72,7 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request gather.Requ
 		if c.canceled() || s.ctx.Err() != nil {
 			return errCanceled
 		}
-		pause, err := g.Receive(s.execute(c, operations))
+		pause, err := g.Receive(s.execute(c, request, operations))
 		if err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request gather.Requ
 
 // execute returns the replies to one step. For the shards that this node leads it sends only the barrier, which
 // usually needs neither the router nor a core, and then executes the tasks itself.
-func (s *Service) execute(c *caller, operations []command.Operation) []command.Reply {
+func (s *Service) execute(c *caller, request *search.Request, operations []command.Operation) []command.Reply {
 	t, replies := s.cfg.Topology(), make([]command.Reply, len(operations))
 	var local, remote []int
 	for i := range operations {
@@ -122,7 +122,7 @@ func (s *Service) execute(c *caller, operations []command.Operation) []command.R
 		case b.Served.Node != t.Self, c.Gone(): // the first means that the leader has moved
 			replies[at] = gather.Unavailable()
 		default:
-			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Local: true}
+			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Local: true, Origin: request}
 			replies[at] = s.answer(&operations[at], task, c.Gone)
 		}
 	})

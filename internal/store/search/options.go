@@ -153,7 +153,7 @@ func (p *parser) parameters() {
 // finish parses the query, whose meaning depends on the options.
 func (p *parser) finish() error {
 	r := p.request
-	if r.query != nil { // from a QueryCache
+	if r.query != nil { // see [View.parse]
 		return p.err
 	}
 	if p.err == nil {

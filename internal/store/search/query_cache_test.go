@@ -17,10 +17,15 @@ func TestQueryCacheChangesNoAnswer(t *testing.T) {
 	for i := range 200 { // more commands than the cache has slots
 		line := fmt.Sprintf("ft.search;i;word | @n:[$low 7];FILTER;n;0;%d;PARAMS;2;low;%d;DIALECT;2", i%10, i/10)
 		for _, ix := range []*schema.Index{index, index, stopwords} {
-			message, _ := must(search.Parse(words(line), ix, 1, always)).Next()
+			local := view
+			local.Origin = must(search.Parse(words(line), ix, 1, always))
+			message, _ := local.Origin.Next()
 			want, got := must(search.Answer(message, ix, view, always)), must(search.Answer(message, ix, cached, always))
 			if !bytes.Equal(got, want) {
 				t.Fatalf("%s: got %q, want %q", line, got, want)
+			}
+			if got := must(search.Answer(message, ix, local, always)); !bytes.Equal(got, want) {
+				t.Fatalf("%s on the client's node: got %q, want %q", line, got, want)
 			}
 			clear(message) // its buffer may be reused
 		}

@@ -29,6 +29,8 @@ type View struct {
 	Local bool
 	// Queries, if not nil, saves parsing a query again for each shard and round.
 	Queries *QueryCache
+	// Origin, if not nil, is the request that has made the message on this node. It saves parsing the query at all.
+	Origin *Request
 }
 
 // Request is a command that reads an index.
@@ -144,7 +146,7 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 	if d.Failed {
 		return nil, errMalformed
 	}
-	r, err := view.Queries.parse(memory, args, ix, goOn)
+	r, err := view.parse(memory, args, ix, goOn)
 	if err == nil && d.flag() {
 		r.match.Statistics, err = match.DecodeStatistics(d.Bytes())
 	}

@@ -227,6 +227,9 @@ func (*searchNode) Poll() {}
 // Epoch implements [indexer.Files].
 func (s *searchNode) Epoch() *block.Epoch { return &s.epoch }
 
+// RenewEpoch implements [indexer.Files].
+func (*searchNode) RenewEpoch() {}
+
 // Stamp implements [indexer.Files]. Faults damage files only while their node is down.
 func (*searchNode) Stamp(uint64) int64 { return 0 }
 

@@ -19,8 +19,9 @@ type Task struct {
 	Latest int64
 	// Local means that this is also the client's node.
 	Local bool
-	// Queries is [search.View.Queries].
+	// Queries and Origin are those of [search.View].
 	Queries *search.QueryCache
+	Origin  *search.Request
 }
 
 // Scheduler gives CPU time to one task.
@@ -46,7 +47,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
 		view := search.View{
 			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
-			Local: t.Local, Queries: t.Queries,
+			Local: t.Local, Queries: t.Queries, Origin: t.Origin,
 		}
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err

@@ -25,8 +25,10 @@ type Files interface {
 	SetManifest(data []byte) error
 	// Poll is called often while mapped files are read, so that their resident pages can be limited.
 	Poll()
-	// Epoch returns the epoch of all mapped files. Poll advances it.
+	// Epoch returns the epoch of all mapped files.
 	Epoch() *block.Epoch
+	// RenewEpoch advances the epoch if that is due. Each query calls it, and Poll includes it.
+	RenewEpoch()
 	// Stamp returns a number that changes when a file is modified. Each query calls it.
 	Stamp(number uint64) int64
 	// Exists reports whether a mapped file is still in its place, so that a restart would find it.

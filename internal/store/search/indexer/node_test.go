@@ -40,6 +40,7 @@ var errFull = errors.New("no space left")
 
 func (d *disk) Load() ([]byte, map[uint64][]byte, error) { return d.manifest, maps.Clone(d.files), nil }
 func (d *disk) Poll()                                    {}
+func (*disk) RenewEpoch()                                {}
 func (d *disk) Epoch() *block.Epoch                      { return &d.epoch }
 func (d *disk) Stamp(uint64) int64                       { return d.stamp }
 func (d *disk) Exists(number uint64) bool                { return d.files[number] != nil }

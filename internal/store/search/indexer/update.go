@@ -86,7 +86,7 @@ func (u *update) close() {
 // begin takes the state and then the snapshot, which therefore is not older, except during log replay.
 func (u *update) begin() (err error) {
 	x, p := u.x, u.p
-	x.cfg.Files.Poll() // may advance the epoch
+	x.cfg.Files.RenewEpoch()
 	x.mu.Lock()
 	u.state, u.backlog = p.currentLocked(), p.backlog
 	u.pinned = pin(u.state.pieces)

@@ -79,6 +79,9 @@ type ranking struct {
 	hits    heap.Heap[int, *Hit] // with their positions in rows as keys; once full, the worst is on top
 }
 
+// usualRows is how many rows a ranking has room for from the start: more than a usual page has.
+const usualRows = 32
+
 // excludes reports whether a score is too low for a ranking by score.
 func (r *ranking) excludes(score float64) bool {
 	return len(r.rows) == r.limit && score < r.hits[0].Value.Score
@@ -88,6 +91,9 @@ func (r *ranking) excludes(score float64) bool {
 func (r *ranking) offer(row *Row) {
 	at := len(r.rows)
 	switch {
+	case at == 0:
+		room := min(r.limit, usualRows)
+		r.rows, r.hits = append(make([]*Row, 0, room), new(Row)), make(heap.Heap[int, *Hit], 0, room)
 	case at < r.limit:
 		r.rows = append(r.rows, new(Row))
 	case r.compare(&row.Hit, r.hits[0].Value) < 0:
