@@ -67,7 +67,7 @@ func (s *State) Reset(limits Limits, globals, stringMethods *Table) {
 	}
 	a.reset()
 	clear(s.frames)
-	clear(s.segments[0])
+	clear(s.segments[0][:min(s.used, len(s.segments[0]))])
 	clear(s.segments[1:])
 	*shared = sharedState{
 		stepsLeft: limits.Steps, bytesLeft: limits.Bytes, globals: globals, stringMeta: stringMethods, arena: a,

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"math"
+	"slices"
 )
 
 // Libraries returns new globals with Lua's own functions (the base functions, string, table, math and coroutine), and
@@ -38,14 +39,16 @@ func Library(globals *Table, name string, functions map[string]Native) *Table {
 // SetField sets a named field, without counting its memory for any run.
 func (t *Table) SetField(name string, v Value) { t.Set(nil, constant(name), v) }
 
-// Clone returns a copy of the table that is not frozen. The values are shared, not copied.
-func (t *Table) Clone(s *State) *Table {
+// Clone returns a copy of the table that is not frozen, and that belongs to no run. The values are shared, not copied.
+func (t *Table) Clone() *Table {
+	return &Table{array: slices.Clone(t.array), nodes: slices.Clone(t.nodes), free: t.free, meta: t.meta}
+}
+
+// Adopt counts a table that is kept between runs as if this run had created it, so that the run's memory and ids do not
+// depend on earlier runs.
+func (s *State) Adopt(t *Table) {
 	s.Alloc(tableBytes + len(t.nodes)*nodeBytes + len(t.array)*valueBytes)
-	clone := s.newTable()
-	clone.free, clone.meta = t.free, t.meta
-	clone.nodes = append(s.newNodes(len(t.nodes))[:0], t.nodes...)
-	clone.array = append(s.newValues(len(t.array))[:0], t.array...)
-	return clone
+	t.id = s.newID()
 }
 
 // ArgumentError raises the error that the n-th argument of a function is wrong; the first one is 1.

@@ -70,6 +70,7 @@ type State struct {
 	// of it stay valid. top is its end.
 	segments  [][]Value
 	top       stackPosition
+	used      int        // how much of the first segment may hold values
 	line      int        // of the current call or operation
 	coroutine *coroutine // nil: the main one
 	// byNative says that the next call comes from a native function, and fromNative that the current native function
@@ -277,6 +278,7 @@ func (s *State) reserve(n int) []Value {
 	}
 	from := s.top.at
 	s.top.at += n
+	s.used = max(s.used, s.top.at)
 	room := s.segments[s.top.segment][from:s.top.at:s.top.at]
 	clear(room)
 	return room

@@ -316,3 +316,23 @@ func TestScriptMayDoWhatItsUserMay(t *testing.T) {
 		}
 	}
 }
+
+// TestScriptsLeaveNothingInTheirGlobals repeats two scripts, because later runs reuse the table of globals.
+func TestScriptsLeaveNothingInTheirGlobals(t *testing.T) {
+	const change = "pcall(rawset, _G, 'left', 1) pcall(setmetatable, _G, nil) KEYS[2], ARGV[1] = 'k2', 'a' return 1"
+	const inspect = "return #KEYS .. #ARGV .. tostring(rawget(_G, 'left')) .. type(getmetatable(_G)) .. tostring(_G)"
+	s := commandtest.NewStore(t)
+	run := func(args ...string) string {
+		op := command.New("eval", commandtest.List(args...)...)
+		return commandtest.Show(new(s.Run(&op)))
+	}
+	want := run(inspect, "0")
+	if !strings.HasPrefix(want, `"00niltable`) {
+		t.Fatalf("got %s", want)
+	}
+	for range 3 {
+		if changed, got := run(change, "1", "k"), run(inspect, "0"); changed != "1" || got != want {
+			t.Fatalf("got %s and %s, want 1 and %s", changed, got, want)
+		}
+	}
+}

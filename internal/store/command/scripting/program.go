@@ -116,12 +116,19 @@ func joinTexts(texts [][]byte) string {
 // functions.
 func (r *scriptRun) globals(keys, arguments lua.Value) *lua.Table {
 	r.state.Host, r.state.Random = r, r.random
-	globals := scriptGlobals.Clone(r.state)
-	globals.Set(nil, nameKeys, keys)
-	globals.Set(nil, nameArguments, arguments)
-	globals.Set(nil, nameGlobals, lua.TableValue(globals))
-	globals.Protect()
-	return globals
+	if r.globalTable == nil {
+		r.globalTable = scriptGlobals.Clone()
+		r.globalTable.Set(nil, nameGlobals, lua.TableValue(r.globalTable))
+		r.globalTable.Protect()
+	}
+	r.state.Adopt(r.globalTable)
+	r.setArguments(keys, arguments)
+	return r.globalTable
+}
+
+func (r *scriptRun) setArguments(keys, arguments lua.Value) {
+	r.globalTable.Set(nil, nameKeys, keys)
+	r.globalTable.Set(nil, nameArguments, arguments)
 }
 
 var nameKeys, nameArguments, nameGlobals = lua.Constant("KEYS"), lua.Constant("ARGV"), lua.Constant("_G")

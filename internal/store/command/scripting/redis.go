@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// scriptGlobals holds the global variables that all scripts share. Each script gets a copy of the table, with its own
-// KEYS and ARGV.
+// scriptGlobals holds the global variables that all scripts share. Each interpreter state has a copy of the table,
+// for the KEYS and ARGV of its script.
 var scriptGlobals *lua.Table
 
 // An init function avoids an initialisation cycle: the globals call commands, and the table of commands contains EVAL.
@@ -241,7 +241,7 @@ func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte)
 		return command.ErrorReply(err)
 	}
 	for i := range op.NumKeys() {
-		if slot.In(op.DB, op.Key(i)) != r.slot && r.tx.Reach() == command.OneSlot {
+		if r.tx.Reach() == command.OneSlot && slot.In(op.DB, op.Key(i)) != r.slot {
 			return command.ErrorReply(command.ErrLacksSlots)
 		}
 	}

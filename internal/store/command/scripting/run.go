@@ -79,6 +79,8 @@ type scriptMemory struct {
 	// refer to them. They are cut from spare.
 	op    command.Operation
 	spare []byte
+	// globalTable is read-only for scripts, so only its KEYS and ARGV differ between runs.
+	globalTable *lua.Table
 	// attempt and random are methods of the run as function values, each of which would take an allocation.
 	attempt func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool)
 	random  func() uint64
@@ -127,6 +129,9 @@ func (r *scriptRun) end() {
 		args = nil
 	}
 	clear(args)
+	if r.globalTable != nil {
+		r.setArguments(lua.Nil, lua.Nil)
+	}
 	r.op = command.Operation{Args: args}
 	*r = scriptRun{scriptMemory: r.scriptMemory}
 }
