@@ -61,7 +61,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
 	n.Search = searches.New(n.ctx, searches.Config{
-		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, GossipSoon: n.machine.GossipSoon, Random: newSeed,
+		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scripts.New(n, n.Search)

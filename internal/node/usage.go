@@ -142,7 +142,6 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var full uint64
-	var reindexing []katakv.ShardID
 	for turn := 0; ; turn++ {
 		if turn%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
@@ -161,10 +160,6 @@ func (n *Node) measure() {
 			n.machine.GossipSoon()
 		}
 		n.backend.Load().indexes.LimitMemory()
-		if shards := n.reindexing(); !slices.Equal(shards, reindexing) {
-			reindexing = shards
-			n.machine.GossipSoon()
-		}
 		now.Copies = n.copyLags()
 		now.CopyRate = n.sender.Progress(now.Copies)
 		if before := n.survey.own.Load(); !slices.Equal(before.Usages, now.Usages) ||

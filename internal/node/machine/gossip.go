@@ -73,6 +73,15 @@ func (m *Machine) GossipSoon() {
 	m.gossip.due = true
 }
 
+// checkIndexGossip makes gossip due if the search indexes differ from what was last sent. Comparing two samples instead
+// would miss a brief state that other gossip has carried, and peers would then keep it.
+func (m *Machine) checkIndexGossip(own *wire.Gossip) {
+	m.locks.Router.Lock()
+	defer m.locks.Router.Unlock()
+	sent := &m.gossip.latest
+	m.gossip.due = m.gossip.due || own.Indexes != sent.Indexes || !slices.Equal(own.Reindexing, sent.Reindexing)
+}
+
 // AnnounceEpoch makes the next CheckDeadlines tell all nodes that this one has the cluster map of an epoch.
 func (m *Machine) AnnounceEpoch(epoch katakv.Epoch) {
 	m.locks.Router.Lock()

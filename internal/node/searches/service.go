@@ -33,8 +33,6 @@ type Config struct {
 	// Engine and Indexer are called only once the node has a cluster map.
 	Engine  func() engine.Engine
 	Indexer func() *indexer.Indexer
-	// GossipSoon is called when the result of [Service.Gossip] has changed.
-	GossipSoon func()
 	// Random returns numbers that do not repeat in any process.
 	Random func() uint64
 }
@@ -94,10 +92,7 @@ func (s *Service) Maintain(gate *doze.Gate) {
 		}
 		s.define()
 		s.dropPrevious()
-		now := wire.Indexes{Stamp: s.catalog.Load().Stamp(), Building: uint64(m.Building), Percent: m.percent}
-		if now != *s.gossip.Swap(&now) {
-			s.cfg.GossipSoon()
-		}
+		s.gossip.Store(&wire.Indexes{Stamp: s.catalog.Load().Stamp(), Building: uint64(m.Building), Percent: m.percent})
 	}
 }
 

@@ -22,3 +22,14 @@ func TestSearchesMeetJobsCrashesAndSplits(t *testing.T) {
 		t.Errorf("got %+v with %d splits and %d moves, want some of each", got, r.Split, r.Moved)
 	}
 }
+
+// In this plan the last move ends in an idle cluster, where no other change carries the news that its index is ready.
+func TestReadyIndexIsGossipedInAnIdleCluster(t *testing.T) {
+	p := sim.Draw(1060)
+	p.Search()
+	p.Safety = 20 * time.Second
+	r := sim.Run(p)
+	if must(t, r.Err); r.Moved == 0 {
+		t.Error("no replica has moved")
+	}
+}
