@@ -49,7 +49,9 @@ func (p *Plan) Search() {
 		Keys:     pick(rng, 12, 60, 200), Database: pick(rng, 0, 0, 0, 0, drawDatabase(rng)),
 		Think: pick(rng, 40*time.Millisecond, 100*time.Millisecond, 400*time.Millisecond),
 	}
-	if p.Moves.Every == 0 && chance(rng, movingShare) {
+	// Under clock leaps no node may join or restart, as the faults of indexes make it do: see [Plan.leapClocks].
+	leaps := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Name == clockLeap })
+	if !leaps && p.Moves.Every == 0 && chance(rng, movingShare) {
 		p.Migrate(rng)
 	}
 	// These depend on the other clients.
@@ -57,7 +59,9 @@ func (p *Plan) Search() {
 	o.Loads, o.Standby, o.Cuts = []string{}, false, false
 	// A search needs all shards, so it would seldom succeed with more of them or more lost messages.
 	o.Shards, o.Network.Drop, o.Network.Slow = min(o.Shards, 6), o.Network.Drop/10, o.Network.Slow/4
-	p.Faults = append(p.Without(damagedState).Faults, drawFaults(rng, indexFaults, rng.IntN(3), themeFactor)...)
+	if !leaps {
+		p.Faults = append(p.Without(damagedState).Faults, drawFaults(rng, indexFaults, rng.IntN(3), themeFactor)...)
+	}
 }
 
 const (

@@ -23,13 +23,16 @@ func TestSearchesMeetJobsCrashesAndSplits(t *testing.T) {
 	}
 }
 
-// In this plan the last move ends in an idle cluster, where no other change carries the news that its index is ready.
-func TestReadyIndexIsGossipedInAnIdleCluster(t *testing.T) {
-	p := sim.Draw(1060)
-	p.Search()
-	p.Safety = 20 * time.Second
-	r := sim.Run(p)
-	if must(t, r.Err); r.Moved == 0 {
-		t.Error("no replica has moved")
+// The last moves end in an idle cluster, where no other change carries the news that their indexes are ready.
+func TestReadyIndexesAreGossipedInAnIdleCluster(t *testing.T) {
+	for seed := uint64(4); seed < 8; seed++ {
+		p := quiet(seed)
+		p.Moves = sim.Moves{Every: 200 * time.Millisecond}
+		p.Search()
+		p.Options.Nodes, p.Options.Shards, p.Options.Replicas, p.Options.Controlled = 3, 2, 1, true
+		p.Faults, p.Safety = nil, 4*time.Second
+		if r := sim.Run(p); r.Err != nil || r.Moved == 0 {
+			t.Errorf("seed %d: %d moves, %v", seed, r.Moved, r.Err)
+		}
 	}
 }
