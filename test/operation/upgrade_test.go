@@ -167,6 +167,10 @@ func upgradeNodeByNode(t *testing.T, previous string, previousLevel katakv.Featu
 		harness.Do(t, conn, createIndex...)
 		indexNumbers(t, conn)
 		r.wantSearches(t)
+		_, err := conn.Do(t.Context(), "FT.SEARCH", "numbers", "word7", "HIGHLIGHT")
+		if err == nil || !strings.Contains(err.Error(), "feature level 13") {
+			t.Errorf("HIGHLIGHT with an old node: got %v", err)
+		}
 	} else if _, err := conn.Do(t.Context(), createIndex...); err == nil || !strings.Contains(err.Error(), "feature level 12") {
 		t.Errorf("FT.CREATE with an old node: got %v", err)
 	}

@@ -23,3 +23,6 @@ const ScriptIndexes = Level13
 
 // AggregationColumns lets shards send the stored text of a property along with the value that steps use.
 const AggregationColumns = Level13
+
+// Highlighting lets a node send HIGHLIGHT and SUMMARIZE to the shards of other nodes.
+const Highlighting = Level13

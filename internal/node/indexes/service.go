@@ -2,6 +2,7 @@ package indexes
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"runtime"
@@ -16,6 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/base/semaphore"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/search/indexer"
+	"github.com/katakv/katakv/internal/store/search/segment"
 )
 
 const (
@@ -66,7 +68,9 @@ func Open(cfg Config) (_ *Service, err error) {
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
 		NewTurn: func() indexer.Turn { return make(semaphore.Semaphore, 1) },
 		Warn: func(err error) {
-			if claim(&s.nextWarning, warnInterval) {
+			if errors.Is(err, segment.ErrDamaged) {
+				cfg.Logger.Error("a search index file is damaged and will be replaced: check the disk", "error", err)
+			} else if claim(&s.nextWarning, warnInterval) {
 				cfg.Logger.Warn("search indexing failed and will be retried: check the disk", "error", err)
 			}
 		},

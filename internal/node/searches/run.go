@@ -165,6 +165,8 @@ func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bo
 	if ix == nil {
 		c, err := s.current(s.ctx)
 		if err != nil {
+			s.cfg.Indexer().SetOutdated(true)
+			s.suspect.Store(true) // afterwards, so that the read which Maintain then repeats ends that state
 			return gather.Unavailable()
 		}
 		s.define()

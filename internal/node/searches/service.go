@@ -88,6 +88,8 @@ func (s *Service) Maintain(gate *doze.Gate) {
 			seen = record.Revision
 			if _, err := s.current(s.ctx); err != nil {
 				s.suspect.Store(true)
+			} else {
+				s.cfg.Indexer().SetOutdated(false)
 			}
 		}
 		s.define()

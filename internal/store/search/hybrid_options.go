@@ -135,7 +135,11 @@ func (p *hybridParser) acceptAlias(score int) bool {
 	if p.steps.Aliases[score] != "" {
 		p.fail("give it once for each score")
 	}
-	p.steps.Aliases[score] = p.word()
+	name := p.word()
+	if _, isField := p.request.index.Field(name); isField {
+		p.check(syntax.Invalidf("Property `%s` already exists in schema", syntax.Printable([]byte(name))))
+	}
+	p.steps.Aliases[score] = name
 	return true
 }
 

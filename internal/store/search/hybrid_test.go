@@ -165,6 +165,7 @@ func TestHybridStepsAndSyntax(t *testing.T) {
 		{both + "COMBINE LINEAR 4 ALPHA inf BETA 1", "expected a finite number"},
 		{both + "COMBINE RRF 2 ALPHA 1", "Unknown argument `ALPHA` in RRF"},
 		{both + "COMBINE RRF 0 COMBINE RRF 0", "give it once"},
+		{both + "YIELD_SCORE_AS n", "`n` already exists in schema"},
 		{both + "YIELD_SCORE_AS s COMBINE RRF 2 YIELD_SCORE_AS s", "`s` specified more than once"},
 		{both + "SORTBY 1 n NOSORT", "NOSORT is not allowed with SORTBY"},
 		{both + "SORTBY 1 absent", "`absent` not loaded"},

@@ -106,6 +106,12 @@ func (r *Request) parse() (err error) {
 	return err
 }
 
+// Highlights reports whether the command has HIGHLIGHT or SUMMARIZE.
+func (r *Request) Highlights() bool {
+	s, isSearch := r.task.(*search)
+	return isSearch && s.highlight != nil
+}
+
 // lacksStatistics reports whether scores depend on other shards, whose statistics must be collected first.
 // A scan collects them even from a single shard, to keep them.
 func (r *Request) lacksStatistics() bool {

@@ -29,8 +29,8 @@ func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(
 // does not wait for the rebuild, which only makes searches wait. The next turn repeats what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
-		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 {
-			_ = s.refresh()
+		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 && s.refresh() == nil {
+			s.indexer.SetOutdated(false)
 		}
 		for _, ix := range s.catalog.Altered() {
 			drop := func(e *definitions.Edit) *katakv.Error { return e.DropPrevious(ix) }
@@ -173,7 +173,11 @@ func (s *searchNode) answerLater(c *replica.Count) {
 // answer executes a search on a shard, some time after its read barrier.
 func (s *searchNode) answer(op *command.Operation, shard katakv.ShardID, latest int64) command.Reply {
 	request, _ := internode.SearchOf(op) // a Gather has made it
-	if !s.sleep(s.delay()) || s.catalog.ByID(request.Index) == nil && s.refresh() != nil {
+	if !s.sleep(s.delay()) {
+		return gather.Unavailable()
+	}
+	if s.catalog.ByID(request.Index) == nil && s.refresh() != nil {
+		s.indexer.SetOutdated(true)
 		return gather.Unavailable()
 	}
 	t := &gather.Task{Search: request, Shard: shard, Latest: latest, Queries: &s.queries}

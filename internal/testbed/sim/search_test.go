@@ -36,3 +36,13 @@ func TestReadyIndexesAreGossipedInAnIdleCluster(t *testing.T) {
 		}
 	}
 }
+
+// In this plan a link stays cut between a shard's leader, which lacks a definition, and the leader of the definitions.
+func TestLeaderThatCannotReadDefinitionsHandsOver(t *testing.T) {
+	p := sim.Draw(267060089860665)
+	p.Search()
+	if p.Severed != sim.SeveredLink {
+		t.Fatalf("the plan has %v, want a cut link", p.Severed)
+	}
+	must(t, sim.Run(p).Err)
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
@@ -46,6 +47,9 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 	for _, class := range classes {
 		if r, err = search.ParseWithin(class.Memory, args, ix, x.indexes.Shards(x.Database), goOn); err != nil {
 			break
+		}
+		if level := x.node.Topology().Map.FeatureLevel; level < feature.Highlighting && r.Highlights() {
+			return nil, command.FeatureLevelError("HIGHLIGHT or SUMMARIZE", feature.Highlighting, level)
 		}
 		if x.cursor != nil {
 			r.Continue(x.cursor.scan)

@@ -77,6 +77,7 @@ type Indexer struct {
 	backlogged atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
 	changes, listed atomic.Uint64
+	outdated        atomic.Bool // see [Indexer.SetOutdated]
 	counts          struct{ copies, rebuilds, damaged atomic.Uint64 }
 
 	mu          sync.Mutex
@@ -371,13 +372,17 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, r := range x.replicas {
-		if r.rebuilding > 0 || r.behindSnapshotLocked() {
+		if r.rebuilding > 0 || r.behindSnapshotLocked() || x.outdated.Load() {
 			shards = append(shards, r.shard)
 		}
 	}
 	slices.Sort(shards)
 	return shards
 }
+
+// SetOutdated says whether a search has needed a definition that this node cannot read, for example because it cannot
+// reach the leader of their shard. All shards then count as [Indexer.Reindexing], so that other nodes lead them.
+func (x *Indexer) SetOutdated(outdated bool) { x.outdated.Store(outdated) }
 
 // ExpectSnapshot must be called when a snapshot at an index begins to arrive. The shard counts as [Indexer.Reindexing]
 // until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the notes is found too
