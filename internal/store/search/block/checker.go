@@ -38,14 +38,14 @@ type Checker struct {
 	epoch *Epoch
 	// sums[i] is the CRC-32C of all blocks before block i.
 	sums []uint32
-	// verified has the epoch in which each block last matched.
+	// verified has the epoch in which each block last matched. Its last element is for the end of the data.
 	verified []atomic.Uint32
 }
 
 // NewChecker reads all data, and calls poll after each MiB. The caller must verify [Checker.Checksum].
 func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
 	blocks := (len(data) + Bytes - 1) / Bytes
-	c := &Checker{data: data, epoch: epoch, sums: make([]uint32, blocks+1), verified: make([]atomic.Uint32, blocks)}
+	c := &Checker{data: data, epoch: epoch, sums: make([]uint32, blocks+1), verified: make([]atomic.Uint32, blocks+1)}
 	for i := range blocks {
 		c.verified[i].Store(epoch.number.Load())
 		if c.sums[i+1] = c.sumAfter(i); (i+1)%pollBlocks == 0 || i+1 == blocks {
@@ -76,8 +76,11 @@ func (c *Checker) Verified(part []byte) bool {
 	if c == nil {
 		return true
 	}
-	start := uint(cap(c.data) - cap(part))
-	return start%Bytes+uint(len(part)) <= Bytes && c.verified[start/Bytes].Load() == c.epoch.number.Load()
+	// A part of up to one block lies in the blocks of its start and its end. Both are always tested, because a branch
+	// on whether they differ would often be mispredicted.
+	start, epoch := uint(cap(c.data)-cap(part)), c.epoch.number.Load()
+	return len(part) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
+		c.verified[(start+uint(len(part)))/Bytes].Load() == epoch
 }
 
 func (c *Checker) check(start, size int) (verifiedBytes int) {
