@@ -121,7 +121,8 @@ func TestIndexesAreCopiedThroughGrowthRestartsAndADrain(t *testing.T) {
 			if err := n.Start(); err != nil {
 				t.Fatal(err)
 			}
-			harness.WaitReady(t, c)
+			harness.WaitReady(t, c) // readiness does not include the indexes
+			harness.Change(t, c, "status", "--wait")
 			if harness.Metric(t, n, "katakv_search_index_copies_total") == 0 {
 				t.Errorf("status --wait has returned before node %d had copied its index", n.ID)
 			}
