@@ -100,7 +100,7 @@ func inconsistentWarning(what, reason string) string {
 // levelReason explains that a cluster's feature level is too low for consistent snapshots.
 func levelReason(level katakv.FeatureLevel) string {
 	return fmt.Sprintf("the cluster is at feature level %d. Upgrade all nodes to reach level %d, or stop the writers "+
-		"first", level, feature.Level11)
+		"first", level, feature.ConsistentSnapshots)
 }
 
 // writeLeftOut names what a backup or restore has left out.

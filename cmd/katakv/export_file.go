@@ -64,7 +64,7 @@ func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.Back
 		}
 		client := adminapi.BackupClient{Address: found.Address, Timeout: exportRequestTimeout}
 		cluster, err := client.Look(ctx)
-		if err == nil && cluster.FeatureLevel < feature.Level11 {
+		if err == nil && cluster.FeatureLevel < feature.ConsistentSnapshots {
 			return client, exporter.NoSnapshotError(levelReason(cluster.FeatureLevel))
 		}
 		if refused, _ := adminapi.Refused(err); !refused { // the export retries other errors, such as an election

@@ -105,7 +105,7 @@ func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
 		case !h.inUse():
 			place.Store(&evictionHistory{table: r.Traces})
 			// Ask every peer, because the former leader's replica may have been moved away.
-			e.peers.Broadcast(feature.Level11, &wire.TracesRequest{Shard: r.Shard})
+			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.TracesRequest{Shard: r.Shard})
 		case h.table != r.Traces:
 			place.Store(&evictionHistory{table: r.Traces})
 		}

@@ -58,7 +58,7 @@ func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
 // Peers implements [channels.Network].
 func (h host) Peers() (all, suspects []katakv.NodeID) {
 	t := h.Topology()
-	if t.Map == nil || t.Map.FeatureLevel < feature.Level12 {
+	if t.Map == nil || t.Map.FeatureLevel < feature.SubscriberCounts {
 		return nil, nil
 	}
 	suspects, _ = h.machine.PeerStates()

@@ -62,7 +62,7 @@ func (s *SetMaster) apply(m *Map) (*Map, error) {
 	if s.Node == m.Master().ID {
 		return nil, ErrNoChange
 	}
-	if err := cmp.Or(m.RequireLevel("Sentinel failovers", feature.Level11), m.checkActive(s.Node)); err != nil {
+	if err := cmp.Or(m.RequireLevel("Sentinel failovers", feature.Sentinel), m.checkActive(s.Node)); err != nil {
 		return nil, err
 	}
 	next := *m
@@ -88,7 +88,7 @@ func (s *SetPreferred) apply(m *Map) (*Map, error) {
 		return nil, ErrNoChange
 	}
 	if s.Node != 0 {
-		if err := cmp.Or(m.RequireLevel("preferred nodes", feature.Level11), m.checkActive(s.Node)); err != nil {
+		if err := cmp.Or(m.RequireLevel("preferred nodes", feature.LeaderPlacement), m.checkActive(s.Node)); err != nil {
 			return nil, err
 		}
 	}
@@ -143,6 +143,6 @@ func (s *SetLeaderPlacement) apply(m *Map) (*Map, error) {
 	if s.Placement.OrDefault() == m.Settings.LeaderPlacement.OrDefault() {
 		return nil, ErrNoChange
 	}
-	return m.withFeature("changes of leader-placement", feature.Level11,
+	return m.withFeature("changes of leader-placement", feature.LeaderPlacement,
 		func(settings *Settings) { settings.LeaderPlacement = s.Placement })
 }

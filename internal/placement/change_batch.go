@@ -91,7 +91,7 @@ func (m *Map) Proposals(c Change) ([]Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Batch == nil || m.FeatureLevel >= feature.Level12 {
+	if c.Batch == nil || m.FeatureLevel >= feature.BatchMapChanges {
 		return []Change{c}, nil
 	}
 	return legacySteps(c, m, next), nil

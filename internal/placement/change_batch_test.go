@@ -20,7 +20,7 @@ func mapForBatches(t *testing.T, level katakv.FeatureLevel) *placement.Map {
 }
 
 func TestBatchIsAtomic(t *testing.T) {
-	m := mapForBatches(t, feature.Level12)
+	m := mapForBatches(t, feature.BatchMapChanges)
 	hold := placement.Change{SetHold: &placement.SetHold{Hold: true}}
 	both := placement.Combine(hold, placement.Change{SetMoves: &placement.SetMoves{Moves: 2}})
 	next, err := m.Apply(both)
@@ -57,7 +57,7 @@ func TestDividedBatchEvictsNothingExtra(t *testing.T) {
 	}
 	for _, from := range limits {
 		for _, to := range limits {
-			m := mapForBatches(t, feature.Level12-1)
+			m := mapForBatches(t, feature.BatchMapChanges-1)
 			m.Settings.Limits[0] = from
 			steps, _ := m.Proposals(placement.Combine(
 				placement.Change{SetMaxBytes: &placement.SetMaxBytes{MaxBytes: to.MaxBytes}},

@@ -68,7 +68,7 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 		return f.resync(m)
 	}
 	if f.Follow != "" {
-		if err := m.RequireLevel("standby clusters", feature.Level9); err != nil {
+		if err := m.RequireLevel("standby clusters", feature.Standby); err != nil {
 			return nil, err
 		}
 		if _, err := ParseFollowed(f.Follow); err != nil {
@@ -88,7 +88,7 @@ func (f *SetFollow) resync(m *Map) (*Map, error) {
 	if m.Settings.Follow == "" || m.Settings.Follow != f.Follow {
 		return nil, errors.New("this cluster is not a standby of that primary: use 'katakv set follow=URL'")
 	}
-	if err := m.RequireLevel("resyncs of a standby", feature.Level11); err != nil {
+	if err := m.RequireLevel("resyncs of a standby", feature.PatchStandby); err != nil {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) { s.FollowResync = m.Epoch })

@@ -28,7 +28,7 @@ func TestParseFollowed(t *testing.T) {
 }
 
 func TestClusterThatFollowsNoMoreStaysClosed(t *testing.T) {
-	m := &Map{FeatureLevel: feature.Level9, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{FeatureLevel: feature.Standby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	follows, err := (&SetFollow{Follow: "katakv://a:1"}).apply(m)
 	if err != nil || !follows.Settings.Closed() {
 		t.Fatalf("got %+v, %v", follows, err)
@@ -42,7 +42,7 @@ func TestClusterThatFollowsNoMoreStaysClosed(t *testing.T) {
 // TestAClusterFollowsAnew checks that a cluster which has taken writes does not go on to follow where it was: it would
 // replace what clients have written.
 func TestAClusterFollowsAnew(t *testing.T) {
-	m := &Map{Epoch: 5, FeatureLevel: feature.Level9, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{Epoch: 5, FeatureLevel: feature.Standby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	apply := func(s step) katakv.Epoch {
 		t.Helper()
 		next, err := s.apply(m)
@@ -70,7 +70,7 @@ func TestAClusterFollowsAnew(t *testing.T) {
 func TestResyncNeedsAStandbyAndItsLevel(t *testing.T) {
 	const url = "katakv://a:1"
 	resync := &SetFollow{Follow: url, Resync: true}
-	m := &Map{Epoch: 7, FeatureLevel: feature.Level11, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
+	m := &Map{Epoch: 7, FeatureLevel: feature.PatchStandby, Settings: Settings{Replicas: 1, MaxValueBytes: 1 << 20}}
 	if _, err := resync.apply(m); err == nil {
 		t.Error("a cluster that is not a standby is resynced")
 	}

@@ -30,7 +30,7 @@ const (
 // KeptHistoryBytes returns how much of its history of changes each shard keeps for readers that fall behind, or zero if
 // nothing needs the history.
 func (m *Map) KeptHistoryBytes() uint64 {
-	if m.Settings.Archive == "" && !m.Settings.HasFeeds() || m.FeatureLevel < feature.Level9 {
+	if m.Settings.Archive == "" && !m.Settings.HasFeeds() || m.FeatureLevel < feature.ChangeLog {
 		return 0
 	}
 	return uint64(cmp.Or(m.Settings.HistoryBytes, DefaultHistoryBytes))
@@ -59,7 +59,7 @@ func (a *SetArchive) String() string {
 }
 
 func (a *SetArchive) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("archives", feature.Level9); err != nil && a.Archive != m.Settings.Archive {
+	if err := m.RequireLevel("archives", feature.RestorePoints); err != nil && a.Archive != m.Settings.Archive {
 		return nil, err
 	}
 	if err := checkArchive(a.Archive); err != nil {
@@ -85,7 +85,7 @@ func (k *SetArchiveKeep) String() string {
 }
 
 func (k *SetArchiveKeep) apply(m *Map) (*Map, error) {
-	return m.withFeature("archives", feature.Level9, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
+	return m.withFeature("archives", feature.RestorePoints, func(s *Settings) { s.ArchiveKeep = k.ArchiveKeep })
 }
 
 // SetHistoryBytes sets how much of its history a shard keeps for readers that fall behind; zero means the default.
@@ -99,7 +99,7 @@ func (b *SetHistoryBytes) String() string {
 }
 
 func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
-	return m.withFeature("change histories", feature.Level9, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
+	return m.withFeature("change histories", feature.ChangeLog, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
 }
 
 // SetFeed lets applications follow the changes of keys, or ends that.
@@ -116,7 +116,7 @@ func (f *SetFeed) String() string {
 }
 
 func (f *SetFeed) apply(m *Map) (*Map, error) {
-	return m.withFeature("change feeds", feature.Level9, func(s *Settings) { s.Feed = f.Feed })
+	return m.withFeature("change feeds", feature.ChangeLog, func(s *Settings) { s.Feed = f.Feed })
 }
 
 // HasFeeds reports whether somebody reads the history besides the archive.
@@ -137,7 +137,7 @@ func (f *SetFeedStreams) String() string {
 }
 
 func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
-	return m.withFeature("change feed streams", feature.Level9, func(s *Settings) { s.FeedStreams = f.FeedStreams })
+	return m.withFeature("change feed streams", feature.ChangeLog, func(s *Settings) { s.FeedStreams = f.FeedStreams })
 }
 
 // secretWords are in the names of parameters that hold secrets.

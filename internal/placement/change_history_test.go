@@ -14,11 +14,11 @@ func TestArchiveNeedsItsLevelAndHoldsNoSecret(t *testing.T) {
 		_, err := m.Apply(placement.Change{SetArchive: &placement.SetArchive{Archive: url}})
 		return err
 	}
-	m.FeatureLevel = feature.Level9 - 1
+	m.FeatureLevel = feature.ChangeLog - 1
 	if err := set("/archive"); err == nil || !strings.Contains(err.Error(), "feature level 9") {
 		t.Errorf("below the level: got %v", err)
 	}
-	m.FeatureLevel = feature.Level9
+	m.FeatureLevel = feature.ChangeLog
 	for url, ok := range map[string]bool{
 		"/archive": true, "s3://bucket/prefix?region=eu-west-1&endpoint=localhost:9000": true,
 		"s3://id:hidden@bucket/prefix": false, "s3://bucket?secret_access_key=hidden": false, "s3://bucket?KEY=hidden": false,

@@ -86,7 +86,7 @@ func (u *UpdateNode) apply(m *Map) (*Map, error) {
 	if err := m.checkSupport(u.FeatureLevel); err != nil {
 		return nil, err
 	}
-	if err := m.RequireLevel("Sentinel addresses", feature.Level12); err != nil && u.Sentinel != "" {
+	if err := m.RequireLevel("Sentinel addresses", feature.SentinelAddresses); err != nil && u.Sentinel != "" {
 		return nil, err
 	}
 	return m.withNode(u.ID, u.update)

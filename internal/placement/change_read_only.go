@@ -16,7 +16,7 @@ func (r *SetReadOnly) String() string {
 }
 
 func (r *SetReadOnly) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("read-only clusters", feature.Level9); err != nil && r.ReadOnly != m.Settings.ReadOnly {
+	if err := m.RequireLevel("read-only clusters", feature.Standby); err != nil && r.ReadOnly != m.Settings.ReadOnly {
 		return nil, err
 	}
 	return m.withSettings(func(s *Settings) {

@@ -47,7 +47,7 @@ func (o *SetPipelineOrder) apply(m *Map) (*Map, error) {
 	if o.Order.OrDefault() == m.Settings.PipelineOrder.OrDefault() {
 		return nil, ErrNoChange
 	}
-	return m.withFeature("changes of pipeline-order", feature.Level11, func(s *Settings) { s.PipelineOrder = o.Order })
+	return m.withFeature("changes of pipeline-order", feature.CommandSemantics, func(s *Settings) { s.PipelineOrder = o.Order })
 }
 
 // MultiKeyCommands chooses how MSET, DEL, UNLINK, MGET, EXISTS and TOUCH are executed on keys of several shards.
@@ -89,6 +89,6 @@ func (c *SetMultiKeyCommands) apply(m *Map) (*Map, error) {
 	if c.Commands.OrDefault() == m.Settings.MultiKeyCommands.OrDefault() {
 		return nil, ErrNoChange
 	}
-	return m.withFeature("changes of multi-key-commands", feature.Level11,
+	return m.withFeature("changes of multi-key-commands", feature.CommandSemantics,
 		func(s *Settings) { s.MultiKeyCommands = c.Commands })
 }

@@ -60,7 +60,7 @@ func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, erro
 	}
 	next, err := m.withSettings(func(s *Settings) { change(&s.Limits[database]) })
 	if err == nil {
-		err = m.RequireLevel("limits on databases", feature.Level9)
+		err = m.RequireLevel("limits on databases", feature.DatabaseLimits)
 	}
 	if err == nil && database == AllDatabases {
 		err = m.RequireLevel("a limit for all databases", feature.SharedLimit)

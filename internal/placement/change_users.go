@@ -49,7 +49,7 @@ func (c *ChangeUsers) String() string {
 }
 
 func (c *ChangeUsers) apply(m *Map) (*Map, error) {
-	if err := m.RequireLevel("users", feature.Level3); err != nil {
+	if err := m.RequireLevel("users", feature.Users); err != nil {
 		return nil, err
 	}
 	next, changed := *m, false

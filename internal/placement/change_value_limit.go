@@ -29,6 +29,6 @@ func (v *SetMaxValueBytes) apply(m *Map) (*Map, error) {
 		return nil, fmt.Errorf("max-value-bytes is at most %dMiB: split larger values over several keys",
 			katakv.MaxValueBytes>>20)
 	}
-	return m.withFeature("changes of max-value-bytes", feature.Level11,
+	return m.withFeature("changes of max-value-bytes", feature.RaiseValueLimit,
 		func(s *Settings) { s.MaxValueBytes = v.MaxValueBytes })
 }

@@ -16,14 +16,14 @@ func TestSetMaxValueBytes(t *testing.T) {
 		bytes   int
 		refusal string
 	}{
-		{feature.Level11, current + 1, ""},
-		{feature.Level11, katakv.MaxValueBytes, ""},
-		{feature.Level11, katakv.MaxValueBytes + 1, "at most 64MiB"},
-		{feature.Level11, current - 1, "cannot be lowered"},
-		{feature.Level11, 0, "cannot be lowered"},
-		{feature.Level11, current, ErrNoChange.Error()},
-		{feature.Level11 - 1, current, ErrNoChange.Error()},
-		{feature.Level11 - 1, current + 1, "need feature level 11"},
+		{feature.RaiseValueLimit, current + 1, ""},
+		{feature.RaiseValueLimit, katakv.MaxValueBytes, ""},
+		{feature.RaiseValueLimit, katakv.MaxValueBytes + 1, "at most 64MiB"},
+		{feature.RaiseValueLimit, current - 1, "cannot be lowered"},
+		{feature.RaiseValueLimit, 0, "cannot be lowered"},
+		{feature.RaiseValueLimit, current, ErrNoChange.Error()},
+		{feature.RaiseValueLimit - 1, current, ErrNoChange.Error()},
+		{feature.RaiseValueLimit - 1, current + 1, "need feature level 11"},
 	} {
 		m := &Map{FeatureLevel: test.level, Settings: Settings{Replicas: 1, MaxValueBytes: current}}
 		next, err := m.Apply(Change{SetMaxValueBytes: &SetMaxValueBytes{MaxValueBytes: test.bytes}})

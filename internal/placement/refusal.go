@@ -11,7 +11,7 @@ import (
 // Refusal returns the error to send to the proposer of a change for which [Map.Apply] has returned err.
 func (m *Map) Refusal(err error) *katakv.Error {
 	code := katakv.CodeInvalid
-	if m.FeatureLevel >= feature.Level4 && (errors.Is(err, ErrOvertaken) || errors.Is(err, ErrUserChanged)) {
+	if m.FeatureLevel >= feature.OvertakenCode && (errors.Is(err, ErrOvertaken) || errors.Is(err, ErrUserChanged)) {
 		code = katakv.CodeOvertaken
 	}
 	return katakv.Errorf(code, "%v", err)

@@ -80,12 +80,12 @@ func CheckUserName(name string) error {
 
 // validateUsers checks that users are sorted, valid and not too many, and that the feature level allows them.
 func (m *Map) validateUsers() error {
-	if len(m.Users) > 0 && m.FeatureLevel < feature.Level3 {
-		return fmt.Errorf("there are users at feature level %d, want %d", m.FeatureLevel, feature.Level3)
+	if len(m.Users) > 0 && m.FeatureLevel < feature.Users {
+		return fmt.Errorf("there are users at feature level %d, want %d", m.FeatureLevel, feature.Users)
 	}
-	if n := len(m.TokenKey); n != 0 && (n != TokenKeyBytes || m.FeatureLevel < feature.Level3) {
+	if n := len(m.TokenKey); n != 0 && (n != TokenKeyBytes || m.FeatureLevel < feature.Users) {
 		return fmt.Errorf("a token key of %d bytes at feature level %d, want %d from %d on",
-			n, m.FeatureLevel, TokenKeyBytes, feature.Level3)
+			n, m.FeatureLevel, TokenKeyBytes, feature.Users)
 	}
 	if len(m.Users) > MaxUsers {
 		return fmt.Errorf("%d users, want %d at most", len(m.Users), MaxUsers)

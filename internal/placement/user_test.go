@@ -22,7 +22,7 @@ func TestUsersChange(t *testing.T) {
 	m := newMap(t, 3, 4, 3)
 	wantRefused(t, m, change("bob", 0, &placement.User{}), "users need feature level 3")
 	for id := katakv.NodeID(1); id <= 3; id++ {
-		m = mustApply(t, m, report(m, id, feature.Level3))
+		m = mustApply(t, m, report(m, id, feature.Users))
 	}
 	m = mustApply(t, m, placement.Change{RaiseFeatureLevel: placement.PlanLevel(m)})
 	m = mustApply(t, m, change("bob", 0, &placement.User{}))

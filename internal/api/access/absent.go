@@ -43,14 +43,14 @@ func isAbsent(name string) bool {
 // CheckFeatureLevel refuses rules that older nodes would misread: they deny everything to a user who is denied a
 // category that they do not know.
 func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
-	if level >= feature.Level12 {
+	if level >= feature.AbsentCategories {
 		return nil
 	}
 	for i := range u.selectors {
 		for _, rule := range u.selectors[i].commands.rules {
 			if rule == "-@json" || rule == "-@search" || rule[0] == '-' && slices.Contains(absentCategories, rule[1:]) {
 				return katakv.Errorf(katakv.CodeUnsupported, "the rule %s needs feature level %d: "+
-					"omit it, or finish upgrading the cluster", rule, feature.Level12)
+					"omit it, or finish upgrading the cluster", rule, feature.AbsentCategories)
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
@@ -29,7 +28,7 @@ func TestStoredRulesApplyToJSON(t *testing.T) {
 			}
 		}
 		// Older nodes deny everything to a user with -@json.
-		if err := u.CheckFeatureLevel(feature.Level11); (err != nil) != strings.Contains(tt.rules, "-@json") {
+		if err := u.CheckFeatureLevel(11); (err != nil) != strings.Contains(tt.rules, "-@json") {
 			t.Errorf("%s at level 11: got %v", tt.rules, err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -39,7 +38,7 @@ func TestPrefixes(t *testing.T) {
 		if got := u.CheckPrefixes(spec, args, strings.Split(tt.prefixes, ","), command.NeedsRead); got.Reason != tt.want {
 			t.Errorf("%s for the prefixes %q: got %+v, want reason %d", tt.rules, tt.prefixes, got, tt.want)
 		}
-		if err := u.CheckFeatureLevel(feature.Level11); (err != nil) != strings.Contains(tt.rules, "-@search") {
+		if err := u.CheckFeatureLevel(11); (err != nil) != strings.Contains(tt.rules, "-@search") {
 			t.Errorf("%s at level 11: got %v", tt.rules, err)
 		}
 	}

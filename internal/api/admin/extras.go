@@ -51,10 +51,10 @@ func (b *backups) extras(_ http.ResponseWriter, r *http.Request) (any, error) {
 		extras.LeftOut = append(extras.LeftOut, "users: "+lacks(user, "acl|list"))
 	}
 	var err error
-	if m.FeatureLevel >= feature.Level9 {
+	if m.FeatureLevel >= feature.Functions {
 		extras.Functions, err = b.functions(r.Context())
 	}
-	if err == nil && m.FeatureLevel >= feature.Level4 {
+	if err == nil && m.FeatureLevel >= feature.Scripts {
 		extras.Scripts, err = b.scripts(r.Context())
 	}
 	if errors.Is(err, errManyScripts) || errors.Is(err, errSlowScripts) {
@@ -163,7 +163,7 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	}
 	switch {
 	case len(extras.Functions) == 0:
-	case t.Map.FeatureLevel < feature.Level9:
+	case t.Map.FeatureLevel < feature.Functions:
 		written.LeftOut = append(written.LeftOut, "functions: not supported at this feature level; "+
 			"upgrade all nodes first")
 	case !user.MayRun("function|restore"):

@@ -24,7 +24,7 @@ const long = "correct horse battery staple correct horse"
 // mapWith returns a map with users, given as name and rules in turn. The rest of it is empty.
 func mapWith(t *testing.T, epoch katakv.Epoch, users ...string) *placement.Map {
 	t.Helper()
-	m := &placement.Map{Epoch: epoch, FeatureLevel: feature.Level3, TokenKey: bytes.Repeat([]byte{7}, placement.TokenKeyBytes)}
+	m := &placement.Map{Epoch: epoch, FeatureLevel: feature.Users, TokenKey: bytes.Repeat([]byte{7}, placement.TokenKeyBytes)}
 	for i := 0; i < len(users); i += 2 {
 		var words [][]byte
 		for word := range strings.SplitSeq(users[i+1], "|") {

@@ -59,7 +59,7 @@ func (a *Authenticator) ChangeWithSettings(
 		return errors.New("this node is not part of a cluster yet: create or join one before changing users")
 	}
 	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
-		if err := m.RequireLevel("users", feature.Level3); err != nil {
+		if err := m.RequireLevel("users", feature.Users); err != nil {
 			return placement.Change{}, err
 		}
 		users, err := plan(a.Users(m))

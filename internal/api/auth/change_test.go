@@ -86,7 +86,7 @@ func TestChangeAwaitsAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.Level3
+	m.FeatureLevel = feature.Users
 	add := []placement.UserChange{{Name: "alice", User: &placement.User{Rules: [][]byte{[]byte("-@all")}}}}
 	late := katakv.Errorf(katakv.CodeUnknown, "n3 is late")
 	for _, test := range []struct {
@@ -150,7 +150,7 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.Level12 - 1
+	m.FeatureLevel = feature.AbsentCategories - 1
 	c, a := &racingCluster{fakeCluster: fakeCluster{local: m}}, auth.New(slog.New(slog.DiscardHandler))
 	set := func(name, rules, refusal string) {
 		t.Helper()
@@ -160,7 +160,7 @@ func TestChangeIsCheckedOnCurrentMap(t *testing.T) {
 		}
 	}
 	set("admin", "on >secret +@all -@array", "needs feature level 12")
-	m.FeatureLevel = feature.Level12
+	m.FeatureLevel = feature.AbsentCategories
 	set("admin", "on >secret +@all -@array", "")
 	c.rival = func() { set("default", "off", "") }
 	set("admin", "off", "no user who can manage users")

@@ -36,8 +36,8 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	if err := x.checkLevel(f.Query.Operation()); err != nil {
 		return nil, problemOf(err)
 	}
-	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < feature.Level11 {
-		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", feature.Level11, level))
+	if level := x.topology.Map.FeatureLevel; (f.atomic || f.Query.Applied) && level < feature.Annotations {
+		return nil, problemOf(command.FeatureLevelError("atomic=true or applied=true", feature.Annotations, level))
 	}
 	after := values.Get("after")
 	if after == "" {

@@ -10,7 +10,6 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/api/auth"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/base/feature"
 )
 
 // TestDocuments checks the document, its revision and its TTL after each request.
@@ -100,7 +99,7 @@ func TestDocumentsNeedPermissionAndLevel(t *testing.T) {
 			}
 		}
 		old := open(t, httpapi.Config{})
-		old.node.topology.Map.FeatureLevel = feature.Level11
+		old.node.topology.Map.FeatureLevel = 11
 		old.ask(method, "/v1/json/k", "1").want(t, method, 501, "feature level 12")
 	}
 }

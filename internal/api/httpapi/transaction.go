@@ -117,7 +117,7 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 			return err
 		}
 	}
-	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.Level10 {
+	if !t.OneSlot() && x.topology.Map.FeatureLevel < feature.CrossShardTransactions {
 		return errKeysInSeveralSlots
 	}
 	return nil

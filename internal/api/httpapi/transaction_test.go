@@ -121,7 +121,7 @@ func TestTransactionsAreRefused(t *testing.T) {
 	d.ask("POST", "/v1/kv?ttl=1s", "").want(t, "a parameter", 400, "takes no parameter")
 	d.ask("POST", "/v1/kv", "", "If-Match", "*").want(t, "a header", 400, `under \"if\"`)
 
-	d.node.topology.Map.FeatureLevel = feature.Level10 - 1
+	d.node.topology.Map.FeatureLevel = feature.CrossShardTransactions - 1
 	for _, body := range []string{`{"do":[{"get":{"key":"a"}},{"get":{"key":"b"}}]}`, `{"if":[{"key":"b","absent":true}],"do":[{"get":{"key":"a"}}]}`} {
 		d.ask("POST", "/v1/kv", body).want(t, body, 400, "the keys are in different slots")
 	}

@@ -45,7 +45,7 @@ func (s *Server) view() *view {
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
 	v := &view{
 		id: runID(m.Cluster, self, "sentinel"), epoch: m.Affinity.MasterEpoch, standby: m.Settings.Follow != "",
-		unavailable: m.RequireLevel("sentinels", feature.Level11),
+		unavailable: m.RequireLevel("sentinels", feature.Sentinel),
 	}
 	for i := range reports {
 		r := &reports[i]

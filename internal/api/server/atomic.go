@@ -21,7 +21,7 @@ import (
 
 // writesAnywhere reports whether the connection's transactions may use keys of several slots.
 func (c *conn) writesAnywhere(topology *router.Topology) bool {
-	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= feature.Level10
+	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= feature.CrossShardTransactions
 }
 
 // kataCrossSlot is KATA CROSSSLOT ON | OFF.
@@ -29,8 +29,8 @@ func (r *request) kataCrossSlot() {
 	switch word := strings.ToLower(string(r.Args[2])); {
 	case word != "on" && word != "off":
 		r.Fail("syntax error")
-	case word == "on" && r.Topology.Map.FeatureLevel < feature.Level10:
-		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.Level10, r.Topology.Map.FeatureLevel))
+	case word == "on" && r.Topology.Map.FeatureLevel < feature.CrossShardTransactions:
+		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, r.Topology.Map.FeatureLevel))
 	default:
 		r.anySlots = word == "on"
 		r.OK()

@@ -10,7 +10,7 @@ import (
 )
 
 func startAtomic(t *testing.T, mode router.Mode) fakeNode {
-	return startNode(t, mode, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.Level10 })
+	return startNode(t, mode, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.CrossShardTransactions })
 }
 
 func TestTransactionOverSlots(t *testing.T) {
@@ -107,7 +107,7 @@ func TestWholeTransactionOverSlots(t *testing.T) {
 			t.Errorf("%d transactions over several slots", got)
 		}
 	}
-	n := startNode(t, router.Redirect, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.Level10 - 1 })
+	n := startNode(t, router.Redirect, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.CrossShardTransactions - 1 })
 	runSteps(t, connect(t, n.address()), []step{
 		{"KATA TRANSACTION a 0 2 INCR a 2 INCR b", "-CROSSSLOT Keys in request don't hash to the same slot"},
 		{"KATA TRANSACTION a 1 b ABSENT 2 INCR a", "-CROSSSLOT Keys in request don't hash to the same slot"},

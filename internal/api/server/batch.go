@@ -201,8 +201,8 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
-	if level := topology.Map.FeatureLevel; level < feature.Level10 && op.KeylessOnce() {
-		return command.FeatureLevelError("a request id for a script without keys", feature.Level10, level)
+	if level := topology.Map.FeatureLevel; level < feature.CrossShardTransactions && op.KeylessOnce() {
+		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, level)
 	}
 	return c.limits.Check(op)
 }
@@ -219,7 +219,7 @@ func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *
 			return err
 		}
 	}
-	if !t.OneSlot() && topology.Map.FeatureLevel < feature.Level10 {
+	if !t.OneSlot() && topology.Map.FeatureLevel < feature.CrossShardTransactions {
 		return c.crossSlot()
 	}
 	return nil

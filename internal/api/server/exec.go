@@ -145,8 +145,8 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
-	case flushes && r.Topology.Map.FeatureLevel < feature.Level11:
-		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.Level11,
+	case flushes && r.Topology.Map.FeatureLevel < feature.CrossShardFlush:
+		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.CrossShardFlush,
 			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):

@@ -138,5 +138,5 @@ func (r *request) clientNoTouch() {
 
 // leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
 func (c *conn) leavesNoTraces(topology *router.Topology) bool {
-	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
+	return c.noTouch && topology.Map.FeatureLevel >= feature.NoTouch
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
-	"multiple databases require the plain port and feature level %d", feature.Level10)
+	"multiple databases require the plain port and feature level %d", feature.CrossShardTransactions)
 
 // move is MOVE key db.
 func (r *request) move() {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -13,7 +12,7 @@ const moduleList = `[{"name": "ReJSON" "ver": :80800 "path": "" "args": []} {"na
 
 // During a rolling upgrade, clients must not detect a module that older nodes lack.
 func TestModulesWaitForTheFeatureLevel(t *testing.T) {
-	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = feature.Level11 })
+	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) { b.topo.Map.FeatureLevel = 11 })
 	c := connect(t, n.address())
 	runSteps(t, c, []step{{"MODULE LIST", "[]"}, {"INFO modules", `"# Modules\r\n"`}})
 	for _, line := range []string{"JSON.SET k $ 1", "JSON.TYPE k", "JSON.MGET a b $", "JSON.DEBUG MEMORY k", "FT._LIST", "FT.CURSOR DEL i 1"} {

@@ -245,7 +245,7 @@ func (r *request) watch() {
 
 // watchOperation returns the read of the keys of WATCH.
 func (r *request) watchOperation() (op command.Operation) {
-	if r.Topology.Map.FeatureLevel < feature.Level11 {
+	if r.Topology.Map.FeatureLevel < feature.WatchLimits {
 		op = txn.Revisions(r.Args[1:])
 	} else {
 		keys := make([]txn.Watched, len(r.Args)-1)

@@ -15,7 +15,7 @@ import (
 
 func TestTransactionKeysGoTogether(t *testing.T) {
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
-		b.topo.Map.FeatureLevel = feature.Level10 - 1
+		b.topo.Map.FeatureLevel = feature.CrossShardTransactions - 1
 	})
 	c := connect(t, n.address())
 	const apart = "-CROSSSLOT Keys in request don't hash to the same slot: give them one hash tag, " +

@@ -165,7 +165,7 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 // askShards renews k.results, and returns how long to rest afterwards.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
 	operation := keyspace.CensusRange
-	if t.Map.FeatureLevel < feature.Level11 {
+	if t.Map.FeatureLevel < feature.KeyCounts {
 		operation = keyspace.CountRange
 	}
 	results := make(map[Part]census.Result)

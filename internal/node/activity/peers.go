@@ -133,7 +133,7 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 }
 
 func (h *Hub) send(to katakv.NodeID, id uint64, q query) bool {
-	return h.cfg.Shards.Topology().Map.FeatureLevel >= feature.Level11 &&
+	return h.cfg.Shards.Topology().Map.FeatureLevel >= feature.ActivityQueries &&
 		h.cfg.Send(to, &wire.Activity{ID: id, Body: encode(&q)})
 }
 

@@ -118,7 +118,7 @@ func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Positio
 		switch {
 		case i < len(s.last.Shards) && s.last.Shards[i] == p:
 			located[i] = s.located[i]
-		case s.service.cfg.Host.Topology().Map.FeatureLevel >= feature.Level11:
+		case s.service.cfg.Host.Topology().Map.FeatureLevel >= feature.Timelines:
 			q := cdc.Query{Shard: p.Shard, From: p.Index, Timelines: true, Locate: true}
 			queries, asked = append(queries, q.Operation()), append(asked, &located[i])
 		}

@@ -47,8 +47,8 @@ func (s *Service) takeCut(
 	if m == nil {
 		return 0, nil, router.ErrNoCluster
 	}
-	if m.FeatureLevel < feature.Level11 {
-		return 0, nil, command.FeatureLevelError("a consistent snapshot", feature.Level11, m.FeatureLevel)
+	if m.FeatureLevel < feature.ConsistentSnapshots {
+		return 0, nil, command.FeatureLevelError("a consistent snapshot", feature.ConsistentSnapshots, m.FeatureLevel)
 	}
 	random := rand.New(rand.NewPCG(uint64(clock.Wall().UnixNano()), uint64(s.cfg.Host.Topology().Self)))
 	id := internode.SnapshotID(1 + random.Int64N(math.MaxInt64))

@@ -48,7 +48,7 @@ func (b *Broker) Channels() *Hub { return &b.hub }
 
 // Publish sends a message to the subscribers on all nodes. It returns how many subscribers of this node get it.
 func (b *Broker) Publish(kind Kind, channel, data []byte) int {
-	b.host.Broadcast(feature.Level4, &wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
+	b.host.Broadcast(feature.PubSub, &wire.Publication{Kind: byte(kind), Channel: channel, Data: data})
 	return b.hub.Publish(kind, string(channel), data)
 }
 
@@ -109,7 +109,7 @@ func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, n
 	b.queries.Store(id, answers)
 	defer b.queries.Delete(id)
 	query := &wire.SubscriptionsRequest{ID: id, Kind: byte(kind), Pattern: pattern, Names: names}
-	missing := b.host.Broadcast(feature.Level4, query)
+	missing := b.host.Broadcast(feature.PubSub, query)
 	all, late := b.subscriptions(kind, pattern, names), clock.After(subscriptionsTimeout)
 	for ; missing > 0; missing-- {
 		select {

@@ -40,7 +40,7 @@ func (l *Lane) seal() {
 		switch {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
-		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.Level11 || l.schedule.lead > 0):
+		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.WatchLimits || l.schedule.lead > 0):
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:
@@ -69,7 +69,7 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 // mismatch, the next attempt takes its time from the shards.
 func (l *Lane) limitTime(o *workspace.Outcome) {
 	switch {
-	case l.limits.FeatureLevel < feature.Level11:
+	case l.limits.FeatureLevel < feature.WatchLimits:
 		for i := range o.Watched {
 			o.Watched[i].From, o.Watched[i].Until = 0, 0
 		}

@@ -109,7 +109,7 @@ func writesKey(b *router.Batch, key string) bool {
 }
 
 func TestGroupDropsTheWritesOfAFailedScript(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{feature.Level10, katakv.MaxFeatureLevel} {
+	for _, level := range []katakv.FeatureLevel{feature.CrossShardTransactions, katakv.MaxFeatureLevel} {
 		f := newFixture(t)
 		f.View.Map.FeatureLevel = level
 		f.submit(script(incrementBoth, "a", "b"), script("redis.call('incr', 'a') error('no')", "a", "b"),

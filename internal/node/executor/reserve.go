@@ -61,7 +61,7 @@ func (l *Lane) reserve(then func()) {
 			keys = append(keys, m.keys...)
 		}
 	}
-	if len(keys) == 0 || l.limits.FeatureLevel < feature.Level11 {
+	if len(keys) == 0 || l.limits.FeatureLevel < feature.KeyReservations {
 		c.rivals, l.step = false, then
 		return
 	}
@@ -88,7 +88,7 @@ func (l *Lane) reserve(then func()) {
 // reserveForLong reserves all keys of the group while it copies a large collection or a database.
 func (l *Lane) reserveForLong(then func()) {
 	r := &l.reservation
-	if r.long = true; l.limits.FeatureLevel < feature.Level11 {
+	if r.long = true; l.limits.FeatureLevel < feature.KeyReservations {
 		l.step = then
 		return
 	}

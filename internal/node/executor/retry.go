@@ -32,7 +32,7 @@ func (l *Lane) conflicted(watched []txn.WatchedIn) {
 		m.conflicts++
 		m.slow = m.slow || l.reservation.lapsed(l.host.Monotonic())
 		hopeless := l.age(m) > l.executor.cfg.Timeout &&
-			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.Level11)
+			(m.conflicts > maxConflicts || m.doubt != nil || l.limits.FeatureLevel < feature.KeyReservations)
 		if hopeless {
 			m.fail(errContended)
 		}

@@ -60,7 +60,7 @@ func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()
 	expired, clocksAgree := s.expiry != 0 && s.expiry <= now, now-earliest <= maxCommitLead
-	if !expired || !clocksAgree || l.limits.FeatureLevel < feature.Level12 {
+	if !expired || !clocksAgree || l.limits.FeatureLevel < feature.ScheduledParticipants {
 		return
 	}
 	lead := max(min(2*(now-s.ranAt), s.sealedAt-s.ranAt+maxCommitLead), minLead)

@@ -122,12 +122,12 @@ func Check(ctx context.Context, host Host, text string) error {
 	if err != nil {
 		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
-	if m.FeatureLevel < feature.Level9 {
+	if m.FeatureLevel < feature.ChangeLog {
 		return nil // it will be refused
 	}
 	for i := range streams {
-		if streams[i].Query.Applied && m.FeatureLevel < feature.Level11 {
-			return command.FeatureLevelError("applied=true", feature.Level11, m.FeatureLevel)
+		if streams[i].Query.Applied && m.FeatureLevel < feature.Annotations {
+			return command.FeatureLevelError("applied=true", feature.Annotations, m.FeatureLevel)
 		}
 		if d := streams[i].Query.Type.DataType(); d != nil && d.FeatureLevel() > m.FeatureLevel {
 			return command.FeatureLevelError("type="+d.Name, d.FeatureLevel(), m.FeatureLevel)

@@ -114,8 +114,8 @@ func (m *Machine) Gossip() {
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
-	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.Level12
-	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.Level12
+	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.BusyGossip
+	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.PostponedShutdown
 	if t.Map.FeatureLevel < feature.DiskReserve {
 		next.DiskReserve = space.Reserve{}
 	}
@@ -191,7 +191,7 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 	m.locks.Router.Unlock()
 	short := whole
 	short.Measured, short.SameMeasured = wire.Measured{}, true
-	mayShorten := m.host.Topology().Map.FeatureLevel >= feature.Level9
+	mayShorten := m.host.Topology().Map.FeatureLevel >= feature.ShortGossip
 	for _, id := range nodes {
 		if mayShorten && m.watch.Confirmed(id) >= measuredSince {
 			m.host.Send(id, &short)

@@ -25,7 +25,7 @@ func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Durat
 	var trips []liveness.RoundTrip
 	m.Watch(func(w *liveness.Watch) { trips = w.TakeRoundTrips() })
 	// Older nodes report no latencies, and would hand the leaderships back.
-	if t.Map == nil || t.Map.FeatureLevel < feature.Level12 || t.Map.Node(t.Self) == nil {
+	if t.Map == nil || t.Map.FeatureLevel < feature.LatencyGossip || t.Map.Node(t.Self) == nil {
 		return wire.Latency{}, false
 	}
 	if slices.ContainsFunc(m.host.Cores(), func(c Core) bool { return c.Stalled(StallLimit) }) {

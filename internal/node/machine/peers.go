@@ -61,7 +61,7 @@ func (m *Machine) Reply(f router.Frame) {
 func (m *Machine) sendRouted(f router.Frame) bool {
 	if reply, ok := f.Message.(*wire.ForwardReply); ok {
 		cluster := m.host.Topology().Map
-		reply.LegacyCodes = cluster == nil || cluster.FeatureLevel < feature.Level12
+		reply.LegacyCodes = cluster == nil || cluster.FeatureLevel < feature.ErrorSubcodes
 	}
 	return m.host.Send(f.To, f.Message)
 }

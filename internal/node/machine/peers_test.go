@@ -34,7 +34,7 @@ func TestInvalidForwardIsOnlyAnswered(t *testing.T) {
 }
 
 func TestSubcodesNeedLevel12(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{feature.Level11: true, feature.Level12: false} {
+	for level, want := range map[katakv.FeatureLevel]bool{11: true, feature.ErrorSubcodes: false} {
 		h, reply := &replyingHost{topology: router.Topology{Map: &placement.Map{FeatureLevel: level}}}, &wire.ForwardReply{}
 		machine.New(h, nil, machine.Locks{}).Reply(router.Frame{To: 2, Message: reply})
 		if reply.LegacyCodes != want {

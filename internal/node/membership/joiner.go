@@ -224,7 +224,7 @@ func (j *Joiner) Announce() {
 		self, update := t.Map.Node(t.Self), placement.UpdateNode{
 			ID: t.Self, Zone: j.cfg.Zone, Addresses: j.cfg.Advertised, FeatureLevel: katakv.MaxFeatureLevel,
 		}
-		if t.Map.FeatureLevel >= feature.Level12 {
+		if t.Map.FeatureLevel >= feature.SentinelAddresses {
 			update.Sentinel = j.cfg.Sentinel
 		}
 		var err error

@@ -110,7 +110,7 @@ func (p *planner) firstStep(calls []router.Call) step {
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
 	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
-		op.KeylessOnce() && p.topology.Map.FeatureLevel < feature.Level12 ||
+		op.KeylessOnce() && p.topology.Map.FeatureLevel < feature.KeylessRequestIDs ||
 		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 

@@ -81,13 +81,13 @@ func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, o
 
 // needsNoPlan reports whether the router gets the batch as it is.
 func (s *Sequence) needsNoPlan(topology *router.Topology) bool {
-	return s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil || topology.Map.FeatureLevel < feature.Level10
+	return s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil || topology.Map.FeatureLevel < feature.CrossShardTransactions
 }
 
 func (s *Sequence) planner(topology *router.Topology) planner {
 	return planner{
 		topology: topology, order: s.batch.Order, read: s.batch.Read, maxJoined: s.maxJoined,
-		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= feature.Level11,
+		anySlot: s.batch.Mode == router.Forward && topology.Map.FeatureLevel >= feature.AnySlotScripts,
 	}
 }
 

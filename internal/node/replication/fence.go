@@ -25,7 +25,7 @@ type Fence struct {
 // hasFence reports whether the cluster may be applying cuts of a primary.
 func hasFence(m *placement.Map) bool {
 	return m != nil && (m.Settings.Follow != "" || m.Settings.FollowSince != 0) &&
-		m.FeatureLevel >= feature.Level11
+		m.FeatureLevel >= feature.PatchStandby
 }
 
 // Needed reports whether a batch must be executed by Run: its commands together may read several keys. Those

@@ -32,7 +32,7 @@ func (r *Router) addRequestIDs(g *group) {
 	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
 	switch {
 	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
-	case level >= feature.Level6: // leaders give such ids higher limits than those of clients
+	case level >= feature.NodeRequestIDs: // leaders give such ids higher limits than those of clients
 		for i := range ops {
 			if ops[i].Once != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
 				return
@@ -59,9 +59,9 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 	length := len(g.request.Operations)
 	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
-	case length > 1 && level < feature.Level9, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
+	case length > 1 && level < feature.RetryWithoutReply, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), op.AnySlot, level >= feature.Level9 && g.batch.RetryWrites:
+	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
 		return true
 	case length == 1:
 		return makesQueues(op)

@@ -73,7 +73,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
 		op := b.Calls[i].Operation
-		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.Level11
+		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.CrossShardAllowOOM
 		t.Commands = append(t.Commands, op)
 	}
 	if t.Once == nil { // the client may send it again
@@ -83,8 +83,8 @@ func (r *Router) beginTransaction(b *Batch) {
 	}
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
-	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Level11 && m.KeptHistoryBytes() > 0
-	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.Level12
+	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Annotations && m.KeptHistoryBytes() > 0
+	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.EarlyApply
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 

@@ -97,7 +97,7 @@ func (h *harness) startAtomic(from router.Client, ops ...command.Operation) *rou
 
 func TestTransactionOverShards(t *testing.T) {
 	h := newHarness(t)
-	h.setLevel(feature.Level11)
+	h.setLevel(11)
 	mset := command.New("mset", h.key(1, 0), []byte("v"), h.key(2, 0), []byte("v"))
 	b := h.startAtomic(&client{}, mset)
 	fx := h.router.Effects()
@@ -130,7 +130,7 @@ func TestTransactionOverShards(t *testing.T) {
 func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	const chain = 5
 	h := newHarness(t)
-	h.setLevel(feature.Level12)
+	h.setLevel(feature.EarlyApply)
 	shards := &burst{harness: h, attempts: make(map[txn.ID]bool)}
 	var fx router.Effects
 	for i := range chain {
@@ -161,7 +161,7 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 
 // TestAllowOOMNeedsItsLevel: older nodes cannot parse a part that carries the flag.
 func TestAllowOOMNeedsItsLevel(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{feature.Level11 - 1: false, feature.Level11: true} {
+	for level, want := range map[katakv.FeatureLevel]bool{11 - 1: false, 11: true} {
 		h := newHarness(t)
 		h.setLevel(level)
 		op := set(h.key(2, 0))

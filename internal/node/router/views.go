@@ -19,7 +19,7 @@ func (t *Topology) NeedsView(op *command.Operation, read katakv.Consistency) boo
 
 func (t *Topology) hasViewsFor(op *command.Operation, read katakv.Consistency) bool {
 	return !op.Writes() && op.NeedsOneMoment() && read.Level == katakv.LevelStrong &&
-		t.Map.FeatureLevel >= feature.Level10 && !t.Map.Settings.Closed()
+		t.Map.FeatureLevel >= feature.CrossShardTransactions && !t.Map.Settings.Closed()
 }
 
 // maxSkippedViews limits how many reads in a row lock their keys without trying to do without.

@@ -27,7 +27,7 @@ type functions struct {
 // findFunction returns the source that calls a function of a library. It returns nil if functions are not known yet in
 // the cluster.
 func (c *Cache) findFunction(ctx context.Context, name string) ([]byte, *katakv.Error) {
-	if t := c.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Level9 {
+	if t := c.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Functions {
 		return nil, nil
 	}
 	libraries, err := c.functions.get(clock.Boot(), func(op command.Operation) command.Reply {

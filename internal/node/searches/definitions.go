@@ -99,8 +99,8 @@ func (s *Service) checkLevel() *katakv.Error {
 	switch m := s.cfg.Topology().Map; {
 	case m == nil:
 		return router.ErrNoCluster
-	case m.FeatureLevel < feature.Level12:
-		return command.FeatureLevelError("search", feature.Level12, m.FeatureLevel)
+	case m.FeatureLevel < feature.Search:
+		return command.FeatureLevelError("search", feature.Search, m.FeatureLevel)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
 	for gate.Sleep(ctx.Done(), caches.Interval) {
 		before := level
-		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.Level11 && level > before {
+		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.AnySlotScripts && level > before {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
 		}
 		if r.table.Clients() > 0 {
@@ -74,11 +74,11 @@ func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 }
 
 func (r *Reporter) askForReports(now bool) {
-	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Level9 {
+	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.ClientTracking {
 		return
 	}
 	r.ReportTo(r.host.Topology().Self, now)
-	r.host.Broadcast(feature.Level9, &wire.WrittenRequest{Now: now})
+	r.host.Broadcast(feature.ClientTracking, &wire.WrittenRequest{Now: now})
 }
 
 // ReportTo begins to send reports to a node, or goes on with it.

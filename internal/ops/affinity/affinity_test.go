@@ -21,7 +21,7 @@ type cluster struct {
 }
 
 func newCluster() *cluster {
-	c := &cluster{m: placement.Map{FeatureLevel: feature.Level11, Settings: placement.Settings{Replicas: 3}}}
+	c := &cluster{m: placement.Map{FeatureLevel: feature.LeaderPlacement, Settings: placement.Settings{Replicas: 3}}}
 	c.m.Affinity.Master = 1
 	for id := katakv.NodeID(1); id <= 3; id++ {
 		c.m.Nodes = append(c.m.Nodes, placement.Node{ID: id})

@@ -19,7 +19,7 @@ func TestShutdownProtectsTheLastReadyIndex(t *testing.T) {
 		"a peer lacks the definitions": {reindexing: ids{2}, withoutDefinitions: ids{3}},
 		"none is ready":                {reindexing: ids{1, 2, 3}, stops: true},
 	} {
-		m, reports := replicatedEverywhere(t, 3, feature.Level12, nil)
+		m, reports := replicatedEverywhere(t, 3, feature.Search, nil)
 		for i := range reports {
 			reports[i].IndexStamp = 7
 		}

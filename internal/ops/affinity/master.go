@@ -71,7 +71,7 @@ func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 			best = r
 		}
 	}
-	if best == nil || m.FeatureLevel < feature.Level11 {
+	if best == nil || m.FeatureLevel < feature.Sentinel {
 		return nil
 	}
 	return &placement.SetMaster{Node: best.Node}

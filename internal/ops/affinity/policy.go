@@ -62,7 +62,7 @@ func (s *streak) lasts(now time.Duration, holds bool, duration time.Duration) bo
 func (p *Policy) Plan(now time.Duration, m *placement.Map, reports []Report) *placement.SetPreferred {
 	p.observe(now, m.Affinity.Preferred)
 	var next katakv.NodeID
-	if m.FeatureLevel >= feature.Level11 && m.Settings.LeaderPlacement != placement.LeadersEven &&
+	if m.FeatureLevel >= feature.LeaderPlacement && m.Settings.LeaderPlacement != placement.LeadersEven &&
 		m.Settings.Replicas > 1 {
 		next = p.choose(now, reports, &m.Settings)
 	} else {

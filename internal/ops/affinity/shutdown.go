@@ -79,7 +79,7 @@ func (s *Shutdown) Step(now time.Duration, m *placement.Map, reports []Report, b
 func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) bool {
 	// Below level 12, withdrawals are not gossiped. A peer that still runs by now has seen our claim and waits for us,
 	// so the lowest id goes first.
-	byID := m.FeatureLevel < feature.Level12 && now > s.Delay+settleTime
+	byID := m.FeatureLevel < feature.PostponedShutdown && now > s.Delay+settleTime
 	ahead := 0
 	for i := range reports {
 		r := &reports[i]
@@ -117,7 +117,7 @@ func AllLeave(reports []Report) bool {
 func Unprotected(m *placement.Map, reports []Report, self katakv.NodeID) katakv.NodeID {
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
-		if tolerant(m) && n.ID != self && max(n.FeatureLevel, m.FeatureLevel) < feature.Level12 &&
+		if tolerant(m) && n.ID != self && max(n.FeatureLevel, m.FeatureLevel) < feature.PostponedShutdown &&
 			find(reports, n.ID).eligible() && !Dispensable(m, reports, n.ID) {
 			return n.ID
 		}

@@ -30,7 +30,7 @@ func TestShutdown(t *testing.T) {
 		{name: "a peer is down", nodes: 3, steps: 100, leaving: ids{3}, down: ids{1}},
 		{name: "a peer is behind", nodes: 3, steps: 100, leaving: ids{3}, behind: ids{1}},
 		{name: "two of three", nodes: 3, steps: 100, leaving: ids{2, 3}, want: ids{2}},
-		{name: "two of three at level 11", nodes: 3, steps: 100, leaving: ids{2, 3}, level: feature.Level11, want: ids{2}},
+		{name: "two of three at level 11", nodes: 3, steps: 100, leaving: ids{2, 3}, level: 11, want: ids{2}},
 		{name: "four of five", nodes: 5, steps: 100, leaving: ids{2, 3, 4, 5}, delay: delay, want: ids{2, 3}},
 		{name: "all nodes", nodes: 3, steps: 1, leaving: ids{1, 2, 3}, want: ids{1, 2, 3}},
 		{name: "all nodes restart", nodes: 3, steps: 100, leaving: ids{1, 2, 3}, intent: restart, want: ids{1}},
@@ -48,7 +48,7 @@ func TestShutdown(t *testing.T) {
 		{name: "during the second delay", nodes: 3, steps: 54, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay},
 		{name: "after the second delay", nodes: 3, steps: 55, leaving: ids{3}, down: ids{1}, repair: 50, delay: delay, want: ids{3}},
 	} {
-		m, reports := replicatedEverywhere(t, test.nodes, cmp.Or(test.level, feature.Level12), test.down)
+		m, reports := replicatedEverywhere(t, test.nodes, cmp.Or(test.level, feature.PostponedShutdown), test.down)
 		shutdowns := make([]affinity.Shutdown, test.nodes)
 		for i, n := range m.Nodes {
 			reports[i].Leaving = slices.Contains(test.leaving, n.ID)
@@ -64,7 +64,7 @@ func TestShutdown(t *testing.T) {
 				if r.Heard && r.Leaving && shutdowns[i].Step(now, m, gossiped, test.behind) {
 					stopped, reports[i].Heard = append(stopped, r.Node), false
 				}
-				reports[i].Postponed = shutdowns[i].Postponed && m.FeatureLevel >= feature.Level12
+				reports[i].Postponed = shutdowns[i].Postponed && m.FeatureLevel >= feature.PostponedShutdown
 			}
 		}
 		if !slices.Equal(stopped, test.want) {
@@ -85,9 +85,9 @@ func TestUnprotected(t *testing.T) {
 		"a replica to spare":     {nodes: 5, down: ids{2}},
 		"no fault tolerance":     {nodes: 2},
 	} {
-		m, reports := replicatedEverywhere(t, test.nodes, feature.Level11, test.down)
+		m, reports := replicatedEverywhere(t, test.nodes, 11, test.down)
 		for _, id := range test.updated {
-			m.Nodes[id-1].FeatureLevel = feature.Level12
+			m.Nodes[id-1].FeatureLevel = feature.PostponedShutdown
 		}
 		if got := affinity.Unprotected(m, reports, 1); got != test.want {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)

@@ -366,7 +366,7 @@ func TestFormatOfStreams(t *testing.T) {
 func TestOlderClustersRefuseDocuments(t *testing.T) {
 	s, d := newSource(t, 1), newTarget()
 	s.execute(t, command.New("json.set", []byte("d"), []byte("$"), []byte("1")))
-	d.level = feature.Level11
+	d.level = feature.ConsistentSnapshots
 	_, err := restore(t, save(t, s), d, backup.RestoreOptions{})
 	if err == nil || !strings.Contains(err.Error(), "JSON documents") || d.writes != 0 {
 		t.Errorf("got %v after %d frames", err, d.writes)
@@ -385,7 +385,7 @@ func TestFormatOfStaleMembers(t *testing.T) {
 	if m, err := backup.ReadManifest(dir); err != nil || m.Format != 4 || m.Files[0].Format != 4 {
 		t.Errorf("got %+v, %v, want format 4", m, err)
 	}
-	d.level = feature.Level12 - 1
+	d.level = feature.JSON - 1
 	_, err := restore(t, dir, d, backup.RestoreOptions{})
 	if err == nil || !strings.Contains(err.Error(), "needs feature level 12") || d.writes != 0 {
 		t.Errorf("got %v after %d frames", err, d.writes)
@@ -410,7 +410,7 @@ func TestUnfitTargets(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	s.execute(t, command.New("xadd", []byte("s"), []byte("1-1"), []byte("f"), []byte("v")))
-	d.settings, d.level = newTarget().settings, feature.Level8-1
+	d.settings, d.level = newTarget().settings, feature.Streams-1
 	if _, err := restore(t, save(t, s), d, backup.RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "needs feature level") {
 		t.Errorf("got %v", err)
 	}

@@ -50,9 +50,9 @@ func formatOfIndexes(all []definitions.Exported) int {
 // formatFor returns the lowest format for values that need a feature level.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
-	case level >= feature.Level12:
+	case level >= feature.JSON:
 		return formatBeforeTextRules
-	case level >= feature.Level8:
+	case level >= feature.Streams:
 		return formatBeforeStaleMembers
 	}
 	return formatBeforeStreams

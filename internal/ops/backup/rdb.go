@@ -47,8 +47,8 @@ func ExportRDB(ctx context.Context, file *os.File, source SnapshotSource, option
 		if err != nil {
 			return err
 		}
-		if cluster.FeatureLevel < feature.Level11 {
-			return final(command.FeatureLevelError("a consistent snapshot", feature.Level11,
+		if cluster.FeatureLevel < feature.ConsistentSnapshots {
+			return final(command.FeatureLevelError("a consistent snapshot", feature.ConsistentSnapshots,
 				cluster.FeatureLevel))
 		}
 		nodes, err := openStreams(ctx, source, cluster)

@@ -175,12 +175,12 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 		const what = "a backup with search indexes that have TEXT_RULES 2 or vectors of 8 or 16 bits"
 		return errors.New(command.FeatureLevelError(what, feature.TextRules, cluster.FeatureLevel).Message)
 	}
-	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.Level12 {
+	if m.Format > formatBeforeStaleMembers && cluster.FeatureLevel < feature.JSON {
 		const what = "a backup with JSON documents, search indexes, or a sorted set after a very large removal,"
-		return errors.New(command.FeatureLevelError(what, feature.Level12, cluster.FeatureLevel).Message)
+		return errors.New(command.FeatureLevelError(what, feature.JSON, cluster.FeatureLevel).Message)
 	}
-	if m.Format > formatBeforeStreams && cluster.FeatureLevel < feature.Level8 {
-		refusal := command.FeatureLevelError("a backup with streams", feature.Level8, cluster.FeatureLevel)
+	if m.Format > formatBeforeStreams && cluster.FeatureLevel < feature.Streams {
+		refusal := command.FeatureLevelError("a backup with streams", feature.Streams, cluster.FeatureLevel)
 		return errors.New(refusal.Message)
 	}
 	if limit := cluster.Settings.MaxValueBytes; m.LargestValue > limit {

@@ -38,7 +38,7 @@ type snapshots struct {
 
 func newSnapshots(t *testing.T) *snapshots {
 	t.Helper()
-	s := &snapshots{source: newSource(t, 4), level: feature.Level11}
+	s := &snapshots{source: newSource(t, 4), level: feature.ConsistentSnapshots}
 	s.set(t, slot.Functions, string(scripting.LibrariesKey), string(testFunctions), 0)
 	return s
 }
@@ -198,7 +198,7 @@ func TestExportSaysWhatItLeavesOut(t *testing.T) {
 }
 
 func TestBackupSaysWhetherItIsConsistent(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]int{feature.Level11 - 1: 0, feature.Level11: 2} {
+	for level, want := range map[katakv.FeatureLevel]int{feature.ConsistentSnapshots - 1: 0, feature.ConsistentSnapshots: 2} {
 		s, dir := newSnapshots(t), t.TempDir()
 		s.level, s.stale, s.extras.Functions = level, true, []byte("read later")
 		if _, err := backup.Save(t.Context(), dir, s, backup.SaveOptions{}); err != nil {

@@ -67,7 +67,7 @@ func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams
 	ctx, cancel := context.WithCancel(ctx)
 	s := &streams{cancel: cancel}
 	var err error
-	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= feature.Level11 {
+	if snapshots, ok := source.(SnapshotSource); ok && cluster.FeatureLevel >= feature.ConsistentSnapshots {
 		err = s.openSnapshot(ctx, snapshots)
 	} else {
 		err = s.openViews(ctx, source, cluster)

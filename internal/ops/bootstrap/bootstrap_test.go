@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -188,7 +187,7 @@ func TestSettingsReachTheMap(t *testing.T) {
 func TestFirstUser(t *testing.T) {
 	f, peers := newFakeNodes(t, 3)
 	for _, n := range f.nodes {
-		n.level = feature.Level3
+		n.level = 3
 	}
 	user := func(password string) *placement.User {
 		return &placement.User{Name: katakv.DefaultUser, Passwords: []string{strings.Repeat(password, 64)}, Rules: [][]byte{[]byte("~* &* +@all")}}

@@ -65,7 +65,7 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	if settings.Replicas == 0 {
 		settings.Replicas = min(DefaultReplicas, len(nodes))
 	}
-	alone := len(nodes) == 1 && nodes[0].FeatureLevel >= feature.Level12
+	alone := len(nodes) == 1 && nodes[0].FeatureLevel >= feature.SingleNodeGrowth
 	onDemand := options.Shards == AutoShards || options.Shards == 0 && alone
 	shards := cmp.Or(options.Shards, placement.DefaultShards(len(nodes)))
 	if onDemand {

@@ -18,11 +18,11 @@ func TestPlanShardsOnDemand(t *testing.T) {
 		onDemand      bool
 	}{
 		{1, 0, feature.ShardsOnDemand, 1, true},
-		{1, 0, feature.Level11, 12, false},
+		{1, 0, 11, 12, false},
 		{1, 4, feature.ShardsOnDemand, 4, false},
 		{3, 0, feature.ShardsOnDemand, 12, false},
 		{3, bootstrap.AutoShards, feature.ShardsOnDemand, 1, true},
-		{3, bootstrap.AutoShards, feature.Level12, 1, false}, // Create refuses this map
+		{3, bootstrap.AutoShards, feature.SingleNodeGrowth, 1, false}, // Create refuses this map
 	} {
 		nodes := make([]placement.Node, test.nodes)
 		for i := range nodes {

@@ -77,8 +77,8 @@ func TestLoadSplitsOnDemandNeedTheirLevel(t *testing.T) {
 		usage  placement.Usage
 		splits int
 	}{
-		{feature.Level12, busy, 0},
-		{feature.Level12, large, 1},
+		{12, busy, 0},
+		{12, large, 1},
 		{feature.ShardsOnDemand, busy, 1},
 		{feature.ShardsOnDemand, placement.Usage{WritesPerSecond: 1e6}, 0},
 	} {

@@ -115,7 +115,7 @@ func TestTwoNodesFollowTheOperator(t *testing.T) {
 // TestGrowthOfEarlierRelease continues from maps that a controller of feature level 12 has left: shards on both nodes,
 // and then some with two voters.
 func TestGrowthOfEarlierRelease(t *testing.T) {
-	for _, level := range []katakv.FeatureLevel{feature.Level12, feature.PairedLearners} {
+	for _, level := range []katakv.FeatureLevel{12, feature.PairedLearners} {
 		w := newPairModel(t)
 		w.m.FeatureLevel, w.m.Settings.MaxFeatureLevel = level, level
 		for shard := range katakv.ShardID(3) {

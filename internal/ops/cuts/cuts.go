@@ -74,7 +74,7 @@ type Attempt struct {
 
 // Begin begins an attempt, or returns nil if none is due. now is monotonic.
 func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
-	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < feature.Level9 {
+	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < feature.RestorePoints {
 		return nil
 	}
 	c.next = max(c.next+Interval, now+Interval/2)

@@ -25,7 +25,7 @@ func aMap(t *testing.T) *placement.Map {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.FeatureLevel = feature.Level9
+	m.FeatureLevel = feature.RestorePoints
 	return m
 }
 

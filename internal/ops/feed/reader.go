@@ -31,7 +31,7 @@ var ErrAbandoned = errors.New("this position is on an abandoned timeline")
 
 var errLevelTooLow = katakv.Errorf(katakv.CodeTryAgain,
 	"this position needs feature level %d, which this node has not reached: ask another, or finish the upgrade",
-	feature.Level11)
+	feature.Timelines)
 
 var errShardUnknown = katakv.Errorf(katakv.CodeTryAgain, "this node does not know all shards yet: ask another")
 
@@ -84,7 +84,7 @@ type databaseKey struct {
 // Read reads the next changes of all shards. more is set if there are further ones already. Errors are ErrAbandoned,
 // ErrGone or a *katakv.Error; then the position is as before. ErrGone means that no shard has reported ErrAbandoned.
 func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
-	if r.Query.Timelines = m.FeatureLevel >= feature.Level11; !r.Query.Timelines && r.Position.HasTimelines() {
+	if r.Query.Timelines = m.FeatureLevel >= feature.Timelines; !r.Query.Timelines && r.Position.HasTimelines() {
 		return false, errLevelTooLow
 	}
 	level := katakv.Consistency{Level: katakv.LevelEventual}
@@ -232,7 +232,7 @@ func (r *Reader) HasLatest(c *cdc.KeyChange) bool {
 // succeed a moment later: the shards may just have heard that they are to keep changes.
 func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 	shards := m.DataShards()
-	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= feature.Level11
+	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= feature.Timelines
 	position := session.Position{}
 	var pages []cdc.Page
 	for i, answer := range r.ask(c, shards, katakv.Consistency{}) {

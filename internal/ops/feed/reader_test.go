@@ -51,7 +51,7 @@ func (c *cluster) position() session.Position {
 func TestReaderJudgesPositions(t *testing.T) {
 	first := branch(t, 2, 20)
 	position := first.position()
-	first.layout.FeatureLevel = feature.Level11 - 1
+	first.layout.FeatureLevel = feature.Timelines - 1
 	old := first.position()
 	if old.HasTimelines() || !position.HasTimelines() {
 		t.Fatalf("got %v below the feature level and %v at it", old, position)
@@ -86,7 +86,7 @@ func TestReaderJudgesPositions(t *testing.T) {
 		if _, err := r.Read(test.cluster, &m, 0); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
-		if test.want != nil || test.level < feature.Level11 {
+		if test.want != nil || test.level < feature.Timelines {
 			continue
 		}
 		for i := range r.Pages {

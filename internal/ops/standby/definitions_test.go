@@ -40,12 +40,12 @@ func TestIndexDefinitions(t *testing.T) {
 	define(p.standby, "own")
 	wantStamp("")
 
-	p.standby.m.FeatureLevel = feature.Level11
+	p.standby.m.FeatureLevel = feature.PatchStandby
 	define(p.primary, "primary")
 	if _, err := p.step(); err == nil || !strings.Contains(err.Error(), "upgrade the standby") {
 		t.Errorf("an older standby got %v", err)
 	}
-	p.standby.m.FeatureLevel = feature.Level12
+	p.standby.m.FeatureLevel = feature.Search
 	wantStamp("primary")
 }
 
@@ -59,7 +59,7 @@ func TestOlderStandbyStopsBeforeNewIndexOptions(t *testing.T) {
 		"TEXT_RULES 2 SCHEMA t TEXT": true,
 	} {
 		p := newPair(t, 1, 1)
-		p.standby.m.FeatureLevel = feature.Level12
+		p.standby.m.FeatureLevel = feature.Search
 		p.catchUp()
 		ix, err := schema.Parse(bytes.Fields([]byte("index " + options)))
 		if err != nil {

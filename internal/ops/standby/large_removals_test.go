@@ -10,7 +10,7 @@ import (
 // An older standby would misread a range deletion in a list. It stops before one, and continues once it is upgraded.
 func TestOlderStandbyStopsBeforeARangeRemoval(t *testing.T) {
 	p := newPair(t, 1, 1)
-	p.standby.m.FeatureLevel = feature.Level12 - 1
+	p.standby.m.FeatureLevel = feature.RangeDeletions - 1
 	for range 110 {
 		p.primary.do("rpush", "list", strings.Repeat("v", 512<<10))
 	}
@@ -19,6 +19,6 @@ func TestOlderStandbyStopsBeforeARangeRemoval(t *testing.T) {
 	if _, err := p.step(); err == nil || !strings.Contains(err.Error(), "upgrade the standby") {
 		t.Errorf("got %v", err)
 	}
-	p.standby.m.FeatureLevel = feature.Level12
+	p.standby.m.FeatureLevel = feature.RangeDeletions
 	p.wantSynced()
 }

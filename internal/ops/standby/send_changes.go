@@ -81,8 +81,8 @@ func checkRequest(source Source, request *Request) error {
 	switch m := source.Map(); {
 	case request.Cluster != 0 && request.Cluster != m.Cluster:
 		return errOtherCluster
-	case min(m.FeatureLevel, request.FeatureLevel) < feature.Level11:
-		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", feature.Level11)
+	case min(m.FeatureLevel, request.FeatureLevel) < feature.PatchStandby:
+		return fmt.Errorf("both clusters need feature level %d: finish their upgrades", feature.PatchStandby)
 	case !m.Settings.Feed:
 		return errors.New("the primary keeps no changes for a standby: run 'katakv set feed=true' there")
 	}

@@ -20,9 +20,9 @@ import (
 func archived(t *testing.T) *harness {
 	h := newHarness(t, 3, 1)
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level9
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.ChangeLog
 	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = feature.Level9
+		m.Nodes[i].FeatureLevel = feature.ChangeLog
 	}
 	h.m = &m
 	h.elect()

@@ -15,7 +15,7 @@ import (
 func newBusyHarness(t *testing.T, busy *int) *harness {
 	h := newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Busy = func() { *busy++ } })
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level12
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.RangeDeletions
 	for i := range m.Nodes {
 		m.Nodes[i].FeatureLevel = m.FeatureLevel
 	}

@@ -36,9 +36,9 @@ func (h *harness) size() int64 {
 func TestLimitsFollowTheMap(t *testing.T) {
 	h := newHarness(t, 3, 1)
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level9
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.DatabaseLimits
 	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = feature.Level9
+		m.Nodes[i].FeatureLevel = feature.DatabaseLimits
 	}
 	h.m = &m
 	h.elect()

@@ -144,7 +144,7 @@ func IsCollection(number int64) bool {
 // collections will do.
 func HeadLevel(of Type, head []byte) (level katakv.FeatureLevel) {
 	d := of.DataType()
-	if d != nil && d.FeatureLevel() > feature.Level4 {
+	if d != nil && d.FeatureLevel() > feature.Collections {
 		level = d.FeatureLevel()
 	}
 	if d != nil && d.HeadLevel != nil {

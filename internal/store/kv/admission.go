@@ -72,7 +72,7 @@ func FeedDatabase(m *placement.Map) uint8 {
 
 // FeedStreams returns the streams that the cluster fills with changes.
 func FeedStreams(m *placement.Map) []cdc.FeedStream {
-	if m.FeatureLevel < feature.Level9 {
+	if m.FeatureLevel < feature.ChangeLog {
 		return nil
 	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.

@@ -37,7 +37,7 @@ func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 	d.annotations.Parts = append(d.annotations.Parts, part)
 }
 
-func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Level11 }
+func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Annotations }
 
 // wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
 func (e *Evaluator) wantsEdits(r *layout.Record) bool {

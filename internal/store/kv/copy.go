@@ -126,7 +126,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if r.IsCollection() && r.MayHaveParts() { // tells logical decoding of the rename
 		d.delete(d.partKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.sandbox != nil) {
+	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
 		d.delete(d.partKey(t.database, s, layout.RenameMarkCreation, name))
 	}

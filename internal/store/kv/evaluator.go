@@ -113,7 +113,7 @@ type draft struct {
 // needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
 // not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
 func (t *tx) needs(r *layout.Record) (ok bool) {
-	level := max(feature.Level4, command.HeadLevel(r.ValueType(), r.Payload))
+	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
 		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))
 		return false
@@ -294,7 +294,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		}
 	}
 	if head.Annotations = new(e.finalAnnotations()).Encode(); head.Annotations != nil {
-		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Level11))
+		head.Flags, head.Level = head.Flags|layout.EntryAnnotated, max(head.Level, byte(feature.Annotations))
 	}
 	size := len(head.Annotations) + d.bytes + d.expired.Size() + entryHeadBytes
 	data := layout.AppendEntryHead(make([]byte, 0, size), &head)

@@ -109,7 +109,7 @@ func (c *elements) Skim(read func()) {
 
 // Budget implements [collection.Meter].
 func (c *elements) Budget() *collection.Budget {
-	if e := c.tx.writer; e == nil || e.FeatureLevel < feature.Level12 {
+	if e := c.tx.writer; e == nil || e.FeatureLevel < feature.RangeDeletions {
 		return nil
 	}
 	return &c.tx.meter.budget

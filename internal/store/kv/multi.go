@@ -165,7 +165,7 @@ func bytesBeside(r *command.Reply) int {
 // CountSubscribers implements [command.Tx].
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
-	case t.FeatureLevel() < feature.Level12 || t.writer.Subscribers == nil:
+	case t.FeatureLevel() < feature.ScriptShardChannels || t.writer.Subscribers == nil:
 		return 0
 	case t.locks.inPart:
 		// A part runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when

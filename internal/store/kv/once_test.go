@@ -295,7 +295,7 @@ func TestOnceReadsLargeValues(t *testing.T) {
 		t.Errorf("a part with a large reply: got %.100s", text(reply))
 	}
 	_, commit := s.prepare("part", do("bitop", "or", "{k}d", "{k}a", "{k}b"))
-	s.level = feature.PartReplyLimit - 1 // a new leader with an older map
+	s.level = feature.ParticipantReplyLimit - 1 // a new leader with an older map
 	s.apply(commit)
 	s.expect("100000; ", do("strlen", "{k}d"))
 	if reply, _ := s.prepare("older", union); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge {

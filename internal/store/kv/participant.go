@@ -159,7 +159,7 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 	}
 	if p.Writers > 1 {
 		logged.Changes++ // change feeds count the part, even if it changes nothing
-		d.level = max(d.level, byte(feature.Level11))
+		d.level = max(d.level, byte(feature.Annotations))
 	}
 	if changed+partsReserve > maxChangeBytes {
 		x.refuse(errLargeTransaction)
@@ -169,7 +169,7 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(op))
 	d.locks = d.locks.With(logged.Lock)
 	d.transactions++
-	d.level = max(d.level, byte(feature.Level10))
+	d.level = max(d.level, byte(feature.CrossShardTransactions))
 }
 
 // endPart executes a logged part for good, or drops it, and releases its keys.

@@ -29,7 +29,7 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	if e.FeatureLevel < feature.Level10 { // the coordinator has a newer map, which is about to arrive here
+	if e.FeatureLevel < feature.CrossShardTransactions { // the coordinator has a newer map, which is about to arrive here
 		later := txn.PartAnswer{Outcome: txn.PartConflict}
 		return later.Reply()
 	}
@@ -40,7 +40,7 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 		if e.RefuseParts || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = txn.PartAnswer{Outcome: txn.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
-			if !e.RefuseParts && e.FeatureLevel >= feature.Level11 {
+			if !e.RefuseParts && e.FeatureLevel >= feature.KeyReservations {
 				answer.HasPriority = true
 				if t.locks.met != reservedLock {
 					answer.Priority = t.locks.met.Repeats
@@ -69,7 +69,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	}
 	logged := locks.Prepared{Anchor: p.Anchor, Trial: locks.Trial{
 		Index: e.draft.index, Position: e.draft.position, Time: e.draft.state.Time, Random: uint64(t.random),
-		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.Level12,
+		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.TrialLevel,
 	}}
 	for i := range p.Commands {
 		t.database = p.Commands[i].DB
@@ -85,7 +85,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.taking = logged.Lock
 	before, changes := e.draft.mark(), t.changes
-	if p.Once != nil && e.FeatureLevel < feature.PartReplyLimit {
+	if p.Once != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	replies, unchanged := t.executePart(p)
@@ -192,7 +192,7 @@ func (t *tx) awaitsSchedule(p *txn.Part) bool {
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)
 	}
-	if at <= t.clock.time() || at > t.clock.time()+maxScheduleWait || t.writer.FeatureLevel < feature.Level12 {
+	if at <= t.clock.time() || at > t.clock.time()+maxScheduleWait || t.writer.FeatureLevel < feature.ScheduledParticipants {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)

@@ -504,7 +504,7 @@ func TestDatedReads(t *testing.T) {
 func TestPartBeforeFeatureLevel(t *testing.T) {
 	p := newPlace(t)
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.FeatureLevel = feature.Level10 - 1
+	evaluator.FeatureLevel = feature.CrossShardTransactions - 1
 	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardPart(attempt(1), set("a", "1")).Operation())
 	if got, err := txn.DecodePartAnswer(&replies[0]); err != nil || got.Outcome != txn.PartConflict || data != nil {
 		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
@@ -538,7 +538,7 @@ func TestFailedRewrite(t *testing.T) {
 // leader may not know yet that it has risen.
 func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
-	const older, newer = feature.Level12 - 1, feature.Level12
+	const older, newer = feature.TrialLevel - 1, feature.TrialLevel
 	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
 		p, id, members := newPlace(t), attempt(1), []string{"a"}
 		atLevel := func(level katakv.FeatureLevel, op command.Operation) *command.Reply {

@@ -56,7 +56,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	for seed := range uint64(2) {
 		rng, l, old, standby := rand.New(rand.NewPCG(seed, 1)), newLeader(t), newLeader(t), newLeader(t)
 		h := newHost(t, katakv.MaxFeatureLevel)
-		old.evaluator.FeatureLevel = feature.Level12 - 1
+		old.evaluator.FeatureLevel = feature.RangeDeletions - 1
 		l.evaluator.SetLimits(limits)
 		l.measure(t)
 		var waiting [][]byte
@@ -106,7 +106,7 @@ func TestRangeRemovalsEqualSingleOnes(t *testing.T) {
 	}
 }
 
-func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.Level12 }
+func needsLevel12(p patch.Patch) bool { return p.FeatureLevel() == feature.RangeDeletions }
 
 // Trimming more than a command may read or an entry may hold makes a small entry, and keeps the expiry time.
 func TestTrimmingBeyondTheReadLimit(t *testing.T) {

@@ -76,7 +76,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
-	if e.FeatureLevel < feature.Level11 {
+	if e.FeatureLevel < feature.PatchStandby {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain,
 			"the shard's leader has an old cluster map: retry"))
 	}
@@ -101,7 +101,7 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		}
 	}
 	e.draft.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
-	e.draft.level = max(e.draft.level, byte(feature.Level11))
+	e.draft.level = max(e.draft.level, byte(feature.PatchStandby))
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 

@@ -151,7 +151,7 @@ func TestWorkspaceAgreesWithAShard(t *testing.T) {
 	for seed := range uint64(6) {
 		level := katakv.MaxFeatureLevel
 		if seed%6 == 5 {
-			level = feature.Level11 - 1
+			level = feature.KeyPatches - 1
 		}
 		rng, h, single := rand.New(rand.NewPCG(seed, 2)), newHost(t, level), newHost(t, level)
 		replica := h.e.NewSnapshot()

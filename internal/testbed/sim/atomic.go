@@ -51,7 +51,7 @@ const (
 // plans, and in all that are [Workload.Contended].
 func newSpreadLedger(c *Cluster, contended bool) *ledger {
 	rng := newRand(c.opts.Seed, "ledger over slots")
-	l := &ledger{load: load{cluster: c, level: feature.Level10}, databases: make(map[string]uint8)}
+	l := &ledger{load: load{cluster: c, level: feature.CrossShardTransactions}, databases: make(map[string]uint8)}
 	if !c.runsLoad("spread-ledger", rng, spreadLedgerShare) && !contended {
 		return l
 	}

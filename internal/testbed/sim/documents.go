@@ -57,7 +57,7 @@ func (s documentShape) ringText(first int) string {
 
 // newDocuments starts the clients in a share of the plans.
 func newDocuments(c *Cluster) *documents {
-	d := &documents{load: load{cluster: c, level: feature.Level12}}
+	d := &documents{load: load{cluster: c, level: feature.JSON}}
 	if c.runsLoad("documents", newRand(c.opts.Seed, "documents"), documentsShare) {
 		for i := range editors {
 			e := d.newEditor(i)

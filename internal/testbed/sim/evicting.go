@@ -52,7 +52,7 @@ const (
 // newEvicting starts the clients in a share of the plans.
 func newEvicting(c *Cluster) *evicting {
 	rng := newRand(c.opts.Seed, "evicting")
-	l := &evicting{load: load{cluster: c, level: feature.Level9}, sizes: map[reporter][]kv.DatabaseSize{}}
+	l := &evicting{load: load{cluster: c, level: feature.DatabaseLimits}, sizes: map[reporter][]kv.DatabaseSize{}}
 	l.eviction = pick(rng, placement.NoEviction, placement.AllKeysLRU, placement.AllKeysLFU, placement.AllKeysRandom,
 		placement.VolatileLRU, placement.VolatileTTL)
 	if !c.runsLoad("evicting", rng, evictingShare) {
@@ -75,7 +75,7 @@ func (l *evicting) limit(rng *rand.Rand) {
 		limit := c.newest().Settings.Limits[cacheDatabase]
 		n := c.anyNode(rng)
 		switch {
-		case n == nil || c.newest().FeatureLevel < feature.Level9:
+		case n == nil || c.newest().FeatureLevel < feature.DatabaseLimits:
 		case limit.Eviction != l.eviction:
 			l.propose(n, placement.Change{
 				SetEviction: &placement.SetEviction{Database: cacheDatabase, Eviction: l.eviction},

@@ -69,7 +69,7 @@ func (e *request) run() {
 // node, as those of an application with one URL do, so that its executor forms groups.
 func (e *request) chooseNode() *Node {
 	n := e.cluster.anyNode(e.rng)
-	if first := e.cluster.nodes[0]; e.level >= feature.Level10 && first.reachable() && chance(e.rng, 0.5) {
+	if first := e.cluster.nodes[0]; e.level >= feature.CrossShardTransactions && first.reachable() && chance(e.rng, 0.5) {
 		n = first
 	}
 	if n == nil || !e.isOfferedBy(n) {
@@ -82,10 +82,10 @@ func (e *request) chooseNode() *Node {
 // of its router, which gets a map last: until then it reads each shard at a moment of its own.
 func (e *request) isOfferedBy(n *Node) bool {
 	m := n.savedMap
-	if e.level >= feature.Level10 {
+	if e.level >= feature.CrossShardTransactions {
 		m = n.router.Topology().Map
 	}
-	return m != nil && m.FeatureLevel >= max(feature.Level4, e.level)
+	return m != nil && m.FeatureLevel >= max(feature.Collections, e.level)
 }
 
 // sendTo sends the next attempt.
@@ -134,7 +134,7 @@ func (e *request) sendTo(n *Node) {
 // submit passes the batch of an attempt to a node.
 func (e *request) submit(n *Node, b *router.Batch, done func([]router.Call)) {
 	submit := n.submit
-	if e.level >= feature.Level10 {
+	if e.level >= feature.CrossShardTransactions {
 		b.Order, submit = router.OrderStrict, n.submitInStages
 	}
 	submit(e.number, b, done)

@@ -80,8 +80,8 @@ type searching struct {
 
 func newSearching(c *Cluster, p *Plan) *searching {
 	s := &searching{
-		load:  load{cluster: c, level: feature.Level12, think: c.opts.Search.Think},
-		admin: load{cluster: c, level: feature.Level12, think: redefineThink},
+		load:  load{cluster: c, level: feature.Search, think: c.opts.Search.Think},
+		admin: load{cluster: c, level: feature.Search, think: redefineThink},
 	}
 	if !c.opts.Search.enabled() {
 		return s

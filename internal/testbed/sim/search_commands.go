@@ -29,7 +29,7 @@ func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(
 // does not wait for the rebuild, which only makes searches wait. The next turn repeats what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
-		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 && s.refresh() == nil {
+		if s.node.router.Topology().Map.FeatureLevel >= feature.Search && s.refresh() == nil {
 			s.indexer.SetOutdated(false)
 		}
 		for _, ix := range s.catalog.Altered() {

@@ -41,7 +41,7 @@ const (
 // newStreams starts the clients in a share of the plans.
 func newStreams(c *Cluster, faults []Fault) *streams {
 	rng := newRand(c.opts.Seed, "streams")
-	s := &streams{load: load{cluster: c, level: feature.Level8}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
+	s := &streams{load: load{cluster: c, level: feature.Streams}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
 	s.quiet = chance(rng, 0.4)
 	s.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
 	if !c.runsLoad("streams", rng, streamsShare) {

@@ -25,7 +25,7 @@ type watcher struct {
 
 // newWatchers starts the clients in a share of the plans.
 func newWatchers(c *Cluster) *load {
-	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: feature.Level11}
+	rng, l := newRand(c.opts.Seed, "watchers"), &load{cluster: c, level: feature.WatchLimits}
 	if !c.runsLoad("watching", rng, watchingShare) {
 		return l
 	}

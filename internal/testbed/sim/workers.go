@@ -53,7 +53,7 @@ func (w *worker) takeNewKey() {
 // work sends a pipeline, and compares the replies up to the first one that is in doubt.
 func (w *worker) work() {
 	n := w.cluster.anyNode(w.rng)
-	if n == nil || n.savedMap.FeatureLevel < feature.Level4 {
+	if n == nil || n.savedMap.FeatureLevel < feature.Collections {
 		w.next()
 		return
 	}

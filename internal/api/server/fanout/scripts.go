@@ -107,7 +107,7 @@ func (d Database) function(r *control.Request) {
 	if r.Failed(err) {
 		return
 	}
-	if r.Topology.Map.FeatureLevel < feature.Level9 { // nodes of an earlier release have none
+	if r.Topology.Map.FeatureLevel < feature.Functions { // nodes of an earlier release have none
 		switch r.Spec.Name {
 		case "flush":
 			r.OK()

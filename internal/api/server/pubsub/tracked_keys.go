@@ -46,7 +46,7 @@ func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.T
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts() &&
-			topology.Map.FeatureLevel >= feature.Level11
+			topology.Map.FeatureLevel >= feature.AnySlotScripts
 		if t.skipOwnWrite && !batch.Waits() {
 			eachCommand(call, k.suspend)
 		}

@@ -21,7 +21,7 @@ func (c *Client) clientTracking(r *control.Request) {
 		return
 	case choice != "on":
 		problem = "syntax error"
-	case r.Topology.Map == nil || r.Topology.Map.FeatureLevel < feature.Level9:
+	case r.Topology.Map == nil || r.Topology.Map.FeatureLevel < feature.ClientTracking:
 		problem = "CLIENT TRACKING is not supported at this feature level: upgrade all nodes, " +
 			"or disable the cache in the client"
 	default:

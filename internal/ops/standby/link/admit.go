@@ -35,7 +35,7 @@ func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
 	m := r.config.Node.Map()
-	if err != nil || m.FeatureLevel < feature.Level9 {
+	if err != nil || m.FeatureLevel < feature.Standby {
 		return nil // a promotion, or a change that the cluster map refuses
 	}
 	if change.Follow == m.Settings.Follow && !change.Resync {

@@ -140,11 +140,11 @@ func (r *Replicator) awaitPatches(
 
 // supportPatches reports whether both clusters have the feature level for key patches.
 func (r *Replicator) supportPatches(p *primary) (bool, error) {
-	if r.config.Node.Map().FeatureLevel < feature.Level11 {
+	if r.config.Node.Map().FeatureLevel < feature.PatchStandby {
 		return false, nil
 	}
 	level, err := p.featureLevel()
-	return err == nil && level >= feature.Level11, err
+	return err == nil && level >= feature.PatchStandby, err
 }
 
 // copyKeys runs the key copy until it fails, the context ends, or both clusters support key patches.
@@ -217,7 +217,7 @@ type keyTarget struct {
 }
 
 var errNoDocuments = katakv.Errorf(katakv.CodeTryAgain,
-	"the primary has a JSON document, which needs feature level %d: finish upgrading the standby", feature.Level12)
+	"the primary has a JSON document, which needs feature level %d: finish upgrading the standby", feature.JSON)
 
 var errLinkChanged = katakv.Errorf(katakv.CodeClosed, "the cluster is no longer a standby of that primary")
 
@@ -227,7 +227,7 @@ func (t keyTarget) Run(ctx context.Context, operations []command.Operation) []co
 		return slices.Repeat([]command.Reply{command.ErrorReply(errLinkChanged)}, len(operations))
 	}
 	for i := range operations {
-		if operations[i].FeatureLevel() >= feature.Level12 && t.config.Node.Map().FeatureLevel < feature.Level12 {
+		if operations[i].FeatureLevel() >= feature.JSON && t.config.Node.Map().FeatureLevel < feature.JSON {
 			t.interrupt(errNoDocuments)
 			return slices.Repeat([]command.Reply{command.ErrorReply(errNoDocuments)}, len(operations))
 		}

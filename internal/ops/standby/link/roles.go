@@ -22,9 +22,9 @@ const (
 
 // Role returns the cluster's role.
 func (r *Replicator) Role(ctx context.Context) (role standby.Role, err error) {
-	if level := r.config.Node.Map().FeatureLevel; level < feature.Level11 {
+	if level := r.config.Node.Map().FeatureLevel; level < feature.PatchStandby {
 		return role, invalid("changing roles needs feature level %d, and this cluster has %d: finish its upgrade, or "+
-			"promote a standby with 'katakv set follow=none'", feature.Level11, level)
+			"promote a standby with 'katakv set follow=none'", feature.PatchStandby, level)
 	}
 	err = retry(ctx, func() (err error) { role, err = standby.ReadRole(r.Cluster(ctx)); return err })
 	return role, err
@@ -189,7 +189,7 @@ func (r *Replicator) probe(ctx context.Context, d standby.Demotion, own *standby
 func (r *Replicator) prepareWrites(ctx context.Context) error {
 	return retry(ctx, func() (err error) {
 		switch m := r.config.Node.Map(); {
-		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < feature.Level11:
+		case m == nil || m.Settings.Follow != "" || !m.Settings.ReadOnly || m.FeatureLevel < feature.PatchStandby:
 		case m.Settings.FollowSince != 0:
 			if _, err = standby.Promote(r.Cluster(ctx), standby.LinkOf(m), true); err == nil {
 				err = r.replaceUnsafeLimits(ctx, new([]standby.ReplacedLimit))

@@ -50,7 +50,7 @@ func (r *Replicator) refreshStatus(ctx context.Context) {
 // ReadStatus reads the progress over a link from the cluster. The link need not be the present one.
 func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status, error) {
 	status := Status{Link: link}
-	if r.config.Node.Map().FeatureLevel >= feature.Level11 {
+	if r.config.Node.Map().FeatureLevel >= feature.PatchStandby {
 		s, err := standby.ReadState(r.Cluster(ctx))
 		if err != nil {
 			return status, err

@@ -13,7 +13,7 @@ func channelSpecs() []*command.Spec {
 	const flags = anyState
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.Level4,
+			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.PubSub,
 			Syntax: syntax, Since: since, Complexity: complexity, Summary: summary,
 		}
 	}

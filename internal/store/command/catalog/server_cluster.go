@@ -42,7 +42,7 @@ func clusterSubcommands() []*command.Spec {
 		command.ServerSpec("getkeysinslot", 4, command.SpecStale, "slot count", "3.0.0", "O(N) for N keys returned",
 			"Returns keys of a slot, wherever it is led"),
 		{
-			Name: "slot-stats", Arity: -4, Flags: command.SpecStale, FeatureLevel: feature.Level11,
+			Name: "slot-stats", Arity: -4, Flags: command.SpecStale, FeatureLevel: feature.KeyCounts,
 			Syntax: "<SLOTSRANGE start-slot end-slot | ORDERBY KEY-COUNT [LIMIT limit] [ASC | DESC]>", Since: "8.2.0",
 			Complexity: "O(N) for N keys in the slots", Summary: "Counts the keys of each slot that this node leads",
 		},

@@ -7,7 +7,7 @@ import (
 
 // searchCommands name no keys, so any node answers them for the whole cluster.
 var searchCommands = command.Family{
-	Group: command.GroupSearch, Category: "@search", Module: "search", FeatureLevel: feature.Level12,
+	Group: command.GroupSearch, Category: "@search", Module: "search", FeatureLevel: feature.Search,
 }
 
 const (

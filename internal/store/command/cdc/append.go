@@ -71,7 +71,7 @@ var errFeedKeyTaken = katakv.Errorf(katakv.CodeKeyExists,
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "appendfeed", Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level9, ValueOverhead: katakv.MaxValueBytes,
+	FeatureLevel: feature.ChangeLog, ValueOverhead: katakv.MaxValueBytes,
 	Options: func(args [][]byte) *katakv.Error {
 		if n, ok := syntax.ParseInt(args[4]); !ok || n < 0 || !FeedEntries(args[5]).Each(func([][]byte) {}) {
 			return syntax.Invalidf("malformed CDC stream entries")

@@ -170,10 +170,10 @@ const argTimeline = 8
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "readchanges", Arity: 8, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
-	FeatureLevel: feature.Level9, Options: checkChangesQuery, Exec: readChanges,
+	FeatureLevel: feature.ChangeLog, Options: checkChangesQuery, Exec: readChanges,
 }, &command.Spec{
 	Name: "readtimeline", Arity: 9, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetShard,
-	FeatureLevel: feature.Level11, Options: checkChangesQuery, Exec: readChanges,
+	FeatureLevel: feature.Timelines, Options: checkChangesQuery, Exec: readChanges,
 })
 
 func checkChangesQuery(args [][]byte) *katakv.Error {

@@ -76,7 +76,7 @@ func Fetch(key, query []byte) command.Operation { return command.New("fetch", ke
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "fetch", Arity: 3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level11, ValueOverhead: command.MaxValueOverhead,
+	FeatureLevel: feature.KeyPatches, ValueOverhead: command.MaxValueOverhead,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
 })
 
@@ -85,7 +85,7 @@ var _ = Commands.AddInternal(&command.Spec{
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "awaitelements", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level10,
+	FeatureLevel: feature.CrossShardBlocking,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		if of, _ := syntax.ParseInt(args[2]); tx.Find(args[1]).Type == command.Type(of) {
 			return command.IntReply(1)

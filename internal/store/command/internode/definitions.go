@@ -44,10 +44,10 @@ func WriteDefinitions(stamp, next []byte, pairs [][]byte) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "readdefinitions", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level12, Exec: readDefinitions,
+	FeatureLevel: feature.Search, Exec: readDefinitions,
 }, &command.Spec{
 	Name: "writedefinitions", Arity: -6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level12, Exec: writeDefinitions,
+	FeatureLevel: feature.Search, Exec: writeDefinitions,
 })
 
 func readDefinitions(tx command.Tx, args [][]byte) command.Reply {

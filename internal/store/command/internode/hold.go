@@ -28,12 +28,12 @@ func ResumesWrites(op *command.Operation) bool { return op.Spec == resumeSpec }
 
 var holdSpec = &command.Spec{
 	Name: "holdwrites", Arity: 2, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkShard, FeatureLevel: feature.Level9,
+	Options: checkShard, FeatureLevel: feature.RestorePoints,
 }
 
 var resumeSpec = &command.Spec{
 	Name: "resumewrites", Arity: 2, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkShard, FeatureLevel: feature.Level9,
+	Options: checkShard, FeatureLevel: feature.RestorePoints,
 }
 
 var _ = Commands.AddInternal(holdSpec, resumeSpec)

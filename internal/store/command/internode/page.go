@@ -26,7 +26,7 @@ type Scan struct {
 // Operation returns the scan as an operation, which keeps its slices. If the cluster's feature level is too low for
 // expiry, pages lack it, and only database 0 can be read.
 func (s *Scan) Operation(level katakv.FeatureLevel) command.Operation {
-	if level < feature.Level2 {
+	if level < feature.RecordExpiry {
 		return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start)
 	}
 	return command.New("page", syntax.Number(s.Slot), s.Prefix, s.Start, []byte("expiry"))

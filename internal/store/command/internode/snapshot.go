@@ -85,7 +85,7 @@ func checkSnapshotStep(args [][]byte) *katakv.Error {
 
 var snapshotSpec = &command.Spec{
 	Name: "snapshotstep", Arity: 6, Target: command.TargetShard, Flags: command.SpecReadOnly | command.SpecAsksLeader,
-	Options: checkSnapshotStep, FeatureLevel: feature.Level11,
+	Options: checkSnapshotStep, FeatureLevel: feature.ConsistentSnapshots,
 }
 
 var _ = Commands.AddInternal(snapshotSpec)

@@ -215,10 +215,10 @@ func standbyStore(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "standbyapply", Arity: -5, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.Level11, Options: checkStandbyApply, Exec: standbyApply,
+	FeatureLevel: feature.PatchStandby, Options: checkStandbyApply, Exec: standbyApply,
 }, &command.Spec{
 	Name: "standbystore", Arity: -3, Flags: command.SpecWrite, Target: command.TargetDatabase,
-	FeatureLevel: feature.Level11,
+	FeatureLevel: feature.PatchStandby,
 	Options: func(args [][]byte) *katakv.Error {
 		if len(args)%2 == 0 {
 			return syntax.ErrSyntax

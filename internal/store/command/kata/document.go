@@ -69,7 +69,7 @@ func callDocument(tx command.Tx, v command.KeyInfo, args [][]byte) command.Reply
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.get", Syntax: "key path", Arity: 4, Flags: command.SpecReadOnly,
-	Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of JSON.GET", Exec: getDocument,
+	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.GET", Exec: getDocument,
 	Summary: "Returns the revision of a document, and what JSON.GET and PEXPIRETIME return",
 })
 
@@ -91,7 +91,7 @@ func writeDocumentSpec(name string) *command.Spec {
 		Name: "kata|" + name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
 		Syntax: "key path value [IF revision | IF ABSENT | IF PRESENT] [" + datatype.ExpirySyntax +
 			" | KEEPTTL | PERSIST]",
-		Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of " + strings.ToUpper(name),
+		Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of " + strings.ToUpper(name),
 		Exec: writeDocument, Options: syntax.Check(parseWriteDocument),
 		Summary: "Runs " + strings.ToUpper(name) + " if the condition holds, and optionally changes the TTL; returns " +
 			"whether it wrote, and the document's revision",
@@ -144,7 +144,7 @@ func writeDocument(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.Add(&command.Spec{
 	Name: "kata|json.del", Syntax: "key path [IF revision | IF PRESENT]", Arity: -4, Flags: command.SpecWrite,
-	Since: sinceRedis, FeatureLevel: feature.Level12, Complexity: "that of JSON.DEL", Exec: deleteDocument,
+	Since: sinceRedis, FeatureLevel: feature.JSON, Complexity: "that of JSON.DEL", Exec: deleteDocument,
 	Options: func(args [][]byte) *katakv.Error { return checkDeleteRecord(args[1:]) },
 	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
 })

@@ -127,7 +127,7 @@ func checkDeleteRecord(args [][]byte) *katakv.Error {
 // GetRecord returns the operation that reads a key's record; see [DecodeRecord]. The record contains the expiry only if
 // the cluster's feature level is high enough.
 func GetRecord(key []byte, level katakv.FeatureLevel) command.Operation {
-	if level < feature.Level2 {
+	if level < feature.RecordExpiry {
 		return command.New("kata|get", key)
 	}
 	return command.New("kata|get", key, []byte("PEXPIRETIME"))
@@ -171,7 +171,7 @@ var _ = Commands.Add(&command.Spec{
 	Since: sinceRedis, Complexity: "O(1)", Exec: getRecord, Options: checkGetRecord,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		if len(args) > 3 {
-			return feature.Level2
+			return feature.RecordExpiry
 		}
 		return 0
 	},
@@ -213,7 +213,7 @@ var _ = Commands.Add(&command.Spec{
 	},
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		if o, _ := parseSetRecord(args); o.keepTTL || o.expiry.Option != nil {
-			return feature.Level2
+			return feature.RecordExpiry
 		}
 		return 0
 	},

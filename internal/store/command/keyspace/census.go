@@ -25,7 +25,7 @@ func TakesCensus(op *command.Operation) bool {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "census", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.Level11, Options: checkNumbers(1, 2), Exec: takeCensus,
+	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2), Exec: takeCensus,
 })
 
 // The reply is an array:
@@ -76,7 +76,7 @@ func CountSlots(r slot.Range) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "countslots", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.Level11, Options: checkNumbers(1, 2), Exec: countSlots,
+	FeatureLevel: feature.KeyCounts, Options: checkNumbers(1, 2), Exec: countSlots,
 })
 
 // slotCountBytes is the length of a slot (u16) with its number of keys (u64). A page lists these in place of keys.

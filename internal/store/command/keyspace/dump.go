@@ -94,7 +94,7 @@ func payloadLevel(args [][]byte) katakv.FeatureLevel {
 	if d := restoredType(rdb.TypeOf(args[3])); d != nil {
 		return d.FeatureLevel()
 	}
-	return feature.Level4 // RESTORE refuses it, at any level that has collections
+	return feature.Collections // RESTORE refuses it, at any level that has collections
 }
 
 // parsePayload decodes a value that has a [restoredType].
@@ -125,8 +125,8 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	// An older leader may have to apply the transaction part that this one accepts.
-	if level := tx.FeatureLevel(); level < feature.Level12 && rdb.HoldsTemplateHash(args[3]) {
-		return command.ErrorReply(command.FeatureLevelError("a template hash", feature.Level12, level))
+	if level := tx.FeatureLevel(); level < feature.TemplateHashes && rdb.HoldsTemplateHash(args[3]) {
+		return command.ErrorReply(command.FeatureLevelError("a template hash", feature.TemplateHashes, level))
 	}
 	expireAt, _ := syntax.ParseInt(args[2])
 	if expireAt != 0 && !o.absolute {

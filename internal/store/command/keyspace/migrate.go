@@ -11,7 +11,7 @@ import (
 
 var _ = Commands.Add(&command.Spec{
 	Name: "migrate", Arity: -6, Flags: command.SpecWrite | command.SpecDangerous, Since: "2.6.0",
-	FeatureLevel: feature.Level5,
+	FeatureLevel: feature.Migrate,
 	Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 		"[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
 	FirstKey: migrateKey, LastKey: migrateKey, Step: 1, FindKeys: migrateKeys,

@@ -63,11 +63,11 @@ var errNoTraces = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.
 
 var _ = Commands.Add(&command.Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
-	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectIdleTime,
+	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectIdleTime,
 	Summary: "Returns for how many seconds a key was not used; without maxmemory, a lower bound",
 }, &command.Spec{
 	Name: "object|freq", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "4.0.0",
-	Complexity: "O(1)", FeatureLevel: feature.Level9, Exec: objectFrequency,
+	Complexity: "O(1)", FeatureLevel: feature.DatabaseLimits, Exec: objectFrequency,
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
 

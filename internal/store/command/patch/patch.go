@@ -132,7 +132,7 @@ var (
 
 func newPatchSpec(name string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level11,
+		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.KeyPatches,
 		ValueOverhead: katakv.MaxCommandBytes, Exec: applyPatch,
 	}
 }
@@ -154,14 +154,14 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 // FeatureLevel returns the level that a cluster needs to apply the patch.
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	if p.DB == slot.Indexes {
-		return feature.Level12
+		return feature.Search
 	}
 	for i := range p.Parts {
 		if p.Parts[i].Kind == PartDeleteRange && !p.Type.DataType().AppendOnly {
-			return feature.Level12
+			return feature.RangeDeletions
 		}
 	}
-	return max(feature.Level11, command.HeadLevel(p.Type, p.Head))
+	return max(feature.KeyPatches, command.HeadLevel(p.Type, p.Head))
 }
 
 // Commands are the rows of this package.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
@@ -110,7 +111,7 @@ func AddPiece(key, piece []byte, expireAt int64) command.Operation {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "addpiece", Arity: 4, FirstKey: 1, LastKey: 1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM,
-	FeatureLevel: 4, ValueOverhead: katakv.MaxCommandBytes, Exec: addPiece, Options: checkPiece,
+	FeatureLevel: feature.Collections, ValueOverhead: katakv.MaxCommandBytes, Exec: addPiece, Options: checkPiece,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { return PieceLevel(args[2]) },
 })
 

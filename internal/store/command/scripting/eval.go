@@ -35,7 +35,7 @@ func scriptSubcommands() []*command.Spec {
 	row := func(name string, arity int, syntax, complexity, summary string) *command.Spec {
 		return &command.Spec{
 			Name: name, Arity: arity, Syntax: syntax, Since: "2.6.0", Complexity: complexity,
-			Summary: summary, FeatureLevel: feature.Level4,
+			Summary: summary, FeatureLevel: feature.Scripts,
 		}
 	}
 	help := row("help", 2, "", "O(1)", "Lists the subcommands")
@@ -84,7 +84,7 @@ func scriptSpec(name, source, since, summary string, flags command.SpecFlags, ch
 ) *command.Spec {
 	s := &command.Spec{
 		Name: name, Syntax: source + " numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, CountAt: scriptCount,
-		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Level4,
+		Flags: flags | command.SpecScript | command.SpecStale, Since: since, FeatureLevel: feature.Scripts,
 		Complexity: "that of the script", Exec: exec, Options: check, Summary: summary,
 	}
 	if source == "script" { // a hash or a function's name is replaced by the source before a shard looks at flags

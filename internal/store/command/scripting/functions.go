@@ -26,7 +26,7 @@ func functionSpec(name, summary string, flags command.SpecFlags) *command.Spec {
 	s := scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
 		// nodes replace the name by the library
 		func(command.Tx, [][]byte) command.Reply { return command.ErrorReply(errNoFunction) })
-	s.FeatureLevel = feature.Level9
+	s.FeatureLevel = feature.Functions
 	return s
 }
 

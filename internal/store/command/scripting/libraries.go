@@ -36,7 +36,7 @@ func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summar
 ) *command.Spec {
 	return &command.Spec{
 		Name: "function|" + name, Syntax: syntax, Arity: arity, Flags: flags, Since: "7.0.0",
-		FeatureLevel: feature.Level9, Target: command.TargetFunctions, Complexity: "O(N) for N functions",
+		FeatureLevel: feature.Functions, Target: command.TargetFunctions, Complexity: "O(N) for N functions",
 		Summary: summary, Options: check, Exec: func(tx command.Tx, args [][]byte) command.Reply {
 			all, err := readLibraries(tx)
 			if err != nil {

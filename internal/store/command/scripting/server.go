@@ -112,8 +112,8 @@ func (r *scriptRun) publish(args [][]byte) command.Reply {
 		return command.ErrorReply(errManyPublished)
 	case len(args[1]) > katakv.MaxKeyBytes || len(args[2]) > katakv.MaxValueBytes: // other nodes could not decode it
 		return command.ErrorReply(errLargeMessage)
-	case sharded && r.tx.FeatureLevel() < feature.Level12: // an older node would drop the message
-		return command.ErrorReply(command.FeatureLevelError("SPUBLISH in a script", feature.Level12,
+	case sharded && r.tx.FeatureLevel() < feature.ScriptShardChannels: // an older node would drop the message
+		return command.ErrorReply(command.FeatureLevelError("SPUBLISH in a script", feature.ScriptShardChannels,
 			r.tx.FeatureLevel()))
 	case sharded:
 		channel.Kind = command.ReplyStatus

@@ -332,7 +332,7 @@ func DecodePartAnswer(r *command.Reply) (PartAnswer, error) {
 
 var partSpec = &command.Spec{
 	Name: "transactionpart", Arity: -4, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.Level10, HasCommands: true,
+	FeatureLevel: feature.CrossShardTransactions, HasCommands: true,
 	Options: func(args [][]byte) *katakv.Error {
 		if err := syntax.CheckSlot(1)(args); err != nil {
 			return err

@@ -106,7 +106,7 @@ func checkReservation(args [][]byte) *katakv.Error {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: reserveName, Arity: 5, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level11, Options: checkReservation,
+	FeatureLevel: feature.KeyReservations, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		revision := tx.(Shard).Reserve(args[1], r)
@@ -117,7 +117,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 }, &command.Spec{
 	Name: unreserveName, Bookkeeping: true, Arity: unreserveArity, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1,
-	Step: 1, FeatureLevel: feature.Level11, Options: checkReservation,
+	Step: 1, FeatureLevel: feature.KeyReservations, Options: checkReservation,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseReservation(args)
 		tx.(Shard).Unreserve(args[1], r.Holder)

@@ -128,7 +128,7 @@ func DecodeState(r *command.Reply) (s State, err error) {
 
 var stepSpec = &command.Spec{
 	Name: "transactionstep", Bookkeeping: true, Arity: 5, Flags: command.SpecWrite, Target: command.TargetSlot,
-	FeatureLevel: feature.Level10,
+	FeatureLevel: feature.CrossShardTransactions,
 	Options: func(args [][]byte) *katakv.Error {
 		_, _, _, err := ParseStep(args)
 		return err

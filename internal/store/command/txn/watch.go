@@ -118,7 +118,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 }, &command.Spec{
 	Name: "watchkeys", Arity: -3, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: -2, Step: 2,
-	FeatureLevel: feature.Level11, Exec: watchKeys,
+	FeatureLevel: feature.WatchLimits, Exec: watchKeys,
 	Options: func(args [][]byte) *katakv.Error {
 		for i := 1; i < len(args); i += 2 {
 			if i+1 == len(args) {

@@ -11,7 +11,7 @@ import (
 
 var _ = commands.Add(&command.Spec{
 	Name: "hgetdel", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: 7, Complexity: "O(N) for N fields",
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields",
 	Exec:    hashGetDelete,
 	Summary: "Returns the values of fields of a hash, and deletes them",
 })
@@ -38,7 +38,7 @@ func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hgetex", Syntax: "key [" + datatype.ExpirySyntax + " | PERSIST] FIELDS numfields field [field ...]",
-	Arity: -5, Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: 7,
+	Arity: -5, Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire,
 	Complexity: "O(N) for N fields", Exec: openHash.Then(hashGetExpire),
 	Summary: "Returns the values of fields of a hash, and changes when they expire",
 })
@@ -86,12 +86,12 @@ func checkHashSetExpire(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetex", Arity: -6, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.0.0",
-	FeatureLevel: 7, Complexity: "O(N) for N fields", Exec: hashSetExpire, Options: checkHashSetExpire,
+	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: hashSetExpire, Options: checkHashSetExpire,
 	Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
 		" | KEEPTTL] FIELDS numfields field value [field value ...]",
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := parseFieldOptions(nil, args, true)
-		return command.LevelIf(o.trailing || o.keyAbsent || o.keyPresent, feature.Level11)
+		return command.LevelIf(o.trailing || o.keyAbsent || o.keyPresent, feature.Redis8Commands)
 	},
 	Summary: "Sets fields of a hash and when they expire, optionally only if none exists (FNX) or all do (FXX). NX " +
 		"and XX apply to the key",

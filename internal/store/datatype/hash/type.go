@@ -22,7 +22,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Level4,
+	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":               "hexists hlen hstrlen",
 		"RW insert":        "hsetnx",

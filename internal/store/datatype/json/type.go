@@ -24,7 +24,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.Level12,
+	Group: command.GroupJSON, Category: "@json", Module: "ReJSON", FeatureLevel: feature.JSON,
 	Evidence:     map[string]string{"ok": "json.merge json.set", "positive": "json.clear json.del json.forget"},
 	ReturnValues: "json.arrpop",
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datatype"
 	"github.com/katakv/katakv/internal/store/syntax"
@@ -147,7 +148,7 @@ var _ = commands.Add(
 
 func waitingPopSpec(name, which string, from End) *command.Spec {
 	return command.WaitingSpec(command.TypeList, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: 4, TimeoutAt: -1, FirstKey: 1, LastKey: -2,
+		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1, LastKey: -2,
 		Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
 		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +
 			" until the timeout, or indefinitely with 0",

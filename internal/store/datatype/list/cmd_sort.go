@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/collection"
@@ -124,7 +125,7 @@ var _ = commands.Add(
 func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern,
-		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, Since: since, FeatureLevel: 4,
+		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, Since: since, FeatureLevel: feature.Collections,
 		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: syntax.Check(parseSort),
 		Summary: summary,
 	}

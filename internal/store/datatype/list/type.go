@@ -19,7 +19,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupList, Category: "@list", FeatureLevel: feature.Level4,
+	Group: command.GroupList, Category: "@list", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":                         "llen",
 		"RW insert":                  "linsert lpush lpushx rpush rpushx",

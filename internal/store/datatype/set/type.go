@@ -18,7 +18,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Level4,
+	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":                         "scard sismember",
 		"RW insert":                  "sadd",

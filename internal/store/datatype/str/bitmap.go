@@ -289,10 +289,10 @@ var bitOperations = map[string]bitOperation{
 	"or":    {fold: orBits, result: orBits},
 	"xor":   {fold: xorBits, result: xorBits},
 	"not":   {},
-	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: feature.Level11},
-	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: feature.Level11},
-	"andor": {fold: orBits, result: andBits, minSources: 2, level: feature.Level11},
-	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Level11},
+	"diff":  {fold: orBits, result: onlyInA, minSources: 2, level: feature.Redis8Commands},
+	"diff1": {fold: orBits, result: onlyInB, minSources: 2, level: feature.Redis8Commands},
+	"andor": {fold: orBits, result: andBits, minSources: 2, level: feature.Redis8Commands},
+	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Redis8Commands},
 }
 
 func checkBitOp(args [][]byte) *katakv.Error {

@@ -104,7 +104,7 @@ var _ = commands.Add(&command.Spec{
 	Name: "increx", Syntax: "key [BYFLOAT increment | BYINT increment] [SATURATE] [LBOUND bound] [UBOUND bound] [" +
 		datatype.ExpirySyntax + " | PERSIST] [ENX]",
 	Arity: -2, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.8.0",
-	FeatureLevel: feature.Level11, Complexity: "O(1)", Exec: requireString(incrEx), Options: checkIncrEx,
+	FeatureLevel: feature.Redis8Commands, Complexity: "O(1)", Exec: requireString(incrEx), Options: checkIncrEx,
 	Summary: "Increments a number within bounds, sets its expiry, and returns the new value and the applied " +
 		"increment. A result out of bounds changes nothing, or is capped with SATURATE",
 })

@@ -38,7 +38,7 @@ func checkMSetEx(args [][]byte) *katakv.Error {
 var _ = commands.Add(&command.Spec{
 	Name: "msetex", Syntax: "numkeys key value [key value ...] [NX | XX] [" + datatype.ExpirySyntax + " | KEEPTTL]",
 	Arity: -4, CountAt: 1, CountsPairs: true, Flags: command.SpecWrite | command.SpecDenyOOM, Since: "8.4.0",
-	FeatureLevel: feature.Level11, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
+	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for N keys", Exec: msetEx, Options: checkMSetEx,
 	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
 })
 

@@ -226,7 +226,7 @@ var _ = commands.Add(&command.Spec{
 	Since: "8.4.0", Complexity: "O(1); O(N) to compare a value of N bytes", Exec: delEx, Options: checkDelEx,
 	VariableAccess: delExAccess,
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { // older nodes cannot decode an unknown condition
-		return command.LevelIf(len(args) > 2 && !new(comparison).take(args[2:]), feature.Level11)
+		return command.LevelIf(len(args) > 2 && !new(comparison).take(args[2:]), feature.Redis8Commands)
 	},
 	Summary: "Deletes a key if its value passes a comparison",
 })
@@ -247,7 +247,7 @@ func delEx(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "delifeq", Syntax: "key value", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Since: "9.0.0",
-	FeatureLevel: feature.Level11, Complexity: "O(N) for a value of N bytes",
+	FeatureLevel: feature.Redis8Commands, Complexity: "O(N) for a value of N bytes",
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		return deleteIf(tx, args[1], comparison{by: compareEqual, operand: args[2]})
 	},

@@ -46,7 +46,7 @@ var _ = commands.Add(&command.Spec{
 	Complexity: "O(N) for N entries returned", Exec: readGroups, Options: syntax.Check(syntax.ParseXRead),
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := syntax.ParseXRead(args)
-		return command.LevelIf(o.Claims, feature.Level11)
+		return command.LevelIf(o.Claims, feature.Redis8Commands)
 	},
 	Summary: "Delivers new entries of streams, for the id >, to a consumer of a group, or returns its pending " +
 		"entries after an id. With CLAIM, idle pending entries come before new ones",

@@ -24,7 +24,7 @@ type SpreadRead struct {
 // fails as a whole. So this command comes first. It returns the last id of the stream.
 var _ = commands.AddInternal(&command.Spec{
 	Name: "xreadgroupcheck", Arity: -7, Flags: command.SpecReadOnly, StreamsAt: 4, FindKeys: streamReadKeys,
-	Wait: streamWait, FeatureLevel: feature.Level10, Options: syntax.Check(syntax.ParseXRead),
+	Wait: streamWait, FeatureLevel: feature.CrossShardBlocking, Options: syntax.Check(syntax.ParseXRead),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		o, _ := syntax.ParseXRead(args)
 		r := groupRead{delivery: &delivery{XRead: o}, key: args[o.KeysAt]}

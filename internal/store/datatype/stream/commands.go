@@ -62,7 +62,7 @@ var _ = commands.Add(&command.Spec{
 		"[KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] <* | id> field value [field value ...]",
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := parseStreamAdd(args)
-		return command.LevelIf(o.producer != nil, feature.Level11)
+		return command.LevelIf(o.producer != nil, feature.Redis8Commands)
 	},
 	Complexity: "O(1), and O(N) for N entries that are removed", Exec: OpenKey.Then(streamAdd), Options: checkStreamAdd,
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",

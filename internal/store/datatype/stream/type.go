@@ -14,10 +14,12 @@ var Type = &command.DataType{
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.StreamType, Dump: dumpStream, Restore: restoreStream,
 	Journaled: true, MayBeEmpty: true, SharesParts: true, AppendOnly: true,
-	Bytes:     func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
-	Encoding:  func(collection.Store) string { return "stream" },
-	HeadLevel: func(head []byte) katakv.FeatureLevel { return command.LevelIf(IsExtended(head), feature.Level11) },
-	Grew:      func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
+	Bytes:    func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
+	Encoding: func(collection.Store) string { return "stream" },
+	HeadLevel: func(head []byte) katakv.FeatureLevel {
+		return command.LevelIf(IsExtended(head), feature.Redis8Commands)
+	},
+	Grew: func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
 	Items: &command.Items{
 		SizeCommand: "xlen", ReadCommand: "xrevrange", Start: command.AtID, Parts: []string{"id", command.FieldsPart},
 		ValidID: func(text []byte) bool {
@@ -28,7 +30,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Level8,
+	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Streams,
 	KeyAccess: map[string]string{
 		"RO":               "xlen",
 		"RW insert":        "xgroup|create xgroup|createconsumer",

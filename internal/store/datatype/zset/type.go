@@ -17,7 +17,7 @@ var Type = &command.DataType{
 	Bytes: collection.Bytes, Elements: elementParts{},
 	Encoding: func(s collection.Store) string { return Open(s).Encoding() },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
-		return command.LevelIf(HasStaleMembers(head), feature.Level12)
+		return command.LevelIf(HasStaleMembers(head), feature.RangeDeletions)
 	},
 	Items: &command.Items{
 		SizeCommand: "zcard", ReadCommand: "zrange", Options: []string{"WITHSCORES"}, Start: command.AtIndex,
@@ -26,7 +26,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Level4,
+	Group: command.GroupSortedSet, Category: "@sortedset", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":                  "zcard",
 		"RW delete":           "zrem zremrangebylex zremrangebyrank zremrangebyscore",
@@ -47,7 +47,7 @@ var commands = command.Family{
 	ReturnValues: "bzmpop bzpopmax bzpopmin georadius georadiusbymember zmpop zpopmax zpopmin",
 }
 
-var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Level6}
+var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Geo}
 
 func dumpSortedSet(s collection.Store) *rdb.Encoder {
 	z := Open(s)

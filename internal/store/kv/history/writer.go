@@ -160,7 +160,7 @@ func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID)
 // EndTimeline ends m's timeline before the first entry of a new term is applied. It reports whether it has added to
 // the batch.
 func (w *Writer) EndTimeline(m *Log, term katakv.Term) (ended bool, err error) {
-	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < feature.Level11 {
+	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < feature.Timelines {
 		return false, nil
 	}
 	t, found, err := w.timelinesOf(m)

@@ -89,7 +89,7 @@ type Entry struct {
 
 // AppendEntryHead appends everything of an entry that precedes its Data.
 func AppendEntryHead(dst []byte, e *Entry) []byte {
-	dst = append(dst, EntryVersion, max(e.Level, byte(feature.Level1)), e.Flags)
+	dst = append(dst, EntryVersion, max(e.Level, byte(feature.EffectEntries)), e.Flags)
 	dst = binary.AppendUvarint(dst, uint64(e.Stamp.Clock))
 	dst = binary.AppendVarint(dst, e.Stamp.Time-e.Stamp.Clock)
 	if e.Flags&EntrySlots != 0 {

@@ -67,9 +67,9 @@ type Trial struct {
 // FeatureLevel returns the level at which a leader with the given one repeats the trial.
 func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 	if t.Level12 {
-		return max(present, feature.Level12)
+		return max(present, feature.TrialLevel)
 	}
-	return min(present, feature.Level12-1)
+	return min(present, feature.TrialLevel-1)
 }
 
 // Prepared is the value under the key of a part:

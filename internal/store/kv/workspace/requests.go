@@ -237,7 +237,7 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 // fetchRequest returns the request for what is missing of a key, and the function that takes its reply.
 func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
-	if w.limits.FeatureLevel < feature.Level11 {
+	if w.limits.FeatureLevel < feature.KeyPatches {
 		return kata.DumpRecord(id.DB, []byte(id.Key)),
 			func(reply *command.Reply) *katakv.Error { return w.takeDump(id, reply) }
 	}

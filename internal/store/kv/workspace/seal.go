@@ -55,7 +55,7 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	}
 	defer w.beginGroup()
 	w.needs.copies = slices.DeleteFunc(w.needs.copies, func(c *stagedCopy) bool { return c.done })
-	if w.limits.FeatureLevel < feature.Level11 {
+	if w.limits.FeatureLevel < feature.KeyPatches {
 		return w.rewrites(o, patches[len(patches)-len(records):])
 	}
 	o.Writes = slices.Grow(o.Writes, len(patches))

@@ -83,7 +83,7 @@ func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.
 // Staged implements [kv.SandboxHost].
 func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, stageable bool) {
 	source := w.cache.owners[of]
-	if source == nil || w.limits.FeatureLevel < feature.Level11 {
+	if source == nil || w.limits.FeatureLevel < feature.KeyPatches {
 		return nil, false
 	}
 	for _, c := range w.needs.copies {

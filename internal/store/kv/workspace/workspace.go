@@ -147,7 +147,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	if g.members == 0 && (!g.retrying || now-g.time > maxRetryAge) {
 		g.time = now
 	}
-	if w.limits.FeatureLevel < feature.Level11 {
+	if w.limits.FeatureLevel < feature.KeyPatches {
 		local = nil
 	}
 	w.run = memberRun{local: local, now: now, incomplete: discard, used: make(map[kv.UsedKey]bool)}

@@ -47,7 +47,7 @@ func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error
 
 // FeatureLevel returns the level that a cluster needs for some indexes.
 func FeatureLevel(all []Exported) katakv.FeatureLevel {
-	level := feature.Level12
+	level := feature.Search
 	for _, x := range all {
 		if ix, err := schema.Parse(x.Args); err == nil { // Import reports the others
 			needed, _ := ix.FeatureLevel()
@@ -72,7 +72,7 @@ var laterOptions = []struct {
 // PatchLevel returns the level that a standby needs for an encoded key patch of the definitions. Those lie in the
 // hash's head or in its parts, so it searches the bytes. A list of stop words can only make the result too high.
 func PatchLevel(patch []byte) katakv.FeatureLevel {
-	level := feature.Level12
+	level := feature.Search
 	for _, o := range laterOptions {
 		if bytes.Contains(patch, command.AppendBytes(command.AppendBytes(nil, []byte(o.name)), []byte(o.value))) {
 			level = max(level, o.level)

@@ -120,7 +120,7 @@ func (ix *Index) FeatureLevel() (level katakv.FeatureLevel, option string) {
 	if ix.TextRules >= text.UnicodeRules {
 		return feature.TextRules, "TEXT_RULES 2"
 	}
-	return feature.Level12, "search"
+	return feature.Search, "search"
 }
 
 // Covers reports whether a key, as clients name it, has one of the prefixes.

@@ -5,7 +5,7 @@ package toy
 import (
 	"encoding/binary"
 
-	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/command"
@@ -26,7 +26,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: "toy", Category: "@toy", FeatureLevel: feature.Level12, KeyAccess: map[string]string{"RW insert": "toy.add"},
+	Group: "toy", Category: "@toy", FeatureLevel: katakv.MaxFeatureLevel, KeyAccess: map[string]string{"RW insert": "toy.add"},
 }
 
 type log struct{ collection.Store }
