@@ -9,7 +9,6 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -37,7 +36,7 @@ type Reporter struct {
 	table *Table
 
 	mu      sync.Mutex // held while reports are sent, so that they stay in order
-	reports caches.Reports
+	reports Reports
 }
 
 // NewReporter returns a reporter with an empty table.
@@ -60,7 +59,7 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 // Maintain keeps the reports coming while there are clients for them, and says that this node still leads.
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
-	for gate.Sleep(ctx.Done(), caches.Interval) {
+	for gate.Sleep(ctx.Done(), Interval) {
 		before := level
 		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.AnySlotScripts && level > before {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked

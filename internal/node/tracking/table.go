@@ -1,111 +1,379 @@
 package tracking
 
 import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// MaxKeys is how many keys a table notes by default.
-const MaxKeys = caches.MaxKeys
+// MaxKeys is how many keys a node tracks by default, as in Redis. Each further key invalidates another one.
+const MaxKeys = 1_000_000
 
-// Client is told which keys have changed.
-type Client = caches.Client
-
-// Table is [caches.Keys] with a lock. Its methods do what those do that have their names.
-type Table struct {
-	mu   sync.Mutex
-	keys *caches.Keys
+// Client is told which keys have changed. In which order several clients are told is left open.
+type Client interface {
+	// Invalidate says that keys have changed; nil: any key may have.
+	Invalidate(keys []string)
 }
 
-// New returns an empty table for up to so many keys.
-func New(maxKeys int) *Table { return &Table{keys: caches.New(maxKeys)} }
+// Table holds the keys that the clients of a node may have in their caches.
+type Table struct {
+	mu sync.Mutex
+	// noted has the clients that have read a key since it was last reported. Databases may have keys of the same name,
+	// in different shards.
+	noted map[place]*note
+	// places are those of tracked, and the next one to be forgotten if there are too many. Whoever removes some goes
+	// backward over this list, not over the map: so the same events always leave the same order.
+	places  []place
+	next    int
+	shards  map[katakv.ShardID]*position
+	clients map[Client]struct{}
+	// prefixes has the clients that want to hear of all keys with some beginning.
+	prefixes map[Client][]string
+	maxKeys  int
+	// mark counts the reports received.
+	mark Mark
+}
 
-// Add adds a client.
+// place is where a key lies.
+type place struct {
+	shard katakv.ShardID
+	key   string
+}
+
+// note has the readers of a key. at is its position in places.
+type note struct {
+	readers map[Client]reading
+	at      int
+}
+
+// reading says how the next reports of a key affect one of its readers.
+type reading struct {
+	// served is the index of the newest state in which the client may have read the key. Reports up to there invalidate
+	// the key, but it stays tracked.
+	served katakv.Index
+	// ownWrite is as in [Read].
+	ownWrite katakv.Index
+}
+
+// after returns what a report of the key at an index means for the reader.
+func (r reading) after(index katakv.Index) (invalidate, stillTracked bool) {
+	if r.ownWrite != 0 && index >= r.ownWrite {
+		return false, false
+	}
+	return true, index <= r.served || r.ownWrite != 0
+}
+
+// Tracked is the value of [Read.Served] for a key that was tracked until [Table.Suspend]: the client has missed no
+// report before [Read.Began].
+const Tracked katakv.Index = math.MaxUint64
+
+// Read describes how a client has read a key.
+type Read struct {
+	// Began is what [Table.Mark] returned before the read was sent.
+	Began Mark
+	// Served is the applied index of the replica when it answered. A stale replica may be behind the reports. A leader
+	// may have evaluated the read in an earlier state, so a report that arrives after Began always counts.
+	Served katakv.Index
+	// OwnWrite is the index at which the client itself has written the key afterwards, with NOLOOP; zero: it has not.
+	// The report of that write ends the tracking without an invalidation.
+	OwnWrite katakv.Index
+}
+
+// position is the last report of a shard.
+type position struct {
+	leader katakv.NodeID
+	term   katakv.Term
+	index  katakv.Index
+	heard  time.Duration
+	history
+}
+
+// New returns an empty table for up to maxKeys keys.
+func New(maxKeys int) *Table {
+	return &Table{
+		noted: make(map[place]*note), shards: make(map[katakv.ShardID]*position),
+		clients: make(map[Client]struct{}), prefixes: make(map[Client][]string), maxKeys: maxKeys,
+	}
+}
+
+// Add adds a client. It hears of the keys that it reads, or of all keys that begin with one of the prefixes.
 func (t *Table) Add(c Client, prefixes []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.Add(c, prefixes)
+	t.clients[c] = struct{}{}
+	if delete(t.prefixes, c); prefixes != nil {
+		t.prefixes[c] = prefixes
+	}
 }
 
-// Remove forgets a client.
+// Remove forgets a client, and returns the keys that it may have in its cache. That costs more, the more keys there
+// are.
 func (t *Table) Remove(c Client) (keys []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Remove(c)
+	delete(t.clients, c)
+	delete(t.prefixes, c)
+	for _, at := range slices.Backward(t.places) {
+		if _, has := t.noted[at].readers[c]; has {
+			keys = append(keys, at.key)
+			t.forget(c, at)
+		}
+	}
+	if len(t.clients) == 0 {
+		clear(t.shards)
+	}
+	return keys
+}
+
+// Statistics are what INFO shows.
+type Statistics struct {
+	// Items may be in the caches of clients, of so many Keys.
+	Keys, Items, Prefixes int
 }
 
 // Statistics goes through all keys.
-func (t *Table) Statistics() caches.Statistics {
+func (t *Table) Statistics() Statistics {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Statistics()
+	s := Statistics{Keys: len(t.noted)}
+	for _, n := range t.noted {
+		s.Items += len(n.readers)
+	}
+	for _, prefixes := range t.prefixes {
+		s.Prefixes += len(prefixes)
+	}
+	return s
 }
 
-// Clients returns how many clients have switched CLIENT TRACKING on.
+// Clients returns how many clients have caches.
 func (t *Table) Clients() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Clients()
+	return len(t.clients)
 }
 
 // Covers reports whether the leaders of all these shards report what they write.
 func (t *Table) Covers(shards []katakv.ShardID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Covers(shards)
+	return !slices.ContainsFunc(shards, func(shard katakv.ShardID) bool { return t.shards[shard] == nil })
 }
 
-// Mark returns the current position in the sequence of reports.
-func (t *Table) Mark() caches.Mark {
+// Mark returns the current position in the sequence of reports. Call it before a read is sent.
+func (t *Table) Mark() Mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Mark()
+	return t.mark
 }
 
-// Track tracks a key that a client has read.
-func (t *Table) Track(c Client, shard katakv.ShardID, key string, read caches.Read) {
+// Track tracks a key that a client has read. It invalidates the key at once if it may have been written since, or if
+// the leader does not report its writes.
+func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.Track(c, shard, key, read)
+	p := t.shards[shard]
+	if p == nil {
+		c.Invalidate([]string{key})
+		return
+	}
+	r, tracked := reading{served: read.Served, ownWrite: read.OwnWrite}, true
+	if read.Served == Tracked {
+		r.served = 0
+	}
+	missed, complete := p.since(read)
+	stale := !complete
+	for i := 0; i < len(missed) && tracked; i++ {
+		if missed[i].names([]byte(key)) {
+			var invalidate bool
+			invalidate, tracked = r.after(missed[i].index)
+			stale = stale || invalidate
+		}
+	}
+	if stale {
+		c.Invalidate([]string{key})
+	}
+	if tracked {
+		t.note(c, place{shard, key}, r)
+	}
 }
 
-// Suspend stops tracking a key for a client that is about to write it.
+// note adds a reader of a key.
+func (t *Table) note(c Client, at place, r reading) {
+	n := t.noted[at]
+	if n == nil {
+		t.makeRoom(1)
+		n = &note{readers: make(map[Client]reading, 1), at: len(t.places)}
+		t.noted[at], t.places = n, append(t.places, at)
+	}
+	r.served = max(r.served, n.readers[c].served)
+	n.readers[c] = r
+}
+
+// Suspend stops tracking a key for a client with NOLOOP that is about to write it, and reports whether it was tracked.
+// If so, call [Table.Track] once the outcome of the write is known, with a mark from before this call.
 func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.keys.Suspend(c, shard, key)
+	at := place{shard, key}
+	if n := t.noted[at]; n != nil {
+		_, tracked = n.readers[c]
+		t.forget(c, at)
+	}
+	return tracked
 }
 
-// SetMaxKeys changes how many keys the table notes.
+// makeRoom invalidates and drops keys until more keys fit.
+func (t *Table) makeRoom(more int) {
+	for len(t.noted) > 0 && len(t.noted)+more > t.maxKeys {
+		t.next = (t.next + 1) % len(t.places)
+		at := t.places[t.next]
+		for c := range t.noted[at].readers {
+			c.Invalidate([]string{at.key})
+		}
+		t.drop(at)
+	}
+}
+
+// SetMaxKeys changes how many keys are tracked.
 func (t *Table) SetMaxKeys(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.SetMaxKeys(n)
+	t.maxKeys = n
+	t.makeRoom(0)
 }
 
-// Report takes reports of a leader.
+func (t *Table) forget(c Client, at place) {
+	if n := t.noted[at]; n != nil {
+		if delete(n.readers, c); len(n.readers) == 0 {
+			t.drop(at)
+		}
+	}
+}
+
+// drop removes a key. The last one takes its position.
+func (t *Table) drop(at place) {
+	n := t.noted[at]
+	if n == nil {
+		return
+	}
+	last := len(t.places) - 1
+	t.places[n.at] = t.places[last]
+	t.noted[t.places[last]].at = n.at
+	t.places[last] = place{}
+	t.places = t.places[:last]
+	delete(t.noted, at)
+}
+
+// changed handles the report that a key was written up to an index.
+func (t *Table) changed(at place, index katakv.Index) {
+	n := t.noted[at]
+	if n == nil {
+		return
+	}
+	for c, r := range n.readers {
+		invalidate, tracked := r.after(index)
+		if invalidate {
+			c.Invalidate([]string{at.key})
+		}
+		if !tracked {
+			t.forget(c, at)
+		}
+	}
+}
+
+// Report handles the reports of a leader's node, in order.
 func (t *Table) Report(from katakv.NodeID, reports []wire.Written, now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range reports {
-		t.keys.Report(from, &reports[i], now)
+		t.report(from, &reports[i], now)
 	}
 }
 
-// InvalidateAll tells all clients to empty their caches.
+func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
+	if len(t.clients) == 0 {
+		return
+	}
+	t.mark++
+	p, restarted := t.shards[w.Shard], history{forgotten: report{mark: t.mark, index: w.Index}}
+	switch {
+	case p != nil && w.Term < p.term:
+		return // from a leader that was replaced
+	case p == nil:
+		p = &position{history: restarted}
+		t.shards[w.Shard] = p
+		t.lose(w.Shard)
+	case w.Term != p.term || w.After != p.index || from != p.leader || w.All:
+		p.history = restarted
+		t.lose(w.Shard)
+	default:
+		w.EachKey(func(key []byte) { t.changed(place{w.Shard, string(key)}, w.Index) })
+		t.broadcast(w)
+		p.add(t.mark, w)
+	}
+	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
+}
+
+// broadcast tells the clients of prefixes which keys have changed: once for each prefix.
+func (t *Table) broadcast(w *wire.Written) {
+	for c, prefixes := range t.prefixes {
+		for _, prefix := range prefixes {
+			var keys []string
+			w.EachKey(func(key []byte) {
+				if strings.HasPrefix(string(key), prefix) && !slices.Contains(keys, string(key)) {
+					keys = append(keys, string(key))
+				}
+			})
+			if keys != nil {
+				c.Invalidate(keys)
+			}
+		}
+	}
+}
+
+// lose invalidates all keys of a shard. As Redis does for a flush, it sends each client one message without keys.
+func (t *Table) lose(shard katakv.ShardID) {
+	concerned := make(map[Client]struct{})
+	for _, at := range slices.Backward(t.places) {
+		if at.shard != shard {
+			continue
+		}
+		for c := range t.noted[at].readers {
+			concerned[c] = struct{}{}
+			t.forget(c, at)
+		}
+	}
+	for c := range t.prefixes {
+		concerned[c] = struct{}{}
+	}
+	for c := range concerned {
+		c.Invalidate(nil)
+	}
+}
+
+// InvalidateAll tells all clients to empty their caches. Their keys stay tracked.
 func (t *Table) InvalidateAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.InvalidateAll()
+	for c := range t.clients {
+		c.Invalidate(nil)
+	}
 }
 
-// Tick takes the keys of silent leaders for changed.
+// Tick invalidates the keys of shards whose leaders have stopped reporting.
 func (t *Table) Tick(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys.Tick(now)
+	for _, shard := range slices.Sorted(maps.Keys(t.shards)) {
+		if now-t.shards[shard].heard > Silence {
+			delete(t.shards, shard)
+			t.lose(shard)
+		}
+	}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
@@ -52,7 +52,7 @@ func newCaching(c *Cluster) *caching {
 	return g
 }
 
-// cachingClient implements [caches.Client]. It stays with one node.
+// cachingClient implements [tracking.Client]. It stays with one node.
 type cachingClient struct {
 	loadClient
 	group *caching
@@ -66,7 +66,7 @@ type cachingClient struct {
 	reads   int // so that late answers are ignored
 }
 
-// Invalidate implements [caches.Client].
+// Invalidate implements [tracking.Client].
 func (k *cachingClient) Invalidate(keys []string) {
 	if k.reading {
 		k.held = append(k.held, keys)
@@ -127,7 +127,7 @@ func (k *cachingClient) connect() bool {
 // use checks a count from the cache, unless the node could not tell the client of changes.
 func (k *cachingClient) use(key string, count int64) {
 	c, n := k.cluster, k.home
-	late := 2*caches.Silence + c.network.slowest // the node's clock may be slow
+	late := 2*tracking.Silence + c.network.slowest // the node's clock may be slow
 	heard := c.queue.now - late
 	if n.paused || n.resuming || n.caughtUp > heard {
 		return
@@ -175,7 +175,7 @@ func (k *cachingClient) read(key string) {
 		answered := reply.Kind == command.ReplyBulk && err == nil || reply.Kind == command.ReplyNil
 		if answered {
 			k.cache[key] = count
-			n.cached.Track(k, served.Shard, key, caches.Read{Began: began, Served: served.Index})
+			n.cached.Track(k, served.Shard, key, tracking.Read{Began: began, Served: served.Index})
 		}
 		ended()
 	})
@@ -192,8 +192,8 @@ func (r cachedRead) Gone() bool { return r.reads != r.number }
 
 // followCaches does what keeps the node's reports and those that it gets going.
 func (n *Node) followCaches() {
-	n.cached, n.written = caches.New(cachedKeys), caches.Reports{}
-	n.every(caches.Interval, kindTick, func() {
+	n.cached, n.written = tracking.New(cachedKeys), tracking.Reports{}
+	n.every(tracking.Interval, kindTick, func() {
 		if n.cached.Clients() > 0 {
 			n.askForReports()
 			n.cached.Tick(n.now())
@@ -242,9 +242,7 @@ func (n *Node) sendReports(reports []wire.Written) {
 }
 
 func (n *Node) takeReports(from katakv.NodeID, reports []wire.Written) {
-	for i := range reports {
-		n.cached.Report(from, &reports[i], n.now())
-	}
+	n.cached.Report(from, reports, n.now())
 }
 
 // receiveWritten handles the messages about caches; false: the message is another one.

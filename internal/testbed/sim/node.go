@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -83,8 +83,8 @@ type Node struct {
 	removed    bool // from the cluster map, for good
 
 	// cached are the keys in caches of the node's clients, and written the reports of what it has written.
-	cached  *caches.Keys
-	written caches.Reports
+	cached  *tracking.Table
+	written tracking.Reports
 
 	controller machine.Controller // used if Options.Controlled is set
 

@@ -160,6 +160,9 @@ func (t *Tree) importsOf(importPath string) []string {
 	}
 	seen := map[string]bool{}
 	for _, file := range pkg.Product() {
+		if file.Path == dir+"/"+Packages[dir].Driver {
+			continue
+		}
 		for _, imported := range file.Imports {
 			seen[imported.Path] = true
 		}

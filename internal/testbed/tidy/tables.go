@@ -35,6 +35,9 @@ type Rule struct {
 	// Except are imports that a pure package may have all the same; a comment says why.
 	Except []string
 
+	// Driver is the one file of a pure package that connects it to the clock. The simulator does not run it.
+	Driver string
+
 	// Goroutines allows `go` statements.
 	Goroutines bool
 
@@ -195,12 +198,14 @@ var Packages = map[string]Rule{
 	"internal/node/mapchange":   {Goroutines: true},
 	"internal/node/searches":    {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
-	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
 	"internal/node/machine":     {Pure: true},
 	"internal/node/pipeline":    {Pure: true},
 	"internal/node/router":      {Pure: true},
+
+	// connections share the table of keys; in the simulator nothing runs at the same time
+	"internal/node/tracking": {Pure: true, Except: []string{"sync"}, Driver: "reporter.go"},
 
 	"internal/node/router/routertest": {TestHelp: true},
 

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
@@ -17,10 +17,10 @@ import (
 // trackedKeys collects the keys that CLIENT TRACKING must track after one batch.
 type trackedKeys struct {
 	tracker *tracker
-	began   caches.Mark
+	began   tracking.Mark
 	// before and after are the topologies before and after the batch.
 	before, after *router.Topology
-	reads         map[shardKey]caches.Read
+	reads         map[shardKey]tracking.Read
 	order         []shardKey
 	// untrackable are keys for which it is unknown which shard has served them. They are invalidated at once.
 	untrackable []string
@@ -41,7 +41,7 @@ func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.T
 	}
 	k := trackedKeys{
 		tracker: t, began: backend.Tracking().Mark(), before: topology,
-		reads: make(map[shardKey]caches.Read),
+		reads: make(map[shardKey]tracking.Read),
 	}
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
@@ -99,7 +99,7 @@ func (k *trackedKeys) suspend(op *command.Operation, _ *command.Reply) {
 		shard, _ := k.before.ShardAt(op.KeySlot(i))
 		key := shardKey{shard.ID, string(op.Key(i))}
 		if k.tracker.port.Backend.Tracking().Suspend(k.tracker, key.shard, key.name) {
-			k.add(key, caches.Read{Began: k.began, Served: caches.Tracked})
+			k.add(key, tracking.Read{Began: k.began, Served: tracking.Tracked})
 		}
 	}
 }
@@ -132,14 +132,14 @@ func (k *trackedKeys) addCall(call *router.Call) {
 
 func (k *trackedKeys) addRead(call *router.Call, name []byte) {
 	if key, served, known := k.locate(call, name); known {
-		k.add(key, caches.Read{Began: k.began, Served: served})
+		k.add(key, tracking.Read{Began: k.began, Served: served})
 	} else {
 		k.untrackable = append(k.untrackable, key.name)
 	}
 }
 
 // add adds a read. Of several reads of a key the oldest state counts, and an own write between them is reported.
-func (k *trackedKeys) add(key shardKey, read caches.Read) {
+func (k *trackedKeys) add(key shardKey, read tracking.Read) {
 	if earlier, known := k.reads[key]; known {
 		read.Served = min(read.Served, earlier.Served)
 	} else {

@@ -1,4 +1,4 @@
-package caches
+package tracking
 
 import (
 	"maps"

@@ -1,4 +1,4 @@
-package caches_test
+package tracking_test
 
 import (
 	"slices"
@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/caches"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
 func TestReportsToWhoAsks(t *testing.T) {
-	var r caches.Reports
+	var r tracking.Reports
 	r.Made([]wire.Written{{Shard: 1, Term: 5, Index: 9}}) // nobody listens
 	if !r.Request(3, 0) || r.Request(2, time.Second) || !slices.Equal(r.Receivers(), []katakv.NodeID{2, 3}) {
 		t.Fatalf("reports go to %v", r.Receivers())

@@ -1,4 +1,4 @@
-package caches_test
+package tracking_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/node/caches"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -30,7 +30,7 @@ func (c *cache) Invalidate(keys []string) {
 func TestNoCacheStaysStale(t *testing.T) {
 	for _, seed := range require.Seeds(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		table, clients := caches.New(1+rng.IntN(8)), []*cache{{map[string]katakv.Index{}}, {map[string]katakv.Index{}}}
+		table, clients := tracking.New(1+rng.IntN(8)), []*cache{{map[string]katakv.Index{}}, {map[string]katakv.Index{}}}
 		for _, c := range clients {
 			table.Add(c, nil)
 		}
@@ -40,7 +40,7 @@ func TestNoCacheStaysStale(t *testing.T) {
 		var underway []wire.Written
 		report := func(w wire.Written) { underway = append(underway, w) }
 		deliver := func() {
-			table.Report(katakv.NodeID(underway[0].Term), &underway[0], 0)
+			table.Report(katakv.NodeID(underway[0].Term), underway[:1], 0)
 			underway = underway[1:]
 		}
 		report(wire.Written{Shard: shard, Term: term, After: index, Index: index})
@@ -75,14 +75,14 @@ func TestNoCacheStaysStale(t *testing.T) {
 				if _, cached := c.keys[key]; !cached { // otherwise the result of another command on the key stays
 					c.keys[key] = read
 				}
-				table.Track(c, shard, key, caches.Read{Began: began, Served: at})
+				table.Track(c, shard, key, tracking.Read{Began: began, Served: at})
 				kept += len(c.keys)
 			}
 		}
 		for len(underway) > 0 {
 			deliver()
 		}
-		table.Report(katakv.NodeID(term), &wire.Written{Shard: shard, Term: term, After: index, Index: index}, 0)
+		table.Report(katakv.NodeID(term), []wire.Written{{Shard: shard, Term: term, After: index, Index: index}}, 0)
 		for i, c := range clients {
 			for key, read := range c.keys {
 				if read != written[key] {
@@ -93,9 +93,9 @@ func TestNoCacheStaysStale(t *testing.T) {
 		if kept == 0 {
 			t.Errorf("seed %d: nobody kept anything", seed)
 		}
-		table.Tick(2 * caches.Silence)
+		table.Tick(2 * tracking.Silence)
 		clients[0].keys["x"] = index
-		table.Track(clients[0], shard, "x", caches.Read{Began: table.Mark(), Served: index})
+		table.Track(clients[0], shard, "x", tracking.Read{Began: table.Mark(), Served: index})
 		if len(clients[0].keys) > 0 {
 			t.Errorf("seed %d: a silent leader is trusted", seed)
 		}
@@ -124,19 +124,19 @@ func TestInvalidationsAreNeeded(t *testing.T) {
 		"another write before the own": {during: "kk", served: 1, ownWrite: 3, atOnce: 1, inTheEnd: 1},
 		"reports forgotten":            {before: strings.Repeat("x", 2000), served: 2, atOnce: 1, inTheEnd: 1},
 	} {
-		table, c, index := caches.New(8), new(counter), katakv.Index(1)
+		table, c, index := tracking.New(8), new(counter), katakv.Index(1)
 		table.Add(c, nil)
-		table.Report(1, &wire.Written{Shard: 7, Term: 1, After: index, Index: index}, 0)
+		table.Report(1, []wire.Written{{Shard: 7, Term: 1, After: index, Index: index}}, 0)
 		write := func(keys string) {
 			for _, key := range []byte(keys) {
 				index++
-				table.Report(1, &wire.Written{Shard: 7, Term: 1, After: index - 1, Index: index, Keys: []byte{1, key}}, 0)
+				table.Report(1, []wire.Written{{Shard: 7, Term: 1, After: index - 1, Index: index, Keys: []byte{1, key}}}, 0)
 			}
 		}
 		write(test.before)
 		began := table.Mark()
 		write(test.during)
-		table.Track(c, 7, "k", caches.Read{Began: began, Served: test.served, OwnWrite: test.ownWrite})
+		table.Track(c, 7, "k", tracking.Read{Began: began, Served: test.served, OwnWrite: test.ownWrite})
 		atOnce := *c
 		write(test.after)
 		if atOnce != test.atOnce || *c != test.inTheEnd {
