@@ -39,7 +39,7 @@ type Hub struct {
 	queries     queries
 	frequencies frequencies
 	bigKeys     Keyspace
-	readCursor  func(context.Context, CursorRead) CursorPage // nil: the node has no cursors
+	handlers    map[QueryKind]func(ctx context.Context, body []byte) []byte // see [Handle]
 }
 
 // New returns a hub that has recorded nothing.
@@ -51,6 +51,7 @@ func New(cfg Config) *Hub {
 		}
 	}
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
+	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)
 	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
 	h.bigKeys.hub, h.bigKeys.parts = h, allParts
 	return h

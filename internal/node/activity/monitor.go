@@ -102,12 +102,12 @@ func (h *Hub) relay(ctx context.Context, peer katakv.NodeID, id uint64, sink Sin
 	for more := false; more && ctx.Err() == nil || clock.Sleep(ctx, pollInterval) == nil; {
 		more = h.relayPage(ctx, peer, id, sink, feedLease/2)
 	}
-	h.send(peer, 0, query{Kind: queryEndFeed, ID: id})
+	h.send(peer, 0, encode(&query{Kind: queryEndFeed, ID: id}))
 }
 
 // relayPage polls once, and reports whether more events wait.
 func (h *Hub) relayPage(ctx context.Context, peer katakv.NodeID, id uint64, sink Sink, timeout time.Duration) bool {
-	r := h.ask(ctx, peer, query{Kind: queryEvents, ID: id}, timeout)
+	r := Ask[response](ctx, h, peer, query{Kind: queryEvents, ID: id}, timeout)
 	switch {
 	case r == nil || r.Feed == nil:
 		return false

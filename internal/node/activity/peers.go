@@ -27,11 +27,11 @@ const (
 	Cluster Scope = true
 )
 
-// queryKind is sent between nodes, so its values never change.
-type queryKind uint8
+// QueryKind is sent between nodes, so its values never change.
+type QueryKind uint8
 
 const (
-	queryReport queryKind = iota + 1
+	queryReport QueryKind = iota + 1
 	queryKeyHistory
 	querySession
 	queryStartSession
@@ -39,17 +39,17 @@ const (
 	queryResetSession
 	queryEvents
 	queryEndFeed
-	queryCursor // from feature level 12
+	// QueryCursor reads a search cursor, from [feature.Search] on. Package ft defines its bodies.
+	QueryCursor
 )
 
 // query and response are the bodies of a [wire.Activity], in gob. It matches fields by name and skips unknown ones, so
 // fields may be added, but not renamed. An empty body is a response without fields.
 type query struct {
-	Kind queryKind
+	Kind QueryKind
 	// ID is that of a new HOTKEYS session or of a monitor's feed.
 	ID      uint64
 	Options SessionOptions
-	Cursor  CursorRead
 }
 
 type response struct {
@@ -57,7 +57,6 @@ type response struct {
 	KeyHistory []row[key, bool]
 	Session    *sessionReport
 	Feed       *feedPage
-	Cursor     CursorPage
 }
 
 // queries are those that wait for a response.
@@ -80,9 +79,16 @@ func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
 	if !m.Response {
 		h.cfg.Go(func(ctx context.Context) {
 			var q query
-			if decode(m.Body, &q) {
-				h.cfg.Send(from, &wire.Activity{ID: m.ID, Response: true, Body: encode(h.respond(ctx, from, q))})
+			if !decode(m.Body, &q) {
+				return
 			}
+			reply := &wire.Activity{ID: m.ID, Response: true}
+			if handle := h.handlers[q.Kind]; handle != nil {
+				reply.Body = handle(ctx, m.Body)
+			} else {
+				reply.Body = encode(h.respond(ctx, from, q))
+			}
+			h.cfg.Send(from, reply)
 		})
 		return
 	}
@@ -92,6 +98,18 @@ func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
 	select {
 	case waiting <- m.Body:
 	default: // the query has timed out
+	}
+}
+
+// Handle lets another package answer the queries of a kind. Q and R are gob structs, and Q has the field Kind.
+// Call it before the node receives messages.
+func Handle[Q, R any](h *Hub, kind QueryKind, respond func(context.Context, Q) *R) {
+	h.handlers[kind] = func(ctx context.Context, body []byte) []byte {
+		var q Q
+		if !decode(body, &q) {
+			return nil
+		}
+		return encode(respond(ctx, q))
 	}
 }
 
@@ -107,10 +125,6 @@ func (h *Hub) respond(ctx context.Context, from katakv.NodeID, q query) *respons
 	case queryEvents:
 		if page := h.monitors.poll(now, feedID{from, q.ID}); page.Overflowed || len(page.Events) > 0 {
 			return &response{Feed: &page}
-		}
-	case queryCursor:
-		if h.readCursor != nil {
-			return &response{Cursor: h.readCursor(ctx, q.Cursor)}
 		}
 	case queryEndFeed:
 		h.monitors.endFeed(feedID{from, q.ID})
@@ -132,13 +146,13 @@ func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 	return ids
 }
 
-func (h *Hub) send(to katakv.NodeID, id uint64, q query) bool {
+func (h *Hub) send(to katakv.NodeID, id uint64, body []byte) bool {
 	return h.cfg.Shards.Topology().Map.FeatureLevel >= feature.ActivityQueries &&
-		h.cfg.Send(to, &wire.Activity{ID: id, Body: encode(&q)})
+		h.cfg.Send(to, &wire.Activity{ID: id, Body: body})
 }
 
-// ask returns another node's response, or nil if there is none in time.
-func (h *Hub) ask(ctx context.Context, to katakv.NodeID, q query, timeout time.Duration) *response {
+// Ask returns another node's response, or nil if there is none in time.
+func Ask[R, Q any](ctx context.Context, h *Hub, to katakv.NodeID, q Q, timeout time.Duration) *R {
 	id, arrived := h.queries.newID(), make(chan []byte, 1)
 	h.queries.mu.Lock()
 	h.queries.open[id] = arrived
@@ -148,12 +162,12 @@ func (h *Hub) ask(ctx context.Context, to katakv.NodeID, q query, timeout time.D
 		defer h.queries.mu.Unlock()
 		delete(h.queries.open, id)
 	}()
-	if !h.send(to, id, q) {
+	if !h.send(to, id, encode(&q)) {
 		return nil
 	}
 	select {
 	case body := <-arrived:
-		if r := new(response); decode(body, r) {
+		if r := new(R); decode(body, r) {
 			return r
 		}
 	case <-clock.After(timeout):
@@ -168,7 +182,7 @@ func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*re
 	theirs := make([]*response, len(peers))
 	var group sync.WaitGroup
 	for i, id := range peers {
-		group.Go(func() { theirs[i] = h.ask(ctx, id, q, queryTimeout) })
+		group.Go(func() { theirs[i] = Ask[response](ctx, h, id, q, queryTimeout) })
 	}
 	responses = append(responses, h.respond(ctx, 0, q))
 	group.Wait()
@@ -182,7 +196,7 @@ func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*re
 	return responses, missing
 }
 
-func encode[T query | response](body *T) []byte {
+func encode[T any](body *T) []byte {
 	if body == nil {
 		return nil
 	}
@@ -192,6 +206,6 @@ func encode[T query | response](body *T) []byte {
 	return b.Bytes()
 }
 
-func decode[T query | response](data []byte, body *T) bool {
+func decode[T any](data []byte, body *T) bool {
 	return len(data) == 0 || gob.NewDecoder(bytes.NewReader(data)).Decode(body) == nil
 }

@@ -96,7 +96,7 @@ func (h *Hub) ResetSession(ctx context.Context, scope Scope) error {
 }
 
 // anyActive sends a query, and reports whether it has found a running session.
-func (h *Hub) anyActive(ctx context.Context, scope Scope, kind queryKind) bool {
+func (h *Hub) anyActive(ctx context.Context, scope Scope, kind QueryKind) bool {
 	responses, _ := h.gather(ctx, scope, query{Kind: kind})
 	return slices.ContainsFunc(responses, func(r *response) bool { return r.Session != nil && r.Session.Totals.Active })
 }

@@ -220,6 +220,7 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
+	"internal/api/server/ft":     {Goroutines: true},
 	"internal/api/server/pubsub": {Goroutines: true},
 
 	"internal/lab/bench": {Goroutines: true},

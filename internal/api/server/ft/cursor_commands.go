@@ -5,7 +5,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
@@ -67,7 +66,7 @@ func (x execution) successorOf(opened *schema.Index) (*schema.Index, error) {
 }
 
 // readOwnCursor answers a read of one of this node's cursors. The reader names the index by its current ID.
-func (x execution) readOwnCursor(r activity.CursorRead) activity.CursorPage {
+func (x execution) readOwnCursor(r cursorRead) cursorPage {
 	if c := x.cursors.find(r.ID); c != nil && c.owner.Index != r.Owner.Index {
 		if ix, err := x.successorOf(c.index); err == nil && ix.ID == r.Owner.Index {
 			r.Owner.Index = c.owner.Index
@@ -76,11 +75,11 @@ func (x execution) readOwnCursor(r activity.CursorRead) activity.CursorPage {
 	return x.cursors.read(r, x.fill)
 }
 
-func (x execution) cursorOwner(ix *schema.Index) activity.CursorOwner {
-	return activity.CursorOwner{User: x.User.Name(), Index: ix.ID}
+func (x execution) cursorOwner(ix *schema.Index) cursorOwner {
+	return cursorOwner{User: x.User.Name(), Index: ix.ID}
 }
 
-func (x execution) pageReply(page activity.CursorPage, err error) (command.Reply, error) {
+func (x execution) pageReply(page cursorPage, err error) (command.Reply, error) {
 	result := aggregate.Result{Total: page.Total, Rows: make([]command.Reply, len(page.Rows))}
 	for i := 0; i < len(page.Rows) && err == nil; i++ {
 		result.Rows[i], _, err = command.DecodeReply(page.Rows[i])
@@ -93,7 +92,7 @@ func (x execution) pageReply(page activity.CursorPage, err error) (command.Reply
 
 // readCursor is FT.CURSOR READ index cursor [COUNT count].
 func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
-	var read activity.CursorRead
+	var read cursorRead
 	// redis-py also repeats MAXIDLE, which stays what FT.AGGREGATE has set.
 	for option := range slices.Chunk(x.Args[4:], 2) {
 		switch n, ok := syntax.ParseWholeNumber(option[len(option)-1]); {
@@ -108,12 +107,12 @@ func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
 
 // deleteCursor is FT.CURSOR DEL index cursor.
 func (x execution) deleteCursor(ix *schema.Index) (command.Reply, error) {
-	_, err := x.askCursor(ix, activity.CursorRead{Delete: true})
+	_, err := x.askCursor(ix, cursorRead{Delete: true})
 	return command.OKReply(), err
 }
 
 // askCursor completes a read from the command's arguments, and sends it to the cursor's node.
-func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page activity.CursorPage, _ error) {
+func (x execution) askCursor(ix *schema.Index, read cursorRead) (page cursorPage, _ error) {
 	id, ok := syntax.ParseInt(x.Args[3])
 	if !ok {
 		return page, syntax.Invalidf("Bad cursor ID")
@@ -123,7 +122,7 @@ func (x execution) askCursor(ix *schema.Index, read activity.CursorRead) (page a
 	case home == t.Self:
 		page = x.readOwnCursor(read)
 	case t.Node(home) != nil:
-		if page, ok = x.hub.ReadCursor(x.ctx, home, read); !ok {
+		if page, ok = x.readRemoteCursor(x.ctx, home, read); !ok {
 			return page, katakv.Errorf(katakv.CodeUnknown,
 				"node %d holds the cursor and did not respond, so rows may be lost: run FT.AGGREGATE again", home)
 		}

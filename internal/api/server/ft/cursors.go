@@ -31,7 +31,7 @@ const (
 // cursor has the unread rows of an aggregation, and what it takes to compute more. It holds no snapshot.
 type cursor struct {
 	search.CursorOptions
-	owner   activity.CursorOwner
+	owner   cursorOwner
 	index   *schema.Index
 	args    [][]byte
 	timeout time.Duration
@@ -56,7 +56,7 @@ type cursors struct {
 	bytes int
 }
 
-func newCursor(owner activity.CursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
+func newCursor(owner cursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
 	c := &cursor{CursorOptions: *r.Cursor, owner: owner, index: ix, timeout: r.Timeout, scan: r.Scan}
 	if c.scan == nil {
 		c.total = r.Rows().Total
@@ -88,8 +88,8 @@ func (c *cursor) takeBatch() {
 	}
 }
 
-func (c *cursor) takePage() activity.CursorPage {
-	page := activity.CursorPage{Found: true, Total: c.total}
+func (c *cursor) takePage() cursorPage {
+	page := cursorPage{Found: true, Total: c.total}
 	for size := 0; len(page.Rows) < c.Rows && len(c.rows) > 0; c.rows = c.rows[1:] {
 		row := c.rows[0]
 		if size += len(row); page.Rows != nil && size > maxPageBytes {
@@ -144,16 +144,16 @@ func (cs *cursors) find(id uint64) *cursor {
 }
 
 // read removes the next page from a cursor, after fill has computed it. It deletes the cursor after the last page.
-func (cs *cursors) read(r activity.CursorRead, fill func(*cursor) error) (page activity.CursorPage) {
+func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage) {
 	c := cs.find(r.ID)
 	switch {
 	case c == nil || c.owner != r.Owner:
 		return page
 	case r.Probe:
-		return activity.CursorPage{Found: len(c.turn) > 0}
+		return cursorPage{Found: len(c.turn) > 0}
 	case r.Delete:
 		cs.settle(r.ID, c, false)
-		return activity.CursorPage{Found: true}
+		return cursorPage{Found: true}
 	}
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()

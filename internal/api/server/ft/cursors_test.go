@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/katakv/katakv/internal/node/activity"
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
@@ -31,10 +30,10 @@ func TestCursorLimitsAndExpiry(t *testing.T) {
 		}
 		for range 3 { // each read restarts the idle time
 			time.Sleep(40 * time.Second)
-			read := activity.CursorRead{ID: large}
+			read := cursorRead{ID: large}
 			failed := cs.read(read, func(*cursor) error { // neither a slow batch nor its failure ends the cursor
 				time.Sleep(time.Hour)
-				if !cs.read(activity.CursorRead{ID: large, Probe: true}, nil).Found {
+				if !cs.read(cursorRead{ID: large, Probe: true}, nil).Found {
 					t.Error("the probe has missed a read")
 				}
 				return search.ErrTimeout

@@ -47,9 +47,7 @@ type Service struct {
 func New(node Node, settings Settings, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
 	s := &Service{node: node, settings: settings, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
-	hub.ServeCursors(func(ctx context.Context, r activity.CursorRead) activity.CursorPage {
-		return execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(r)
-	})
+	activity.Handle(hub, activity.QueryCursor, s.serveCursor)
 	return s
 }
 
