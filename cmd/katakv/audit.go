@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/cmd/katakv/audit"
 )
 
 func newAuditCommand() *cobra.Command {
@@ -35,13 +34,13 @@ or could not be compared.`,
 			if err != nil {
 				return err
 			}
-			out, audits := cmd.OutOrStdout(), []*audit.Result{}
+			out, audits := cmd.OutOrStdout(), []*auditResult{}
 			if asJSON {
 				out = io.Discard
 			}
 			_, _ = fmt.Fprintf(out, auditColumns, "SHARD", "INDEX", "RESULT")
 			for _, shard := range shards {
-				result, err := audit.Shard(cmd.Context(), node.address(), shard, node.timeout, patience)
+				result, err := auditShard(cmd.Context(), node.address(), shard, node.timeout, patience)
 				if err != nil {
 					return err
 				}
@@ -88,7 +87,7 @@ func auditedShards(ctx context.Context, node *httpFlags, args []string) ([]katak
 }
 
 // summarize writes how many shards differ or were not fully compared. It returns errSilent if there are any.
-func summarize(w io.Writer, audits []*audit.Result) error {
+func summarize(w io.Writer, audits []*auditResult) error {
 	differ, partial, damaged := 0, 0, 0
 	for _, a := range audits {
 		if a.Differs() {
@@ -122,7 +121,7 @@ func summarize(w io.Writer, audits []*audit.Result) error {
 }
 
 // describeAudit returns the result in one line.
-func describeAudit(a *audit.Result) string {
+func describeAudit(a *auditResult) string {
 	if a.Problem != "" {
 		return a.Problem
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/katakv/katakv/cmd/katakv/certdir"
 	"github.com/katakv/katakv/internal/base/authority"
 )
 
@@ -46,8 +45,8 @@ needs ca.key.`,
 		Example: `  katakv cert ca --dir certs`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ca := certdir.Dir(dir).Files(certdir.CA)
-			if err := certdir.Dir(dir).CreateCA(); err != nil {
+			ca := certDir(dir).Files(caName)
+			if err := certDir(dir).CreateCA(); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "Copy %s to every node and client. Keep %s secret.\nNext: "+
@@ -103,12 +102,12 @@ func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {
 		return usagef("valid-for: %v is not a positive duration", f.life)
 	}
 	subject.Life = f.life
-	if err := certdir.Dir(f.dir).Issue(subject); errors.Is(err, certdir.ErrName) {
+	if err := certDir(f.dir).Issue(subject); errors.Is(err, errCertName) {
 		return &usageError{err}
 	} else if err != nil {
 		return err
 	}
-	files := certdir.Dir(f.dir).Files(subject.Name)
+	files := certDir(f.dir).Files(subject.Name)
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s and %s are valid until %s.\n", files.Cert, files.Key,
 		time.Now().Add(f.life).Format(time.DateOnly))
 	return err

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/katakv/katakv/cmd/katakv/certdir"
 	"github.com/katakv/katakv/internal/base/authority"
 	"github.com/katakv/katakv/internal/base/secure"
 )
@@ -19,7 +18,7 @@ func (f *upFlags) secure() (ca string, err error) {
 	if err != nil {
 		return "", err
 	}
-	dir := certdir.Dir(path)
+	dir := certDir(path)
 	files := dir.Files("node")
 	if _, err := os.Stat(files.CA); errors.Is(err, fs.ErrNotExist) {
 		if err := dir.CreateCA(); err != nil {

@@ -285,7 +285,7 @@ var osOwners = []string{
 	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
-	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
+	"internal/testbed/manual", "internal/ops/load", "internal/ops/exporter",
 	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
 	"internal/ops/redisfiles",
 	"cmd/katakv/privileges",

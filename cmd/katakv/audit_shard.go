@@ -1,4 +1,4 @@
-package audit
+package main
 
 import (
 	"cmp"
@@ -13,30 +13,30 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// pollInterval is the time between two requests for the checksums of an audit that is under way.
-const pollInterval = 50 * time.Millisecond
+// auditPollInterval is the time between two requests for the checksums of an audit that is under way.
+const auditPollInterval = 50 * time.Millisecond
 
 // silenceInterval is the time between two requests that find out which nodes still answer.
 const silenceInterval = time.Second
 
-// Result is the result of the audit of one shard.
-type Result struct {
+// auditResult is the result of the audit of one shard.
+type auditResult struct {
 	*adminapi.Audit
 	// Problem says why the shard was not compared.
 	Problem string `json:"problem,omitempty"`
 }
 
-// Shard starts the audit of a shard, and waits until every voter on a node that answers has reported its checksum,
+// auditShard starts the audit of a shard, and waits until every voter on a node that answers has reported its checksum,
 // but no longer than patience. address is the HTTP port of any node, and timeout bounds each request to it.
-func Shard(
+func auditShard(
 	ctx context.Context, address string, shard katakv.ShardID, timeout, patience time.Duration,
-) (*Result, error) {
+) (*auditResult, error) {
 	view, err := adminapi.FetchCluster(ctx, address, timeout)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(view.Shards, func(s adminapi.ShardRow) bool { return s.ID == shard && s.Down }) {
-		return &Result{
+		return &auditResult{
 			Audit:   &adminapi.Audit{Shard: shard, Replicas: []adminapi.AuditReplica{}},
 			Problem: "not compared, as it takes no writes",
 		}, nil
@@ -60,8 +60,8 @@ func Shard(
 		nodes[r.Replica] = r.Node
 	}
 	began, looked := time.Now(), time.Now()
-	for (!answered(audit, view) || audit.Index < begun) && time.Since(began) < patience {
-		if err := clock.Sleep(ctx, pollInterval); err != nil {
+	for (!auditAnswered(audit, view) || audit.Index < begun) && time.Since(began) < patience {
+		if err := clock.Sleep(ctx, auditPollInterval); err != nil {
 			return nil, err
 		}
 		err = ask(func(ctx context.Context) error {
@@ -80,11 +80,11 @@ func Shard(
 		r := &audit.Replicas[i]
 		r.Node = cmp.Or(r.Node, nodes[r.Replica])
 	}
-	return &Result{Audit: audit}, nil
+	return &auditResult{Audit: audit}, nil
 }
 
-// answered reports whether every replica has reported its checksum, except those on nodes that are dead or silent.
-func answered(audit *adminapi.Audit, view *adminapi.ClusterView) bool {
+// auditAnswered reports whether every replica has reported its checksum, except those on nodes that are dead or silent.
+func auditAnswered(audit *adminapi.Audit, view *adminapi.ClusterView) bool {
 	for _, r := range audit.Replicas {
 		absent := slices.ContainsFunc(view.Nodes, func(n adminapi.NodeRow) bool {
 			return n.ID == r.Node && (n.Silent || n.State == placement.NodeDead.String())
@@ -97,17 +97,17 @@ func answered(audit *adminapi.Audit, view *adminapi.ClusterView) bool {
 }
 
 // Differs reports whether the audit found replicas that are not equal.
-func (a *Result) Differs() bool {
+func (a *auditResult) Differs() bool {
 	return a.Undecided || slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.Differs })
 }
 
 // DamagedIndexes reports whether a replica has found damage in its search indexes.
-func (a *Result) DamagedIndexes() bool {
+func (a *auditResult) DamagedIndexes() bool {
 	return slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.DamagedIndexes })
 }
 
 // Partial reports whether some replica could not be compared.
-func (a *Result) Partial() bool {
+func (a *auditResult) Partial() bool {
 	return a.Problem != "" ||
 		slices.ContainsFunc(a.Replicas, func(r adminapi.AuditReplica) bool { return r.Checksum == "" })
 }

@@ -1,4 +1,4 @@
-package certdir
+package main
 
 import (
 	"errors"
@@ -16,19 +16,19 @@ import (
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
-// CA is the name of the certificate authority's files.
-const CA = "ca"
+// caName is the name of the certificate authority's files.
+const caName = "ca"
 
-// ErrName rejects a subject whose name is reserved, or is not a plain file name.
-var ErrName = errors.New("is not a valid certificate name: use a plain file name other than ca")
+// errCertName rejects a subject whose name is reserved, or is not a plain file name.
+var errCertName = errors.New("is not a valid certificate name: use a plain file name other than ca")
 
-// Dir is the path of a certificate directory.
-type Dir string
+// certDir is the path of a directory with a certificate authority and the certificates that it has issued.
+type certDir string
 
 // Files returns the paths of the named certificate, its key, and the CA certificate.
-func (d Dir) Files(name string) secure.Files {
+func (d certDir) Files(name string) secure.Files {
 	path := filepath.Join(string(d), name)
-	return secure.Files{Cert: path + ".crt", Key: path + ".key", CA: filepath.Join(string(d), CA+".crt")}
+	return secure.Files{Cert: path + ".crt", Key: path + ".key", CA: filepath.Join(string(d), caName+".crt")}
 }
 
 // loopbackNames are in the certificate of every node, so that commands on its own machine can connect.
@@ -36,8 +36,8 @@ var loopbackNames = []string{"localhost", "127.0.0.1", "::1"}
 
 // CreateCA creates a certificate authority. It never replaces one, since all certificates that the old
 // authority has issued would become invalid.
-func (d Dir) CreateCA() error {
-	ca := d.Files(CA)
+func (d certDir) CreateCA() error {
+	ca := d.Files(caName)
 	for _, path := range []string{ca.Cert, ca.Key} {
 		if _, err := os.Lstat(path); err == nil {
 			return fmt.Errorf("%s exists: move it away to create a new CA", path)
@@ -57,15 +57,15 @@ func (d Dir) CreateCA() error {
 }
 
 // Issue writes a new certificate and key, signed by the CA.
-func (d Dir) Issue(subject authority.Subject) error {
-	if subject.Name == CA || subject.Name == "" ||
+func (d certDir) Issue(subject authority.Subject) error {
+	if subject.Name == caName || subject.Name == "" ||
 		subject.Name != filepath.Base(subject.Name) || strings.HasPrefix(subject.Name, ".") {
-		return fmt.Errorf("%q %w", subject.Name, ErrName)
+		return fmt.Errorf("%q %w", subject.Name, errCertName)
 	}
 	if subject.Node {
 		subject.Hosts = slices.Concat(loopbackNames, subject.Hosts)
 	}
-	ca := d.Files(CA)
+	ca := d.Files(caName)
 	cert, err := textfile.Read(ca.Cert)
 	key, failed := textfile.Read(ca.Key)
 	if err = errors.Join(err, failed); errors.Is(err, fs.ErrNotExist) {
