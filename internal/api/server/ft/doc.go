@@ -7,4 +7,5 @@
 // # Concurrency
 //
 // All methods of Service may be called from any goroutine. A timer for each cursor deletes it when it has been idle.
+// While a read waits for another node, one goroutine probes that node.
 package ft
