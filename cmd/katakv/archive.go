@@ -91,7 +91,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 		OnProgress: func(bytes int64) { display.showAs("", bytes) }, Fatal: dir.fatal(cmd),
 	})
 	display.end()
-	if v != nil && err != nil { // it is whole, but the time could not be noted
+	if v != nil && err != nil { // it is intact, but the result could not be recorded
 		say("%v", err)
 		err = nil
 	}

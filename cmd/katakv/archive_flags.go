@@ -130,8 +130,8 @@ func (s *scratch) remove() error {
 	return nil
 }
 
-// room says how much space the plan takes, and returns an error if there is certainly too little. times is how often
-// the data is written.
+// checkSpace describes, for the user, how much disk space the plan takes. It returns an error if there is certainly too
+// little. times is how many copies of the data are written.
 func (s *scratch) room(p *archive.Plan, times int64) (string, error) {
 	free, _, err := disk.Space(s.path)
 	if err != nil {

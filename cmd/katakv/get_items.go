@@ -70,7 +70,7 @@ func (r *itemReader) page(ctx context.Context, wanted int) ([]client.Value, erro
 	}
 }
 
-// turn returns the items of a page for which count were asked, and notes where the next page starts.
+// advance returns the items in the reply to a request for count of them, and records where the next page starts.
 func (r *itemReader) turn(page client.Value, count int) (parts []client.Value, err error) {
 	switch r.Start {
 	case command.AtIndex:

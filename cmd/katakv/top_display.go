@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// maxCommandWidth leaves room for the other columns. The JSON has all arguments.
+// maxCommandWidth leaves space for the other columns. The JSON has all arguments.
 const maxCommandWidth = 80
 
 // topTable is one list of top. Its first row is the header, whose first cell is the title.

@@ -37,7 +37,7 @@ type flow struct {
 	search    search
 }
 
-// solve returns the members of each shard. The caller makes sure that the shares have room for all of them.
+// solve returns the members of each shard. The caller makes sure that the shares have capacity for all of them.
 func (f *flow) solve() [][]int {
 	vertices := len(f.share) + 2
 	f.held = make([][]int, vertices)

@@ -83,7 +83,7 @@ func newPlanner(m *Map) *planner {
 	return p
 }
 
-// group is a part of the map's shards that all have the same number of replicas. Within a group every node gets its
+// group is a subset of the map's shards that all have the same number of replicas. Within a group every node gets its
 // fair share.
 type group struct {
 	shards   []Shard
@@ -139,7 +139,7 @@ func (p *planner) placeGroup(g *group) [][]int {
 }
 
 // solve returns the nodes that each shard of before should be on. limits has the most replicas for each full node.
-// lowered reports whether they applied, which needs room on the other nodes.
+// lowered reports whether they applied, which needs capacity on the other nodes.
 func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][]int, lowered bool) {
 	shards := len(g.shards)
 	s := newSharing(p.nodes, shards, g.replicas)

@@ -35,7 +35,7 @@ const (
 	// balanced as long as shards are small compared with that load.
 	unbalancedShare = 0.5
 
-	// leastSplitPart is the least share of a shard's size or load that each half must get for a split to help.
+	// minSplitFraction is the least share of a shard's size or load that each half must get for a split to help.
 	leastSplitPart = 0.25
 )
 

@@ -124,7 +124,7 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		m := drawMap(t, rng, 9, 12)
 		var full []katakv.NodeID
-		roomy := map[string]bool{} // zones with a node that has room
+		roomy := map[string]bool{} // zones with a node that has disk space
 		for _, n := range m.Nodes {
 			if n.State != placement.NodeActive {
 				continue
@@ -154,7 +154,7 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		}
 	}
 	if spared == 0 {
-		t.Error("no map had full disks and room beside them")
+		t.Error("no map had full disks and free ones beside them")
 	}
 }
 
@@ -257,7 +257,7 @@ func leave(t *testing.T, rng *rand.Rand, m *placement.Map, node katakv.NodeID) *
 	return apply(t, m, placement.Change{RemoveNode: &placement.RemoveNode{ID: node}})
 }
 
-// checkPlaced holds a settled map against what Plan promises.
+// checkPlaced holds a settled map against what Plan guarantees.
 func checkPlaced(t testing.TB, m *placement.Map) {
 	t.Helper()
 	for _, r := range newReferences(m) {

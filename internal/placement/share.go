@@ -39,7 +39,7 @@ func newSharing(nodes []Node, shards, replicas int) *sharing {
 	return d
 }
 
-// smallestZoneCap returns the smallest c with which all replicas of a shard have room, if each zone takes at most c of
+// smallestZoneCap returns the smallest c with which all replicas of a shard fit, if each zone takes at most c of
 // them and at most one for each of its nodes.
 func smallestZoneCap(sizes []int, replicas int) int {
 	for c := 1; ; c++ {
@@ -54,8 +54,8 @@ func smallestZoneCap(sizes []int, replicas int) int {
 	}
 }
 
-// lower lowers the limits of some nodes, unless the others have no room for what these then cannot take. It reports
-// whether it did.
+// lower lowers the limits of some nodes, unless the others lack the capacity for the replicas that these give up. It
+// reports whether it did.
 func (d *sharing) lower(limits map[int]int, places int) bool {
 	before, zones, room := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
 	for i, limit := range limits {
@@ -78,7 +78,7 @@ func (d *sharing) lower(limits map[int]int, places int) bool {
 type ratio struct{ places, weight int }
 
 // divide returns each node's share of the places. What a node or a zone cannot take is divided among all others, again
-// by weight. The caller makes sure that there is room for all places.
+// by weight. The caller makes sure that there is capacity for all places.
 func (d *sharing) divide(places int) []share {
 	zones := make([][]int, 1+slices.Max(d.zone))
 	for i, z := range d.zone {
@@ -132,7 +132,7 @@ func (d *sharing) ratioFor(nodes []int, places int) ratio {
 	}
 	for _, i := range nodes {
 		if d.weight[i]*r.places < d.limit[i]*r.weight {
-			break // the following nodes have room, too
+			break // the following nodes have capacity, too
 		}
 		r.places -= d.limit[i]
 		r.weight -= d.weight[i]

@@ -98,7 +98,7 @@ func checkSpread(t *testing.T, zones []string, shards, replicas int) {
 		}
 	}
 	checkLevel(t, name, zones, load, func(a, b int) bool {
-		// Moving a replica from a to b may only be possible when b's zone has room in some shard.
+		// Moving a replica from a to b may only be possible when b's zone has capacity in some shard.
 		return zoneLoad(zones, load, zones[b]) < zoneCap*shards || zones[a] == zones[b]
 	})
 	leaders := newLeaders(len(zones), members)

@@ -20,7 +20,7 @@ const (
 	// MaxUserNameBytes keeps names short enough for a table.
 	MaxUserNameBytes = 128
 
-	// MaxPasswords leaves room for several clients that change their passwords one after the other.
+	// MaxPasswords allows for several clients that change their passwords one after the other.
 	MaxPasswords = 32
 
 	// MaxRulesBytes bounds the text of a user's rules: some hundred patterns.

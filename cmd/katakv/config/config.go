@@ -17,13 +17,13 @@ import (
 // Bounds and defaults.
 const (
 	// EarlierMemoryBytes is the default memory of a node that an earlier release has created. It keeps the node below
-	// 1 GiB of resident memory with room for what the runtime, the kernel's buffers and short peaks take on top.
+	// 1 GiB of resident memory with headroom for what the runtime, the kernel's buffers and short peaks take on top.
 	EarlierMemoryBytes = 768 << 20
 
-	// MinMemoryBytes is the least memory in which the largest command, its copies and the fixed parts have room. A
+	// MinMemoryBytes is the least memory that holds the largest command, its copies and the fixed allocations. A
 	// node with less is small: see [Memory].
 	MinMemoryBytes = 384 << 20
-	// MinSmallMemoryBytes is the least memory of a small node: room for the program, and for ordinary commands.
+	// MinSmallMemoryBytes is the least memory of a small node: enough for the program and for ordinary commands.
 	MinSmallMemoryBytes = 96 << 20
 
 	// MaxCores limits the cores of a node: there are hardly more shards on one.

@@ -15,9 +15,8 @@
 // valid: addresses can be listened on, sizes are within their limits, and nothing listens beyond loopback without TLS
 // unless the operator has allowed it.
 //
-// [FindRoom] returns how much memory the machine and the container have, and [Config.FitMemory] chooses the default by
-// it.
-// [Strays] finds variables that look like settings but are none, such as misspelt ones.
+// [FindCapacity] returns how much memory the machine and the container have, and [Config.FitMemory] chooses the default
+// by it. [Strays] finds variables that look like settings but are none, such as misspelt ones.
 //
 // Not part of this package: settings of the whole cluster (placement.Settings), flags of other subcommands, and opening
 // anything.

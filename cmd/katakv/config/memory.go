@@ -10,19 +10,19 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
-// containerNumerator and containerDenominator are the part of a container's limit that a node uses by default. The
+// containerNumerator and containerDenominator are the fraction of a container's limit that a node uses by default. The
 // kernel also counts memory outside the process: socket buffers, and pages of files that are being written.
 const containerNumerator, containerDenominator = 3, 4
 
-// machineShare is the part of the machine's memory that nodes use by default, as a divisor. The kernel caches files in
-// the rest.
+// machineShare is the fraction of the machine's memory that nodes use by default, as a divisor. The kernel caches files
+// in the rest.
 const machineShare = 2
 
 // A node with maxmemory gets one and a half times that, plus cacheBaseBytes for the program and its buffers. Below
 // minCacheNodeBytes, commands would become slower for a saving of a few MiB.
 const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
 
-// Room is the memory that a node finds.
+// Capacity is the memory that is available to the nodes on a machine or in a container.
 type Room struct {
 	// MachineBytes is the memory of the machine, ContainerBytes the limit of the container. 0: unknown, or no limit.
 	MachineBytes, ContainerBytes int64
@@ -30,8 +30,8 @@ type Room struct {
 	Nodes int
 }
 
-// FindRoom returns the memory that a node finds. root is the root directory. nodes is how many nodes share the memory,
-// as text; empty: one.
+// FindCapacity reads the memory of the machine and the limit of the container. root is the root directory. nodes is how
+// many nodes share the memory, as text; empty: one.
 func FindRoom(root fs.FS, nodes string) Room {
 	n, _ := strconv.Atoi(nodes) // an error: 0, which counts as one
 	return Room{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
@@ -81,7 +81,7 @@ func (c *Config) MemoryProblem(limit int64) string {
 		FormatBytes(c.MemoryBytes), FormatBytes(limit), advice)
 }
 
-// Memory divides the memory of a node among its parts.
+// Memory divides the memory of a node among its components.
 type Memory struct {
 	// GoLimitBytes is the soft limit of the Go runtime: near it, the garbage collector works harder.
 	GoLimitBytes int64
@@ -123,16 +123,16 @@ const minCommandBytes = katakv.MaxCommandBytes - katakv.MaxValueBytes + katakv.D
 // followers, and the batches of the log and the engine.
 const copiesInFlight = 6
 
-// usualBytes is the memory up to which all parts grow with the node's. Of what is beyond, a half (extraCacheShare) goes
-// to the cache alone. The rest must hold the garbage between two collections, too.
+// usualBytes is the memory up to which all budgets grow with the node's. Of what is beyond, a half (extraCacheShare)
+// goes to the cache alone. The rest must hold the garbage between two collections, too.
 const usualBytes, extraCacheShare = 1 << 30, 2
 
 // maxWindowBytes is enough for followers that fall behind for a moment. The window fills up even if a node holds
 // little.
 const maxWindowBytes = 64 << 20
 
-// Memory divides MemoryBytes among the parts. The parts are limits that are seldom reached together. Their sum is less
-// than the runtime's limit, except where the largest command needs more than the share of InputBytes.
+// Memory divides MemoryBytes among the components. Their budgets are limits that are seldom reached together. Their sum
+// is less than the runtime's limit, except where the largest command needs more than the share of InputBytes.
 func (c *Config) Memory() Memory {
 	m := divideMemory(c.MemoryBytes)
 	m.SearchBytes = c.MemoryBytes + c.SpareBytes
@@ -150,7 +150,7 @@ func (c *Config) Memory() Memory {
 	return m
 }
 
-// divideMemory returns the parts that are shares of a node's memory.
+// divideMemory returns the budgets that are fractions of a node's memory.
 func divideMemory(bytes int64) Memory {
 	if bytes < MinMemoryBytes {
 		m := bytes - minUncountedBytes

@@ -22,7 +22,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// convertMemoryBytes is the memory of the node that replays an AOF for an import. It has room for search indexes.
+// convertMemoryBytes is the memory of the node that replays an AOF for an import. It is enough for search indexes.
 const convertMemoryBytes = 384 << 20
 
 // Converted is the data of an AOF.

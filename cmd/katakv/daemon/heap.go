@@ -17,21 +17,21 @@ const (
 	// the collector runs more often, and between bursts the runtime returns memory to the system.
 	collectPercent = 400
 
-	// fullPercent is the part of the memory limit that the heap may fill. Once the process reaches 95 % of the limit,
-	// the runtime returns memory in small pieces and takes it again, and each piece splits a huge page: after ten
+	// fullPercent is the share of the memory limit that the heap may fill. Once the process reaches 95 % of the limit,
+	// the runtime returns memory in small chunks and takes it again, and each chunk splits a huge page: after ten
 	// minutes of load half of the huge pages would be gone, and writes would take longer.
 	fullPercent = 87
 
-	// hugePagesBytes limits the part of the heap that is put on huge pages. Where Linux never promises more memory than
-	// it has, a node could not allocate half of the machine's at once.
+	// hugePagesBytes limits how much of the heap is put on huge pages. Where Linux does not overcommit memory, a node
+	// could not allocate half of the machine's at once.
 	hugePagesBytes = 1 << 30
 
-	// leastRoom is how far the heap may grow at least, for live data that nearly fills the memory, and mostRoom how far
-	// at most: a node that holds little takes little, however large its machine is. Where much is live, the heap may
-	// grow by one part in roomShare, since each collection takes as long as there is live data.
+	// Headroom is how far the heap may grow beyond its live data. minHeadroom applies when live data nearly fills the
+	// memory. maxHeadroom keeps a node with little data small, however large its machine is. A large heap may exceed it
+	// and grow by 1/headroomDivisor of its live data, since a collection takes time in proportion to that.
 	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
-	// On a small node leastRoom is replaced by one part in leastRoomShare of the limit. A limit that may rise stays one
-	// part in growthShare above the live data.
+	// On a small node, 1/minHeadroomDivisor of the limit replaces minHeadroom. A limit that may rise exceeds the live
+	// data by 1/growthShare.
 	leastRoomShare, growthShare = 5, 3
 	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
 	// quarters.

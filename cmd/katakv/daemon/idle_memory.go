@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// A process is idle during an idleInterval in which it uses less than one part in idleShare of a processor.
+	// A process is idle during an idleInterval in which it uses less than 1/idleShare of a CPU.
 	idleInterval, idleShare = time.Second, 100
 	// Memory is released after startIntervals idle intervals the first time, and after loadIntervals from then on:
 	// emptying the caches in every short pause would only make the next requests slower.

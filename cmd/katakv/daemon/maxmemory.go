@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// headroomShare is the part of the adopted data, as a divisor, by which a raised limit exceeds it. Without any, the
-	// first write would be refused or evict a key.
+	// headroomShare is the fraction of the adopted data, as a divisor, by which a raised limit exceeds it. Without any,
+	// the first write would be refused or evict a key.
 	headroomShare = 4
 	// upgradeTimeout is how long a start waits for the feature level of an earlier release's data to rise.
 	upgradeTimeout = 10 * time.Second

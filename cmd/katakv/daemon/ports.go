@@ -19,7 +19,7 @@ import (
 // address, and a listener that never accepts.
 type openPorts struct {
 	peer, cluster, http net.Listener
-	// plain merges plainParts. It is nil until secure has added TLS to those.
+	// plain merges plainListeners. It is nil until secure has added TLS to those.
 	plain      *mergedListener
 	plainParts []plainListener
 	advertised placement.Addresses

@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Source has the parts of a process that report metrics.
+// Source has the components of a process that report metrics.
 type Source struct {
 	Node        *node.Node
 	Redis       map[string]*server.Server // by the value of the label "port"

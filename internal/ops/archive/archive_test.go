@@ -45,7 +45,7 @@ func keyFile(t testing.TB, lines ...string) *archive.Keys {
 	return keys
 }
 
-// put stores a piece with a change at each index from first to last that step divides.
+// put stores an object with a change at each index from first to last that step divides.
 func put(t testing.TB, a *archive.Archive, first, last, step katakv.Index) {
 	t.Helper()
 	w := archive.ChangesWriter{}
@@ -113,7 +113,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// A large piece that was written in place of small ones is found, though some of the small ones are left.
+// A large object that was written in place of small ones is found, though some of the small ones are left.
 func TestChangesOfLargePieceBesideSmallOnes(t *testing.T) {
 	a := archive.New(archivetest.New(), cluster, nil)
 	put(t, a, 1_000, 90_000, 100)
@@ -153,7 +153,7 @@ func TestCopies(t *testing.T) {
 	again := archive.Copy{Shard: 5, Index: 77, Parts: 1}
 	must(t, a.WriteCopyPart(ctx, &again, []byte("key")))
 	if err := a.ReadCopy(ctx, got, add); err == nil {
-		t.Error("a part that is too short was not found")
+		t.Error("a chunk that is too short was not found")
 	}
 }
 
@@ -297,7 +297,7 @@ func TestDamage(t *testing.T) {
 			refused(fmt.Sprint("cut to ", i), object[:i])
 		}
 		refused("longer", append(append([]byte{}, object...), 0))
-		refused("another piece", another)
+		refused("another object", another)
 		must(t, store.Put(ctx, name, object))
 		if got, err := read(t, a, 1, 50); err != nil || len(got) != 50 {
 			t.Errorf("%d changes, %v", len(got), err)
@@ -313,7 +313,7 @@ func TestKeys(t *testing.T) {
 	put(t, archive.New(store, cluster, keyFile(t, "# the new one", "b", "", "a")), 3, 3, 1)
 	for _, test := range []struct {
 		keys *archive.Keys
-		want [3]string // part of the error for each piece
+		want [3]string // part of the error for each object
 	}{
 		{nil, [3]string{"", "archive-key-file", "archive-key-file"}},
 		{first, [3]string{`"plain"`, "", "another key"}},
@@ -324,7 +324,7 @@ func TestKeys(t *testing.T) {
 			index := katakv.Index(i + 1)
 			_, err := read(t, archive.New(store, cluster, test.keys), index, index)
 			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-				t.Errorf("piece %d: got %v, want %q", index, err, want)
+				t.Errorf("object %d: got %v, want %q", index, err, want)
 			}
 		}
 	}
@@ -345,7 +345,7 @@ func TestFollow(t *testing.T) {
 	for from, want := range map[katakv.Index]katakv.Index{1: 32, 12: 32, 32: 32, 40: 51, 45: 51, 51: 51, 99: 99} {
 		chain, next, err := a.Follow(context.Background(), 5, from)
 		if err != nil || next != want || (next > from) != (len(chain) > 0) {
-			t.Errorf("from %d: got %d by %d pieces, %v, want %d", from, next, len(chain), err, want)
+			t.Errorf("from %d: got %d by %d objects, %v, want %d", from, next, len(chain), err, want)
 		}
 	}
 }
@@ -356,7 +356,7 @@ func TestPrune(t *testing.T) {
 	a := archive.New(store, cluster, nil)
 	now := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	w := archive.NewCutWriter(a)
-	for day := 20; day >= 0; day-- { // each day has a piece, a copy and a cut; copies of every fifth are not finished
+	for day := 20; day >= 0; day-- { // each day has a change object, a copy and a cut; copies of every fifth are not finished
 		index := katakv.Index(100 * (21 - day))
 		at := now.AddDate(0, 0, -day)
 		put(t, a, index-99, index, 10)

@@ -12,7 +12,8 @@ import (
 // GapError says that the archive lacks changes.
 type GapError struct {
 	Shard katakv.ShardID
-	// From is the first index that no piece has, Until the one at which the changes continue; zero: nowhere.
+	// From is the first index that no change object covers. Until is the index at which the changes resume, or zero if
+	// they do not.
 	From, Until katakv.Index
 }
 
@@ -24,12 +25,12 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("the archive lacks the changes of %v from %d to %d", e.Shard, e.From, e.Until-1)
 }
 
-// maxReplans is how often a reader may find that a piece was deleted since it was listed: small pieces are replaced by
-// large ones while an archive is written.
+// maxReplans bounds how often a reader lists the store again because an object was deleted after it was listed. That
+// happens when the archiver merges small change objects into a large one.
 const maxReplans = 10
 
 // Changes calls visit with each change of a shard from index from to index to, once and in order, until one fails. It
-// holds one piece in memory at a time. If the archive lacks any of them, the error wraps a [*GapError], and visit was
+// holds one object in memory at a time. If the archive lacks any of them, the error wraps a [*GapError], and visit was
 // not called.
 func (a *Archive) Changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
@@ -38,7 +39,7 @@ func (a *Archive) Changes(
 	return a.changes(ctx, shard, from, to, visit, func(*Piece) {})
 }
 
-// changes is [Archive.Changes], and calls done after each piece.
+// changes is [Archive.Changes], and calls done after each object.
 func (a *Archive) changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
 	visit func(index katakv.Index, payload []byte) error, done func(*Piece),
@@ -64,8 +65,8 @@ func (a *Archive) changes(
 	return err
 }
 
-// Chain returns pieces that together have all changes of a shard from index from to index to. Each begins at or before
-// the end of the one before it, and ends later. If there are none, the error wraps a [*GapError].
+// Chain returns change objects that together cover the indexes from..to of a shard. Each touches or overlaps its
+// predecessor, and ends later. If an index is not covered, the error wraps a [*GapError].
 func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to katakv.Index) ([]Piece, error) {
 	if from > to {
 		return nil, nil
@@ -80,8 +81,9 @@ func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to kata
 	return f.chain, nil
 }
 
-// Follow returns the pieces that continue the changes of a shard from index from on, and the first index that is
-// missing. In rare cases there are more: it looks only at pieces that begin close before from.
+// Follow returns the chain of change objects that covers a shard's indexes without a gap, starting at from, and the
+// first index after the chain. In rare cases a longer chain exists: Follow stops searching backwards once it has listed
+// any object.
 func (a *Archive) Follow(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index,
 ) (chain []Piece, next katakv.Index, err error) {
@@ -89,18 +91,18 @@ func (a *Archive) Follow(
 	return f.chain, f.next, err
 }
 
-// found is a chain of pieces.
+// found is the result of a search for a chain of change objects.
 type found struct {
 	chain []Piece
 	next  katakv.Index // the first index that is missing
-	after katakv.Index // the First of the next piece behind the gap, or zero
-	// listed is how many pieces there were to choose from.
+	after katakv.Index // the First of the next object after the gap, or zero
+	// listed is how many objects there were to choose from.
 	listed int
 }
 
-// find looks for the chain from index from to index to until enough says so, or there are no more pieces. Stores list
-// forwards only, and may have a million pieces of a shard. So it begins close before from, and goes back in ever larger
-// steps.
+// find searches for the chain that covers from..to. Stores list only forwards, and a shard may have a million change
+// objects. So the listing starts shortly before from, and is repeated from ever earlier indexes until enough accepts
+// the result or the listing has started at index 0.
 func (a *Archive) find(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index, enough func(*found) bool,
 ) (found, error) {
@@ -123,8 +125,7 @@ func (a *Archive) find(
 	}
 }
 
-// follow chooses as few pieces as possible that have all indexes from from on, up to index to. pieces are sorted by
-// First.
+// follow chooses the fewest objects that cover from..to, and stops at the first gap. objects must be sorted by First.
 func follow(pieces []Piece, from, to katakv.Index) found {
 	f := found{next: from, listed: len(pieces)}
 	for f.next <= to {

@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Piece names an object with all changes of a shard from First to Last. Some indexes, even all, may have no change.
+// ChangeObject names a stored object that holds all changes of a shard from First to Last. Some indexes, even all, may
+// have no change.
 type Piece struct {
 	Shard       katakv.ShardID
 	First, Last katakv.Index
@@ -23,9 +24,9 @@ type Piece struct {
 // Shared reports whether the object also has changes that another view needs, such as those of an abandoned timeline.
 func (p *Piece) Shared() bool { return p.beyond > 0 }
 
-// Supersedes reports whether p covers all indexes of another piece of the shard, and at least one more. Once p is
-// stored, the other piece can be deleted. The order is strict, so concurrent writers never delete each other's
-// replacements without a larger one, and no piece replaces itself.
+// Supersedes reports whether p covers all indexes of another object of the shard, and at least one more. Once p is
+// stored, the other object can be deleted. The order is strict, so concurrent writers never delete each other's
+// replacements without a larger one, and no object replaces itself.
 func (p *Piece) Supersedes(other *Piece) bool {
 	last := other.Last + other.beyond
 	return p.Timeline == other.Timeline && p.First <= other.First && last <= p.Last &&
@@ -40,7 +41,7 @@ func (p *Piece) name() string {
 	return changesFolder(p.Shard) + withTimeline(formatIndex(p.First)+"-"+formatIndex(p.Last+p.beyond), p.Timeline)
 }
 
-// parsePiece reads the name of a piece without its folder.
+// parseChangeObject parses the name of a change object without its folder.
 func parsePiece(shard katakv.ShardID, name string, size int64) (p Piece, ok bool) {
 	name, timeline, ok := cutTimeline(name)
 	first, last, _ := strings.Cut(name, "-")
@@ -51,8 +52,9 @@ func parsePiece(shard katakv.ShardID, name string, size int64) (p Piece, ok bool
 	return p, ok && ok1 && ok2 && p.First <= p.Last
 }
 
-// Pieces calls visit for each piece whose First is at least from, by ascending First and then Last, until visit returns
-// false. It skips pieces on other timelines, and shortens those that continue where the view's timelines branch off.
+// ChangeObjects calls visit for each change object whose First is at least from, by ascending First and then Last,
+// until visit returns false. It skips objects on other timelines. If the view's timelines branch off inside an object,
+// Last is lowered to the last index before the branch.
 func (a *Archive) Pieces(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
 ) error {
@@ -69,7 +71,7 @@ func (a *Archive) Pieces(
 	})
 }
 
-// allPieces is [Archive.Pieces] for all timelines. Objects with other names are skipped.
+// allChangeObjects is [Archive.ChangeObjects] for all timelines. Objects with other names are skipped.
 func (a *Archive) allPieces(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
 ) error {
@@ -83,7 +85,7 @@ func (a *Archive) allPieces(
 	})
 }
 
-// ChangesWriter collects the changes of one piece. The zero value is ready for use.
+// ChangesWriter collects the changes of one object. The zero value is ready for use.
 type ChangesWriter struct {
 	body []byte
 	last katakv.Index
@@ -100,14 +102,15 @@ func (w *ChangesWriter) Add(index katakv.Index, payload []byte) {
 // Bytes returns the size of the changes so far.
 func (w *ChangesWriter) Bytes() int { return len(w.body) }
 
-// WriteChanges stores the changes as a piece, of which it sets the size. They must be all from p.First to p.Last.
+// WriteChanges stores the changes in w as the object p, and sets p.Size. w must hold all changes from p.First to
+// p.Last.
 func (a *Archive) WriteChanges(ctx context.Context, p *Piece, w *ChangesWriter) error {
 	size, err := a.put(ctx, p.name(), w.body)
 	p.Size = int64(size)
 	return err
 }
 
-// RemovePieces deletes pieces in order, until that fails.
+// RemoveChangeObjects deletes objects in order, and stops at the first failure.
 func (a *Archive) RemovePieces(ctx context.Context, pieces []Piece) error {
 	for i := range pieces {
 		if err := a.remove(ctx, pieces[i].name()); err != nil {
@@ -117,7 +120,7 @@ func (a *Archive) RemovePieces(ctx context.Context, pieces []Piece) error {
 	return nil
 }
 
-// ReadChanges calls visit with each change of a piece, by ascending index, until one fails. The payloads are valid as
+// ReadChanges calls visit with each change of an object, by ascending index, until one fails. The payloads are valid as
 // long as the caller keeps them.
 func (a *Archive) ReadChanges(
 	ctx context.Context, p Piece, visit func(index katakv.Index, payload []byte) error,
@@ -129,10 +132,10 @@ func (a *Archive) ReadChanges(
 	return decodeChanges(body, p, visit)
 }
 
-// A piece's body has each change in a row: uvarint (index less the one before, at first less zero), uvarint length,
-// payload.
+// decodeChanges calls visit with each change in the body of the object p, up to p.Last. A change is encoded as uvarint
+// index delta (the first one from zero), uvarint length, payload.
 func decodeChanges(body []byte, p Piece, visit func(index katakv.Index, payload []byte) error) error {
-	malformed := func() error { return fmt.Errorf("%s: its changes are malformed", p.name()) }
+	malformed := func() error { return fmt.Errorf("%s: corrupt change object: invalid index or length", p.name()) }
 	last := katakv.Index(0)
 	for len(body) > 0 {
 		step, n := binary.Uvarint(body)

@@ -34,7 +34,8 @@ func (a *Archive) Audit(ctx context.Context, shard katakv.ShardID, copied, next 
 	return a.asLoss(ctx, err)
 }
 
-// WholeCopy is like [Archive.Copy], but also looks for the parts. The error wraps [ErrLost] if anything is missing.
+// WholeCopy is like [Archive.Copy], but also checks that all chunks exist. The error wraps [ErrLost] if anything is
+// missing.
 func (a *Archive) WholeCopy(ctx context.Context, shard katakv.ShardID, index katakv.Index) (*Copy, error) {
 	c, err := a.Copy(ctx, shard, index)
 	if err != nil {

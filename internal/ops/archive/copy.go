@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// CopyPartBytes is the size of a copy's parts, before they are compressed: few enough for large shards, and small
-	// enough to be held in memory and sent again.
+	// CopyChunkBytes is the uncompressed size of a copy's chunks: large enough that a large shard has few of them, and
+	// small enough that one can be held in memory and sent again.
 	CopyPartBytes = 32 << 20
 
 	doneName = "done"
@@ -28,7 +28,7 @@ type Copy struct {
 	Timeline katakv.TimelineID `json:"timeline,omitempty,string"`
 	// Time is when the copy began, by the clock of the node that made it.
 	Time time.Time `json:"time"`
-	// Parts is the number of objects that hold the stream, Bytes the length of the stream.
+	// Chunks is the number of objects that hold the stream, Bytes the length of the stream.
 	Parts int   `json:"parts"`
 	Bytes int64 `json:"bytes"`
 	// Size is that of all these objects.
@@ -54,7 +54,7 @@ func parseDone(shard katakv.ShardID, name string) (c Copy, ok bool) {
 	return Copy{Shard: shard, Index: index, Timeline: timeline}, ok && valid && file == doneName
 }
 
-// WriteCopyPart stores the next part of a copy's stream, and counts it in c. Parts have at most [CopyPartBytes].
+// WriteCopyChunk stores the next chunk of a copy's stream, and counts it in c. A chunk has at most [CopyChunkBytes].
 func (a *Archive) WriteCopyPart(ctx context.Context, c *Copy, data []byte) error {
 	size, err := a.put(ctx, c.partName(c.Parts), data)
 	if err == nil {
@@ -63,7 +63,7 @@ func (a *Archive) WriteCopyPart(ctx context.Context, c *Copy, data []byte) error
 	return err
 }
 
-// FinishCopy declares a copy complete, after all its parts are stored.
+// FinishCopy declares a copy complete, after all its chunks are stored.
 func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -107,7 +107,7 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	return c, nil
 }
 
-// ReadCopy passes the stream of a copy to add, part by part, until one fails.
+// ReadCopy passes the stream of a copy to add, chunk by chunk, until one fails.
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
 	for part := range c.Parts {

@@ -27,7 +27,7 @@ type Position struct {
 	Slots    slot.Range        `json:"slots"`
 }
 
-// Surroundings are what a cluster has besides keys.
+// ClusterMetadata is what a restore needs from the cluster map. The archive stores it with the cuts.
 type Surroundings struct {
 	Epoch        katakv.Epoch        `json:"epoch"` // of the cluster map
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel"`
@@ -36,8 +36,8 @@ type Surroundings struct {
 	Users []placement.User `json:"users,omitempty"`
 }
 
-// Cuts are the cuts of up to [cutsPeriod], and what surrounded them. They are one object, as JSON, whose name is the
-// time of the first one.
+// Cuts are the cuts of up to [cutsPeriod], and the cluster metadata at that time. They are one object, as JSON, whose
+// name is the time of the first one.
 type Cuts struct {
 	Surroundings
 	Cuts []Cut `json:"cuts"`
@@ -57,8 +57,8 @@ func cutsName(t time.Time) string { return cutsFolder + t.UTC().Format(cutsForma
 // ErrNoCut says that an archive has no moment to which it can be restored, at or before the one that was asked for.
 var ErrNoCut = errors.New("the archive has no restore point that early")
 
-// CutsBefore calls visit with the cuts at or before a moment, newest first, until visit returns false. What it is given
-// in s is from the time of the cut.
+// CutsBefore calls visit with the cuts at or before a moment, newest first, until visit returns false. meta is the
+// cluster metadata at the time of the cut.
 //
 // Objects may overlap in time: for a while, two nodes may both take themselves for the one that finds cuts. So a cut is
 // visited only when no object that is still unread may have a newer one.

@@ -10,8 +10,8 @@
 // All objects of a cluster have names below its id. INDEX, FIRST and LAST are positions in the shard's log, with 20
 // digits:
 //
-//	shard-5/changes/FIRST-LAST     a piece: all changes of the shard from FIRST to LAST
-//	shard-5/copy/INDEX/000000 ...  the whole shard after the change at INDEX, as a stream in parts
+//	shard-5/changes/FIRST-LAST     a change object: all changes of the shard from FIRST to LAST
+//	shard-5/copy/INDEX/000000 ...  the whole shard after the change at INDEX, as a stream in chunks
 //	shard-5/copy/INDEX/done        written last: what the copy holds; see [Copy]
 //	shard-5/timelines/ID           the timelines that lead to the one with this id; see [kv.Timelines]
 //	cuts/TIME                      moments at which all shards can be restored together; see [Cut]
@@ -20,8 +20,8 @@
 // From feature level 11 on, FIRST-LAST and INDEX are followed by a dot and the id of their timeline. So a cluster that
 // was rolled back to a disk snapshot overwrites nothing, and [Archive.Along] selects what belongs together.
 //
-// Pieces of a timeline may overlap, and hold the same changes then. Between two that neither overlap nor touch, changes
-// are missing.
+// Change objects of one timeline may overlap, and then hold the same changes for the shared indexes. Between two that
+// neither overlap nor touch, changes are missing.
 //
 // # How a moment is restored
 //
@@ -33,7 +33,7 @@
 //	manifest, err := a.Restore(ctx, plan, dir, archive.RestoreOptions{Fatal: stop})
 //	written, err := backup.Restore(ctx, filepath.Join(dir, archive.BackupName), cluster, backup.RestoreOptions{})
 //
-// # What it promises
+// # Guarantees
 //
 //   - An object is there as a whole or not at all.
 //   - Each object has a checksum of its name and content. Whatever else a store returns is refused.

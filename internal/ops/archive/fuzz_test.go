@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// FuzzChanges decodes any bytes as a piece. What is accepted must be in order, and the same again once it is encoded.
+// FuzzChanges decodes any bytes as a change object. What is accepted must be in order, and the same again once it is
+// encoded.
 func FuzzChanges(f *testing.F) {
 	w := ChangesWriter{}
 	for _, index := range []katakv.Index{10, 11, 300} {

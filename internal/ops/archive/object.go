@@ -30,8 +30,8 @@ const (
 	headerBytes   = len(magic) + 2
 	sumBytes      = 4
 
-	// MaxBodyBytes bounds the decompressed body of an object: the largest entry of a log, after changes for which there
-	// was still room.
+	// MaxBodyBytes bounds the decompressed body of an object. The largest log entry may be added to an object that is
+	// almost full.
 	MaxBodyBytes = katakv.MaxEntryBytes + 64<<20
 )
 

@@ -122,7 +122,7 @@ func (p *Plan) end(b *base, shard katakv.ShardID) katakv.Index {
 	return 0
 }
 
-// place is where a copy belongs in the log of a shard.
+// copyID identifies a base copy within a view: by its shard, and its index in that shard's log.
 type place struct {
 	shard katakv.ShardID
 	index katakv.Index
@@ -217,7 +217,8 @@ func (e *NoCopyError) Error() string {
 	return fmt.Sprintf("the archive has no complete copy of %v from before its entry %d", e.Shard, e.Index)
 }
 
-// measure adds the size of the changes behind a copy to the plan, and returns which are missing.
+// checkChanges checks that the archive has all changes that are replayed on b's copy, and adds their size to
+// p.ChangeBytes. missing has a [*GapError] for each shard that lacks some. err is a failure of the store.
 func (a *Archive) measure(ctx context.Context, p *Plan, b *base) (missing []error, err error) {
 	add := func(shard katakv.ShardID, from, to katakv.Index) error {
 		chain, err := a.Chain(ctx, shard, from, to)
@@ -264,8 +265,8 @@ func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
 }
 
 // firstAfterSplit returns the first index of a shard that was split off, as far as it is known without replaying the
-// split: the start of its first piece or of its first timeline. If there is neither, at least the entry at end is
-// missing, because a shard has committed an entry of its own before it takes part in a cut.
+// split: the start of its first change object or of its first timeline. If there is neither, at least the entry at end
+// is missing, because a shard has committed an entry of its own before it takes part in a cut.
 func (a *Archive) firstAfterSplit(ctx context.Context, shard katakv.ShardID, end katakv.Index) (katakv.Index, error) {
 	first := end
 	err := a.Pieces(ctx, shard, 0, func(piece Piece) bool { first = piece.First; return false })
@@ -338,7 +339,8 @@ type branch struct {
 	timeline katakv.TimelineID
 }
 
-// note records from which index on the shards cannot be rebuilt on the timelines of the cut that has failed.
+// recordGaps adds to gaps, for each shard that has made the plan for cut fail, the first index at which the shard
+// cannot be rebuilt on the cut's timeline. That is 0 if a copy or the timeline's record is missing.
 func (e *MissingError) note(cut *Cut, gaps map[branch]katakv.Index) {
 	from := make(map[katakv.ShardID]katakv.Index)
 	for _, problem := range e.Problems {

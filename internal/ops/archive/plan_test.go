@@ -51,7 +51,7 @@ func TestPlanNeedsTheFirstChangesAfterASplit(t *testing.T) {
 	for _, first := range []katakv.Index{73, 70} {
 		_, err := f.Plan(t.Context(), cut, &archive.Surroundings{})
 		if gap, ok := errors.AsType[*archive.GapError](err); !ok || gap.Shard != 6 || gap.From != 70 {
-			t.Errorf("before the piece at %d is stored: got %v, want a gap of s6 at 70", first, err)
+			t.Errorf("before the object at %d is stored: got %v, want a gap of s6 at 70", first, err)
 		}
 		piece := archive.Piece{Shard: 6, First: first, Last: first + 2, Timeline: 7}
 		must(t, child.WriteChanges(t.Context(), &piece, &archive.ChangesWriter{}))

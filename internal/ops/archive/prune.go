@@ -113,7 +113,7 @@ func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, 
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(done, parts) { // a copy that lacks parts must not count as complete
+	for _, name := range slices.Concat(done, parts) { // a copy that lacks chunks must not count as complete
 		if err := a.remove(ctx, folder+name); err != nil {
 			return err
 		}

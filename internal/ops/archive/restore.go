@@ -154,7 +154,7 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 	return nil
 }
 
-// errEnough ends the reading of changes of a shard that holds nothing any more that is rebuilt from the copy.
+// errShardNotNeeded ends the replay of a shard that has split off all slots that are rebuilt from the current copy.
 var errEnough = errors.New("no more changes are needed")
 
 // follow applies the changes of a shard, and returns the shards that were split from it and are needed, too.

@@ -11,7 +11,7 @@ import (
 // restore point does not reveal such a gap, because it starts from the newest copy.
 
 // excludeGaps removes from c.Periods what cannot be restored because of gaps between the copies of a shard, up to a
-// position. Without gaps, it lists the shard's pieces once.
+// position. Without gaps, it lists the shard's change objects once.
 func (a *Archive) excludeGaps(ctx context.Context, c *Contents, p Position) error {
 	copies, err := a.Copies(ctx, p.Shard)
 	if err != nil {

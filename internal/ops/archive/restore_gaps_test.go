@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive"
 )
 
-// With random pieces missing, the listed periods contain exactly the restore points that have a plan.
+// With random change objects missing, the listed periods contain exactly the restore points that have a plan.
 func TestPeriodsExcludeGaps(t *testing.T) {
 	for seed := range uint64(20) {
 		f, rng := newForked(t), rand.New(rand.NewPCG(seed, 1))

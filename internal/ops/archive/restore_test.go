@@ -43,7 +43,7 @@ type archived struct {
 
 type archivedShard struct {
 	state *kv.ShardState
-	first katakv.Index // of the next piece
+	first katakv.Index // of the next change object
 	piece archive.ChangesWriter
 }
 
@@ -73,7 +73,7 @@ func (c *archived) follow(shard katakv.ShardID) {
 	c.shards = append(c.shards, &archivedShard{state: state, first: state.Meta().Applied + 1})
 }
 
-// apply applies an entry, and adds it to the shard's next piece.
+// apply applies an entry, and adds it to the shard's next change object.
 func (c *archived) apply(s *archivedShard, data []byte) {
 	c.t.Helper()
 	index := s.state.Meta().Applied + 1
@@ -351,7 +351,7 @@ func TestPlanNamesWhatIsMissing(t *testing.T) {
 		t.Errorf("got %v, want %v", err, archive.ErrNoCut)
 	}
 	c.copy(c.shards[0])
-	for range 5 { // each cut has a piece of three changes: 11 to 13, and so on
+	for range 5 { // each cut has an object of three changes: 11 to 13, and so on
 		for range 3 {
 			c.write(c.shards[0])
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
-// After a rollback, a shard's log indexes are used again for other changes. So the name of each piece and copy ends
-// with its timeline (see [kv.Timelines]), and an Archive shows only the objects along one sequence of timelines of each
-// shard. Names without a timeline are those of timeline 0.
+// After a rollback, a shard's log indexes are used again for other changes. So the name of each change object and copy
+// ends with its timeline (see [kv.Timelines]), and an Archive shows only the objects along one sequence of timelines of
+// each shard. Names without a timeline are those of timeline 0.
 
 // Along returns a view of the archive in which a shard has only the copies and changes that lie on these timelines. For
 // shards that were never named, a view has timeline 0.

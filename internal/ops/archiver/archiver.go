@@ -14,8 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// maxWriters is how many pieces are written at a time: enough to write those of a hundred shards every second if the
-// store takes 80 ms for each.
+// maxWriters is how many change objects are written at a time: enough to write those of a hundred shards every second
+// if the store takes 80 ms for each.
 const maxWriters = 8
 
 // pruneInterval is how often objects are deleted that are older than is kept.
@@ -44,7 +44,7 @@ type Shard struct {
 type Config struct {
 	Archive *archive.Archive
 	Source  Source
-	// Every is how often a shard with new entries gets a piece.
+	// Every is how often the new changes of a shard are written.
 	Every time.Duration
 	// Keep returns for how long any moment must be restorable; zero: for ever.
 	Keep func() time.Duration
@@ -65,7 +65,7 @@ type Archiver struct {
 	mu struct {
 		sync.Mutex
 		shards map[katakv.ShardID]*shard // nil at first
-		// looked is when the shards were last looked at. Pieces are scheduled by it, so that delays do not add up.
+		// looked is when the shards were last looked at. Writes are scheduled by it, so that delays do not add up.
 		looked time.Duration
 		loss   loss
 	}
@@ -75,12 +75,12 @@ type Archiver struct {
 type shard struct {
 	id      katakv.ShardID
 	applied katakv.Index
-	writing bool // set while a piece is written or the store is checked
+	writing bool // set while changes are written or the store is checked
 	// complete is when the archive last had everything of the shard.
 	complete time.Time
 	// checked is when the store was last known to have what it had confirmed.
 	checked time.Time
-	// writeProblem, copyProblem and checkProblem say why the last piece, copy or check has failed; nil: it has not.
+	// writeProblem, copyProblem and checkProblem say why the last write, copy or check has failed; nil: it has not.
 	writeProblem, copyProblem, checkProblem error
 	prune                                   time.Duration // when to delete old objects of the shard
 	state
@@ -133,7 +133,7 @@ func (a *Archiver) Run(ctx context.Context) {
 	}
 }
 
-// look notes which shards the node leads now. What was known of others is forgotten, as their new leaders write.
+// look records which shards the node leads now. It forgets all others, since their new leaders archive them.
 func (a *Archiver) look(led []Shard) {
 	now := clock.Wall()
 	a.mu.Lock()
@@ -154,12 +154,12 @@ func (a *Archiver) look(led []Shard) {
 	}
 }
 
-// dispatch starts writers and a copier for shards that need them, as far as there is room.
+// dispatch starts writers and a copier for shards that need them, up to the concurrency limits.
 func (a *Archiver) dispatch(ctx context.Context) {
 	now, wall := a.now(), clock.Wall()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, s := range a.mu.shards { // in any order, so that all get their turn
+	for _, s := range a.mu.shards { // in any order, so that none starves
 		switch looked := a.mu.looked; {
 		case s.writing:
 		case s.wantsCheck(now):
@@ -176,7 +176,7 @@ func (a *Archiver) dispatch(ctx context.Context) {
 	}
 }
 
-// begin calls f on a new goroutine if there is room for a token.
+// begin runs f on a new goroutine that holds a token of semaphore. It returns false, without waiting, if none is free.
 func (a *Archiver) begin(room chan struct{}, f func()) bool {
 	select {
 	case room <- struct{}{}:

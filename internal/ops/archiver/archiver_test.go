@@ -219,7 +219,7 @@ func warm(t testing.TB) {
 	must(t, a.ReadChanges(context.Background(), p, func(katakv.Index, []byte) error { return nil }))
 }
 
-// TestArchiver writes for ten minutes. Small pieces are replaced by large ones, and the history is trimmed.
+// TestArchiver writes for ten minutes. Small objects are replaced by large ones, and the history is trimmed.
 func TestArchiver(t *testing.T) {
 	warm(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -238,7 +238,7 @@ func TestArchiver(t *testing.T) {
 		stop()
 		l.check(a)
 		if pieces := len(store.Names()) - 2; pieces > seconds/60+60 { // without the copy's
-			t.Errorf("%d pieces for %d seconds", pieces, seconds)
+			t.Errorf("%d objects for %d seconds", pieces, seconds)
 		}
 		if kept := l.shard.Meta().Applied - l.shard.Meta().History.From; kept > 5*90 {
 			t.Errorf("the history still has %d changes", kept)

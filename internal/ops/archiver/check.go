@@ -55,7 +55,7 @@ func (a *Archiver) check(ctx context.Context, s *shard) {
 	audit, copied, next, whole := now >= s.audit, s.copied.index, s.next, s.checked
 	a.mu.Unlock()
 	err := a.lookFor(ctx, s.id, copied, next, audit)
-	if errors.Is(err, archive.ErrLost) { // a former leader may have merged pieces during the listing
+	if errors.Is(err, archive.ErrLost) { // a former leader may have merged objects during the listing
 		err = a.lookFor(ctx, s.id, copied, next, audit)
 	}
 	lost := errors.Is(err, archive.ErrLost)

@@ -49,7 +49,7 @@ func (l *leader) writeEachSecond(seconds, valueBytes int) {
 	}
 }
 
-// TestCompactionLeavesNoGap covers the cases in which a merged piece ends before the small pieces do.
+// TestCompactionLeavesNoGap covers the cases in which a merged object ends before the small objects do.
 func TestCompactionLeavesNoGap(t *testing.T) {
 	warm(t)
 	for _, test := range []struct {
@@ -57,14 +57,14 @@ func TestCompactionLeavesNoGap(t *testing.T) {
 		feed bool
 		run  func(l *leader, failOver func())
 	}{
-		{"the changes exceed one piece", false, func(l *leader, _ func()) { l.writeEachSecond(130, 100<<10) }},
-		{"the merged piece ends inside a small one", false, func(l *leader, _ func()) {
+		{"the changes exceed one object", false, func(l *leader, _ func()) { l.writeEachSecond(130, 100<<10) }},
+		{"the merged object ends inside a small one", false, func(l *leader, _ func()) {
 			for range 130 {
 				l.write("large", strings.Repeat("v", 100<<10))
 				l.writeEachSecond(1, 1)
 			}
 		}},
-		{"the first small piece is full", false, func(l *leader, _ func()) {
+		{"the first small object is full", false, func(l *leader, _ func()) {
 			l.writeEachSecond(1, 1)
 			l.elect(2)
 			for range 50 {
@@ -72,7 +72,7 @@ func TestCompactionLeavesNoGap(t *testing.T) {
 			}
 			l.writeEachSecond(130, 1)
 		}},
-		{"a new leader merges a merged piece again", true, func(l *leader, failOver func()) {
+		{"a new leader merges a merged object again", true, func(l *leader, failOver func()) {
 			l.writeEachSecond(50, 100<<10)
 			for range 80 {
 				l.writeEachSecond(1, 1)
@@ -100,14 +100,14 @@ func TestCompactionLeavesNoGap(t *testing.T) {
 				synctest.Wait()
 				l.check(a)
 				if store.deleted < 60 {
-					t.Errorf("only %d small pieces were replaced", store.deleted)
+					t.Errorf("only %d small objects were replaced", store.deleted)
 				}
 			})
 		})
 	}
 }
 
-// TestGapOfFormerLeader has a former leader delete a piece before or just after the new one lists the archive. The
+// TestGapOfFormerLeader has a former leader delete an object before or just after the new one lists the archive. The
 // gap is filled from the history, or bridged by a base copy if that was trimmed.
 func TestGapOfFormerLeader(t *testing.T) {
 	warm(t)
@@ -131,7 +131,7 @@ func TestGapOfFormerLeader(t *testing.T) {
 					synctest.Wait()
 				}
 				if remove(t, store, "00020.") != 1 {
-					t.Fatalf("no piece ends at index 20: %v", store.Names())
+					t.Fatalf("no object ends at index 20: %v", store.Names())
 				}
 				if !test.late {
 					defer l.run(w)()

@@ -28,7 +28,7 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	a.mu.Lock()
 	if s.copyProblem = err; err == nil {
 		s.copied = copied{index: c.Index, timeline: c.Timeline, at: c.Time, size: c.Size, written: written}
-		s.audit = 0 // parts may have disappeared while the others were written
+		s.audit = 0 // chunks may have disappeared while the others were written
 	}
 	a.mu.Unlock()
 	if err == nil {

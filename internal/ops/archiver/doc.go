@@ -6,27 +6,28 @@
 //
 // # How it works
 //
-// Every second, or as often as is asked for, a shard with new entries gets a piece of its history of changes
-// ([kv.ReadHistory]). After sixty small pieces one takes their place, and only then may the node trim its history: that
-// second reading keeps an archive at some thousand objects a day for each shard. A shard is copied if it has no copy
-// from which its pieces continue, if its changes since then take more room than the copy, and once a day.
+// Every second, or at the configured interval, the new entries in a shard's history of changes ([kv.ReadHistory]) are
+// stored as one change object. Sixty small objects are then merged into one, by reading the history again, and only
+// then may the node trim its history. Merging keeps an archive at a few thousand objects a day for each shard. A shard
+// gets a new base copy if no copy connects to its change objects, if its changes since the last copy take more space
+// than that copy, and once a day.
 //
 // The archiver sees only the objects on the timelines that lead to a shard's present state, so after a rollback it
-// continues where the timelines part. Every [ProbeInterval] it checks that the store still has the shard. If not, it
+// continues where the timelines diverge. Every [ProbeInterval] it checks that the store still has the shard. If not, it
 // reports the loss and stores what is missing.
 //
 // What a shard needs next is decided by [state], which does nothing itself.
 //
-// # What it promises
+// # Guarantees
 //
-//   - After a failover the new leader continues where the pieces in the store end. Two leaders may write at a time: the
-//     changes are the same.
+//   - After a failover the new leader continues where the change objects in the store end. Two leaders may write at a
+//     time: the changes are the same.
 //   - A store that fails or stalls delays nothing but the archive. The node bounds the history; if that goes on without
-//     the archive, a new copy comes first and the pieces continue from there.
-//   - At any time, the newest complete copy and the pieces behind it give the state of the shard up to the last piece,
-//     unless changes were lost to that bound.
-//   - A merge deletes a piece only after a larger one with all its changes is stored, so a crash leaves no gap.
-//   - Memory: one piece for each of [maxWriters], and one part of a copy.
+//     the archive, a new copy comes first and the objects continue from there.
+//   - At any time, the newest complete copy and the change objects after it give the state of the shard up to the last
+//     object, unless changes were lost to that bound.
+//   - A merge deletes an object only after a larger one with all its changes is stored, so a crash leaves no gap.
+//   - Memory: one change object for each of [maxWriters], and one chunk of a copy.
 //
 // # Concurrency
 //
@@ -34,7 +35,7 @@
 // goroutine.
 //
 //	goroutine   owner   receives                        ends
-//	writer      Run     one shard, whose state it owns  after its pieces, or the first failure
+//	writer      Run     one shard, whose state it owns  after its objects, or the first failure
 //	checker     Run     one shard, in a writer's place  after one probe or audit
 //	copier      Run     one shard to copy               after the copy, or the first failure
 package archiver

@@ -63,8 +63,9 @@ func (a *Archiver) Progress() Progress {
 	return p
 }
 
-// noteFirstMissing sets until when the archive is complete for a shard that the node has just begun to lead: the leader
-// before may have left changes. If the store did not say what it has, all that the shard keeps may be missing.
+// recordFirstMissing lowers s.complete to the time of the oldest change that the archive lacks. It is for a shard that
+// the node has just begun to lead, whose previous leader may have left changes unarchived. If the store could not be
+// listed, the whole history of the shard counts as missing.
 func (a *Archiver) noteFirstMissing(s *shard) {
 	view := a.cfg.Source.View()
 	if view == nil {

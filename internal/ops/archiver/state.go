@@ -12,16 +12,16 @@ const (
 	// lookInterval is how often the archiver looks for new entries, and the pause after a first failure.
 	lookInterval = time.Second
 
-	// maxSmallPieces is how many pieces are written before one takes their place.
+	// maxSmallObjects is how many small change objects are written before they are merged into one.
 	maxSmallPieces = 60
-	// finalBytes is the size of pieces from which they may remain as they are, however many they are. Until then the
-	// shard keeps their changes: with 4 MiB, a dozen busy shards would fill a memtable, which goes to disk then.
+	// finalBytes is the total size at which small objects are left unmerged, however many they are. Until then the
+	// shard keeps their changes for the merge: with 4 MiB, a dozen busy shards would fill a memtable and force a flush.
 	finalBytes = 1 << 20
 
 	// minCopyChanges is the least size of changes for which a shard is copied before a day has passed: it is read from
 	// any store within seconds.
 	minCopyChanges = 64 << 20
-	// maxCopyAge bounds how many pieces a restore has to read.
+	// maxCopyAge bounds how many objects a restore has to read.
 	maxCopyAge = 24 * time.Hour
 
 	// maxPause is how long a shard waits at most after a failure.
@@ -30,14 +30,15 @@ const (
 
 // state is what the archive has of one shard, as far as this node knows. Its methods decide, and do nothing else.
 type state struct {
-	// asked is set once the store has said what it has.
+	// loaded is set once the store was listed; see loadState.
 	asked bool
-	// next is the first index that is not stored. The pieces have all changes from since up to it.
+	// next is the first index that is not stored. The change objects have all changes from since up to it.
 	next, since katakv.Index
-	// small are the newest pieces, which will be replaced by one. All before index final remain as they are.
+	// small are the newest change objects, which will be merged into one. Those before index final are not merged
+	// again.
 	small []archive.Piece
 	final katakv.Index
-	// written is the size of all pieces that count for the decision to make a copy.
+	// written is the size of all objects that count for the decision to make a copy.
 	written int64
 	// copied is the newest copy of the shard. The zero value stands for none.
 	copied copied
@@ -59,16 +60,16 @@ type copied struct {
 	written int64
 }
 
-// wantsPiece reports whether a piece is to be written now of a shard that has applied an index. If the store was not
-// asked yet, that comes first.
+// wantsWrite reports whether a writer should start now for a shard that has applied an index: because it has new
+// entries, or because the state must still be loaded from the store.
 func (s *state) wantsPiece(applied katakv.Index, now time.Duration) bool {
 	return now >= s.resume && (!s.asked || applied >= s.next)
 }
 
-// wantsCheck reports whether it is time to check that the store still has the copy and the pieces.
+// wantsCheck reports whether it is time to check that the store still has the copy and the objects.
 func (s *state) wantsCheck(now time.Duration) bool { return s.asked && s.connected() && now >= s.probe }
 
-// from returns the first index of the next piece. It is before next if that piece is to replace the small ones.
+// from returns the first index of the next change object. It is before next if that object merges the small ones.
 func (s *state) from() katakv.Index {
 	if len(s.small) >= maxSmallPieces {
 		return s.final
@@ -76,8 +77,8 @@ func (s *state) from() katakv.Index {
 	return s.next
 }
 
-// found records what the store has: a copy, and the pieces that continue it up to next. Without a copy they begin at
-// since. kept is where the history begins; the pieces from there on are small ones.
+// found records what the store has: a copy, and the change objects that continue it up to next. Without a copy they
+// begin at since. kept is the first index of the shard's history: only objects from there on can still be merged.
 func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv.Index) {
 	*s = state{asked: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
 	for _, p := range pieces {
@@ -92,7 +93,7 @@ func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv
 	}
 }
 
-// wrote records a piece. It returns the pieces that it replaces.
+// wrote records that p is stored. It returns the objects that p replaces, which may be deleted.
 func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
 	if p.First < s.next {
 		return s.merged(p)
@@ -104,8 +105,9 @@ func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
 	return nil
 }
 
-// merged records a piece that was written to replace the small ones, and returns those that may be deleted. It can end
-// before they do, because pieceBytes limits its uncompressed size. The pieces after it wait for the next merge.
+// merged records that p, a merge of the small objects, is stored, and returns those that may be deleted. p can end
+// before the last of them, because objectBytes limits its uncompressed size. The objects after p wait for the next
+// merge.
 func (s *state) merged(p archive.Piece) (replaced []archive.Piece) {
 	small := s.small
 	s.small, s.final, s.next = nil, p.Last+1, max(s.next, p.Last+1)
@@ -122,8 +124,8 @@ func (s *state) merged(p archive.Piece) (replaced []archive.Piece) {
 	return replaced
 }
 
-// addSmall adds a piece to the small ones. Only pieces of one timeline are replaced together, and none that another
-// timeline needs.
+// addSmall adds an object to those that wait for a merge. A merge never spans timelines, and never replaces an object
+// that another timeline needs.
 func (s *state) addSmall(p archive.Piece) {
 	switch {
 	case p.Shared():
@@ -135,7 +137,7 @@ func (s *state) addSmall(p archive.Piece) {
 	}
 }
 
-// settle leaves the small pieces as they are if they are large enough together.
+// settle cancels the merge of the small objects once they have finalBytes together.
 func (s *state) settle() {
 	size := int64(0)
 	for _, p := range s.small {
@@ -154,7 +156,7 @@ func (s *state) lost(kept katakv.Index) {
 	}
 }
 
-// connected reports whether there is a copy from which the pieces continue.
+// connected reports whether there is a copy that the change objects continue without a gap.
 func (s *state) connected() bool { return s.copied.index != 0 && s.copied.index+1 >= s.since }
 
 // wantsCopy reports whether the shard is to be copied now.
@@ -173,7 +175,7 @@ func (s *state) wantsCopy(now time.Time) bool {
 	return s.written-c.written > max(c.size, minCopyChanges) || now.Sub(c.at) >= maxCopyAge
 }
 
-// ended records how an attempt to write a piece has ended. After a success the next piece follows at next.
+// ended records the outcome of a write, and schedules the next one: at next after a success, else after a backoff.
 func (s *state) ended(next, now time.Duration, err error) {
 	if err == nil {
 		s.failures, s.resume = 0, next

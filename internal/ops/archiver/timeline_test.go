@@ -14,8 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
 )
 
-// TestRollbacks returns to random earlier snapshots, also from the middle of a piece and of abandoned timelines. In the
-// end the last state of every timeline can be restored, and no object was replaced by other data.
+// TestRollbacks returns to random earlier snapshots, also from the middle of an object and of abandoned timelines. In
+// the end the last state of every timeline can be restored, and no object was replaced by other data.
 func TestRollbacks(t *testing.T) {
 	warm(t)
 	for seed := range uint64(6) {
@@ -99,7 +99,7 @@ func TestLostObjects(t *testing.T) {
 	}
 }
 
-// remove deletes the objects that have part in their names, and returns their number.
+// remove deletes the objects that have substring in their names, and returns their number.
 func remove(t *testing.T, store *archivetest.Memory, part string) (n int) {
 	t.Helper()
 	for _, name := range store.Names() {
@@ -132,7 +132,7 @@ func TestRequests(t *testing.T) {
 			time.Sleep(time.Second / 10)
 		}
 		if puts := take()["put"]; puts < 49 || puts > 51 {
-			t.Errorf("%d pieces in 50 seconds", puts)
+			t.Errorf("%d objects in 50 seconds", puts)
 		}
 		time.Sleep(time.Minute)
 		take()

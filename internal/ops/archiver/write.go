@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// pieceBytes is the size of changes from which a piece is full.
+	// objectBytes is the uncompressed size at which a change object is full.
 	pieceBytes = 4 << 20
 	// storeTimeout is how long one request to the store may take, even if it is a large one over a slow line.
 	storeTimeout = 5 * time.Minute
-	// maxInRow is how many pieces of a shard are written before others have their turn.
+	// maxInRow is how many objects of one shard a writer stores before it yields to other shards.
 	maxInRow = 16
 )
 
 var errStopping = errors.New("the node is stopping")
 
-// write writes pieces of a shard until it has all changes, but at most maxInRow. looked is when the archiver last
-// looked at the shards.
+// write stores change objects of a shard until the archive has caught up, but at most maxInRow of them. looked is when
+// the archiver last looked at the shards.
 func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	more, err := true, error(nil)
 	for n := 0; more && err == nil && n < maxInRow; n++ {
@@ -45,7 +45,8 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	}
 }
 
-// writePiece writes the next piece of a shard. It reports whether there is more.
+// writeObject stores the next change object of a shard, which may be a merge of earlier ones. The first call only loads
+// the state from the store. more reports whether another call should follow at once.
 func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -129,7 +130,7 @@ func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t history.Timel
 	return nil
 }
 
-// ask finds out what the store has of a shard, on the timelines that lead to its present state.
+// loadState lists what the store has of a shard, on the timelines that lead to its present state.
 func (a *Archiver) ask(ctx context.Context, s *shard) error {
 	began := clock.Wall()
 	meta, t, err := timelines(a.cfg.Source.Reader(), s.id)
@@ -163,12 +164,12 @@ func (a *Archiver) ask(ctx context.Context, s *shard) error {
 	defer a.mu.Unlock()
 	s.found(newest, pieces, since, next, kept)
 	s.timeline, s.checked = timeline, began
-	// The first check is an audit: the former leader may still have been deleting pieces during the listing.
+	// The first check is an audit: the former leader may still have been deleting objects during the listing.
 	s.probe, s.audit = a.now()+ProbeInterval, 0
 	return nil
 }
 
-// newestCopy returns the newest copy of a shard, or the zero value if there is none or that one lacks a part.
+// newestCopy returns the newest copy of a shard, or the zero value if there is none or that one lacks a chunk.
 func newestCopy(ctx context.Context, view *archive.Archive, shard katakv.ShardID) (copied, error) {
 	copies, err := view.Copies(ctx, shard)
 	if err != nil || len(copies) == 0 {

@@ -9,7 +9,7 @@
 // feature level 11, each node sends its own view with [Send]. The directory has one file for each shard, which consists
 // of frames (frame.go), and a manifest that is written last (manifest.go).
 //
-// # What it promises
+// # Guarantees
 //
 //   - Each shard is as it was at one index of its log, and together the files cover every slot exactly once. [Save]
 //     compares the slots of all views, and starts again if a shard was split in between.
@@ -17,7 +17,7 @@
 //   - A directory with a manifest is a complete backup, durably on the disk. One without is an interrupted backup.
 //   - A change of any byte of a file is detected before the data is used.
 //   - An interrupted [Restore] continues where it was. It may write some keys twice, which changes nothing.
-//   - A collection becomes visible with its last piece, and only if all earlier pieces were written.
+//   - A collection becomes visible with its last chunk, and only if all earlier chunks were written.
 //   - Memory is bounded by the largest values, whatever the size of the cluster.
 //
 // The caller provides the connections to nodes, and shows the progress.

@@ -34,7 +34,7 @@ import (
 //	| 1 B  | 1 B      | uvarint; 0: never        | uvarint length, bytes| the same          |
 //	+------+----------+--------------------------+----------------------+-------------------+
 //
-// Form 0 is a string. Form 1 is a piece of a collection ([patch.Piece]); its pieces follow one another. A new form
+// Form 0 is a string. Form 1 is a chunk of a collection ([patch.Piece]); its chunks follow one another. A new form
 // needs a higher Format.
 const (
 	kindHead      = 1
@@ -53,7 +53,7 @@ const (
 	frameBytes = 256 << 10
 	// MaxFrameBytes bounds a frame. The largest key with the largest value or element may come after other records.
 	MaxFrameBytes = 2*frameBytes + katakv.MaxCommandBytes + katakv.MaxKeyBytes
-	// maxViewBytes bounds the frame with the heads of all shards: it has room for more shards than any cluster has.
+	// maxViewBytes bounds the frame with the heads of all shards: it is enough for more shards than any cluster has.
 	maxViewBytes = 64 << 20
 )
 
@@ -141,7 +141,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	return frame, nil
 }
 
-// Record is a key with its value, or with a piece of its collection.
+// Record is a key with its value, or with a chunk of its collection.
 type Record = logical.Exported
 
 // maxRecordHead is the most that a record takes in addition to key and value.
@@ -209,10 +209,10 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 	return data[n:end:end], data[end:], true
 }
 
-// continues reports whether a record is a later piece of a collection.
+// continues reports whether a record is a chunk of a collection other than its first.
 func continues(r *Record) bool { return r.Collects && patch.PieceContinues(r.Value) }
 
-// continuesCollection reports whether the first record is a later piece of a collection. Then the frame before must be
+// continuesCollection reports whether the frame's first record continues a collection. Then the previous frame must be
 // written first.
 func (f Frame) continuesCollection() bool {
 	later, known := false, false
@@ -222,8 +222,8 @@ func (f Frame) continuesCollection() bool {
 	return later
 }
 
-// withoutOrphans returns the frame without the later pieces with which it begins, or nil if it has nothing else. They
-// must not be written if the frame before is lost.
+// withoutOrphans returns the frame without the leading chunks that continue a collection of the previous frame, or nil
+// if it has nothing else. They must not be written if the previous frame is lost.
 func (f Frame) withoutOrphans() (Frame, error) {
 	kept := beginFrame(nil, kindRecords)
 	empty := len(kept)

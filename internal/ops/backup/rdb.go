@@ -149,7 +149,7 @@ func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	return nil
 }
 
-// add writes a string, or adds a piece to the collection and writes that once it is complete. Hash fields that have
+// add writes a string, or adds a chunk to the collection and writes that once it is complete. Hash fields that have
 // expired at now are left out.
 func (e *export) add(r *Record, collection *patch.Assembly, now int64) error {
 	if command.IsStaging(r.Key) { // a value that an import has not finished

@@ -198,7 +198,7 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	return nil
 }
 
-// estimateError is the part, as a divisor, by which the size in a manifest may exceed the size that a limit counts.
+// estimateError is the fraction, as a divisor, by which the size in a manifest may exceed the size that a limit counts.
 const estimateError = 8
 
 // checkLimits returns an error if the cluster would evict restored keys. A manifest has only the total size, so each
@@ -292,7 +292,7 @@ type sender struct {
 	current int // position in the cluster's addresses
 }
 
-// send writes one part. It retries at other nodes until one accepts the frame, the error is final, or GiveUpAfter has
+// send writes one frame. It retries at other nodes until one accepts the frame, the error is final, or GiveUpAfter has
 // passed.
 func (s *sender) send(ctx context.Context, p *part) error {
 	began := clock.Monotonic()
@@ -320,7 +320,7 @@ func (s *sender) send(ctx context.Context, p *part) error {
 	}
 }
 
-// runSenders writes all parts through several connections, and returns when there are no more.
+// runSenders writes all frames through several connections, and returns when there are no more.
 func (f *restoreRun) runSenders(ctx context.Context, cancel context.CancelCauseFunc, parts <-chan *part) {
 	var group sync.WaitGroup
 	for i := range f.options.Connections {

@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// largeFields makes a hash of several frames, each with several pieces.
+// largeFields makes a hash of several frames, each with several chunks.
 const largeFields = 200
 
 // saveLargeHash returns a backup of one shard with the keys "{k}large" and, after it, "{k}small".

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// filesAtOnce is how many files are read in turns, so that several shards of the new cluster are busy.
+	// filesAtOnce is how many files are read round-robin, so that several shards of the new cluster are busy.
 	filesAtOnce = 16
-	// memoryPieces of pieceBytes each bound the memory of frames that are read and not yet written, except for one
-	// frame.
+	// memoryTokens tokens of tokenBytes each bound the memory of frames that are read and not yet written, except for
+	// one frame.
 	memoryPieces = 128
 	pieceBytes   = 1 << 20
 )
@@ -33,7 +33,7 @@ type restoreRun struct {
 	target   Target
 	cluster  *Cluster
 	options  *RestoreOptions
-	memory   chan struct{} // semaphore: one value for each piece of memory in use
+	memory   chan struct{} // semaphore: one token for each tokenBytes in use
 
 	mu      sync.Mutex
 	sources []*source
@@ -52,11 +52,11 @@ type source struct {
 	pending   []*part
 }
 
-// part is a frame that was read, with what is needed to write it.
+// pendingFrame is a frame that was read, and that the saved progress does not cover yet.
 type part struct {
 	source   *source
 	frame    Frame // nil once it is written
-	pieces   int   // how many pieces of memory it uses
+	pieces   int   // how many tokens of restoreRun.memory it holds
 	end      int64 // position in the file after it
 	previous *part // must be written first, or nil
 	finished chan struct{}
@@ -139,7 +139,7 @@ func (f *restoreRun) run(ctx context.Context) error {
 	return errors.Join(context.Cause(ctx), f.save())
 }
 
-// readAll reads the frames of all files and passes them to parts. It reads several files in turns.
+// readAll reads the frames of all files and sends them to the channel. It reads several files round-robin.
 func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 	var active []*source
 	defer func() {
@@ -213,7 +213,7 @@ func (f *restoreRun) openSource(s *source) (err error) {
 	return nil
 }
 
-// nextPart returns the next frame that has records, or nil at the end of the file.
+// nextFrame returns the next frame that has records, or nil at the end of the file.
 func (f *restoreRun) nextPart(s *source) (*part, error) {
 	for gap := false; ; {
 		frame, err := ReadFrame(s.reader, nil)
@@ -226,7 +226,7 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 			return nil, nil // the length may be wrong, so the next frame cannot be found
 		}
 		s.readTo += int64(len(frame))
-		if err == nil && gap { // a collection may have lost pieces in the gap
+		if err == nil && gap { // a collection may have lost chunks in the gap
 			frame, err = frame.withoutOrphans()
 		}
 		if gap = gap || err != nil; err != nil || frame == nil || frame.kind() != kindRecords {
@@ -246,7 +246,8 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 	}
 }
 
-// finishPart records that a part is written, and saves the progress now and then.
+// finishFrame records that a frame is written, and saves the progress now and then. Frames finish out of order, so a
+// file's position only advances over an unbroken run of written ones.
 func (f *restoreRun) finishPart(p *part) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -272,7 +272,7 @@ type checker struct {
 func (c *checker) add(frame Frame) error {
 	switch {
 	case c.ended:
-		return errors.New("more data follows after its end")
+		return errors.New("unexpected data after the end frame")
 	case !c.begun:
 		var head Head
 		if err := frame.decode(kindHead, &head); err != nil {
@@ -287,7 +287,7 @@ func (c *checker) add(frame Frame) error {
 	case frame.kind() == kindRecords:
 		return frame.Records(func(r Record) {
 			c.counts.count(&r)
-			if r.Collects && r.Ends { // all pieces of a collection have the same head
+			if r.Collects && r.Ends { // all chunks of a collection have the same head
 				c.level = max(c.level, patch.PieceLevel(r.Value))
 			}
 		})

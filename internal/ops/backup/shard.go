@@ -25,7 +25,7 @@ type Head struct {
 // Counts sums up the records of a shard, or of a whole backup.
 type Counts struct {
 	Records int64 `json:"records"`
-	// Bytes is the size of all keys and values, LargestValue that of the largest value. Each piece of a collection
+	// Bytes is the size of all keys and values, LargestValue that of the largest value. Each chunk of a collection
 	// counts as a value.
 	Bytes        int64 `json:"bytes"`
 	LargestValue int   `json:"largestValue"`
@@ -34,7 +34,7 @@ type Counts struct {
 	Databases map[uint8]int64 `json:"databases,omitempty"`
 }
 
-// count adds a record. The pieces of a collection count as one record, with the last piece.
+// count adds a record. The chunks of a collection count as one record, with the last chunk.
 func (c *Counts) count(r *Record) {
 	if c.Databases == nil {
 		c.Databases = make(map[uint8]int64)

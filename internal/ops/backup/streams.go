@@ -187,7 +187,7 @@ func (one *stream) readSnapshotHeads(indexes map[katakv.ShardID]katakv.Index) er
 	return nil
 }
 
-// unexpectedEnd replaces io.EOF, where it comes too early, by errCut.
+// unexpectedEnd replaces io.EOF, where it comes too early, by errTruncated.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return errCut

@@ -11,9 +11,9 @@ import (
 )
 
 // Writes returns the commands that write the chosen records of a frame, and the counts for when they have been
-// executed. It leaves out keys that have expired at now, in milliseconds since 1970. Later pieces of a collection are
-// always written, because another node may have judged its first piece: without that one they change nothing. The
-// commands share the memory of the frame.
+// executed. It leaves out keys that have expired at now, in milliseconds since 1970. A collection's chunks after the
+// first are always written, because another node, at another time, may have found the first chunk unexpired. Without
+// the first chunk they change nothing. The commands share the memory of the frame.
 func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, error) {
 	var operations []command.Operation
 	written := Written{Databases: make(map[uint8]int64), Expiring: make(map[uint8]int64)}
@@ -57,7 +57,7 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 }
 
 // Batches divides the result of [Frame.Writes]. Execute a batch only if all of the one before has succeeded: a shard
-// continues after a command that it has refused, and a last piece would make a collection with a gap visible.
+// continues after a command that it has refused, and a last chunk would make a collection with a gap visible.
 func Batches(operations []command.Operation) [][]command.Operation {
 	var first, completing []command.Operation
 	for i := range operations {
@@ -72,7 +72,7 @@ func Batches(operations []command.Operation) [][]command.Operation {
 
 var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")
 
-// set returns the command that writes a record, or a piece of a collection, into its database.
+// set returns the command that writes a record, or a chunk of a collection, into its database.
 func set(r *Record) (command.Operation, error) {
 	if len(r.Key) > katakv.MaxKeyBytes {
 		return command.Operation{}, fmt.Errorf("a key of %d bytes is too long", len(r.Key))

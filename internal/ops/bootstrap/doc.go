@@ -9,7 +9,7 @@
 //	prepare    every node writes the first cluster map to its disk
 //	activate   every node starts to take part, now that all have prepared
 //
-// # What it promises
+// # Guarantees
 //
 // No node is activated before all have prepared. So if one is active and another one empty, the empty one has lost its
 // disk, and with it the votes that it gave. It is refused, because under its old id it could vote twice in one term.

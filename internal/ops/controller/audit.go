@@ -8,9 +8,9 @@ import (
 )
 
 // Audit decides whether the replicas of a shard are to be compared now, and puts the shard into [Effects]. wall is the
-// time since 1970. The audit period of the settings is divided into as many turns as there are shards, counted from
-// 1970: so another controller continues where this one stopped. If the clock is changed, an audit may be skipped or
-// repeated.
+// time since 1970. The audit period of the settings is divided into one interval for each shard. Intervals are counted
+// from 1970, so another controller continues where this one stopped. If the clock is changed, an audit may be skipped
+// or repeated.
 func (c *Controller) Audit(wall time.Duration) {
 	if c.m == nil {
 		return

@@ -17,7 +17,7 @@ type Liveness struct {
 	Silent []katakv.NodeID
 	// Heard are the nodes that this node hears.
 	Heard []katakv.NodeID
-	// NearlyFull are the nodes whose disks are nearly full. They get no replicas while others have room.
+	// NearlyFull are the nodes whose disks are nearly full. They get no replicas while others have space.
 	NearlyFull []katakv.NodeID
 	// Reports describe each node and its clients, in the order of the map.
 	Reports []affinity.Report
@@ -59,7 +59,7 @@ type Controller struct {
 	// may lack some of the accepted changes.
 	awaitUntil   time.Duration
 	awaitedEpoch katakv.Epoch
-	// auditTurn is the turn at the last call of Audit.
+	// auditInterval is the number of the interval at the last call of Audit.
 	auditTurn int64
 	// proposedFor is the epoch of the map for which the last changes were proposed.
 	proposedFor katakv.Epoch
@@ -165,7 +165,7 @@ func (c *Controller) nothingDue() bool {
 	return c.plannedMoves.idleEpoch == c.m.Epoch && len(c.watched) == 0 && !c.hasQuarantined && !c.m.Settings.AutoSplit
 }
 
-// draft collects changes to be proposed together. m is the map with all of them applied.
+// pendingChanges collects map changes to be proposed together. m is the map with all of them applied.
 type draft struct {
 	m       *placement.Map
 	changes []placement.Change

@@ -66,7 +66,8 @@ func TestDeadNode(t *testing.T) {
 	}
 }
 
-// TestFullDisk lets a node join whose disk is nearly full, and loses another one. Its share follows once there is room.
+// TestFullDisk lets a node join whose disk is nearly full, and loses another one. Its share follows once there is
+// space.
 func TestFullDisk(t *testing.T) {
 	w := newModel(t, 4, 15, 3)
 	id := w.join()
@@ -80,7 +81,7 @@ func TestFullDisk(t *testing.T) {
 	w.full = nil
 	w.settle()
 	if got := w.replicas(id); got != 12 {
-		t.Errorf("with room it has %d replicas, want 12 of 48", got)
+		t.Errorf("with space it has %d replicas, want 12 of 48", got)
 	}
 }
 

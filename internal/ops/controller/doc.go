@@ -10,7 +10,7 @@
 //	c.Answered(shard, status)          // a leader's answer, or nil if there was none
 //	c.Proposed(accepted)               // the outcome of fx.Propose is known
 //
-// # What it promises
+// # Guarantees
 //
 //   - It can be replaced at any moment. Every decision follows from the map, from the answers of the shards' leaders,
 //     and from which nodes are silent. What it remembers only saves work.

@@ -66,8 +66,8 @@ func (c *Controller) allReplicasHeard(s *placement.Shard) bool {
 	return !slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return !c.isHeard(r.Node) })
 }
 
-// noteStart treats the time of the first tick as that of a split, since the previous controller may have split a shard
-// just before.
+// recordStart treats the time of the first tick as that of a split, since the previous controller may have split a
+// shard just before.
 func (c *Controller) noteStart(now time.Duration) {
 	if !c.started {
 		c.started, c.lastSplit = true, now

@@ -10,7 +10,7 @@
 // [TakeSnapshot] makes the leaders pin their states at a cut in which no cross-shard transaction is open, for a backup
 // (docs/decisions/0034).
 //
-// # What it promises
+// # Guarantees
 //
 //   - Whatever leaders, messages and clocks do, there is a right cut or none.
 //   - The slots of a cut's shards are all slots, each once.

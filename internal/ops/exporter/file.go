@@ -69,7 +69,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	return f, err
 }
 
-// noteIndexes names the search indexes, which an exported file does not hold.
+// reportIndexes tells the user that the search indexes are not exported, and returns the list of what is left out.
 func noteIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
 	indexes, err := searchindex.Read(ctx, config.Source)
 	if err != nil {

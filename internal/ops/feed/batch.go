@@ -86,8 +86,9 @@ func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.Key
 	return changes, list, err
 }
 
-// addTransaction adds changes that took effect together, but for those that were told before. whole is false if the
-// batch has no room for all. Then it says how many the stream has.
+// addTransaction adds changes that took effect together to the batch, except the first delivered ones, which the stream
+// has already. whole is false if the batch fills up before the last change. Then b.begun records where the next batch
+// continues.
 func (s *Stream) addTransaction(
 	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, told int, c Cluster, level katakv.FeatureLevel,
 ) (whole bool, err error) {

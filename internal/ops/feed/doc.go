@@ -6,7 +6,7 @@
 //	s := feed.NewStream(definition)
 //	more, err := s.Step(cluster, m, now)     // adds the next changes to the stream
 //
-// # What it promises
+// # Guarantees
 //
 //   - A [Reader] misses nothing and reads nothing twice, whichever replicas answer, also while shards are split.
 //   - A Reader refuses a position from a timeline that the cluster has abandoned. It confirms that by a strong read.

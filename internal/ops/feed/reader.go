@@ -63,7 +63,7 @@ type Reader struct {
 	// Query says which changes are wanted, without shard and position.
 	Query    cdc.Query
 	Position session.Position
-	// Once makes each Read see everything that was written before. Else changes may come a little later.
+	// Strong makes each Read see everything that was written before it. Otherwise changes may arrive a little later.
 	Once bool
 	// Pages are the changes that were read last. The caller moves the position behind them; see [Reader.Passed].
 	Pages []Page
@@ -205,7 +205,7 @@ func changesIn(reply *command.Reply) (cdc.Page, *katakv.Error) {
 	return page, nil
 }
 
-// noteLatest notes the last revision of each key in the pages whose value must be read. Earlier values are gone.
+// recordLatest records the last revision of each key in the pages whose value must be read. Earlier values are gone.
 func (r *Reader) noteLatest() error {
 	r.latest = make(map[databaseKey]katakv.Revision)
 	for i := range r.Pages {

@@ -26,7 +26,7 @@
 // its masters, and a KataKV cluster, in an export, by its feed of changes at any node. [Load] takes the values
 // from an RDB file instead.
 //
-// # What it promises
+// # Guarantees
 //
 //   - Once [Progress].Phase is PhaseFollowing, the target has the state that the source had Lag ago.
 //   - The target has a key's old value or its new one, never a part of it, also after a crash.
@@ -35,7 +35,7 @@
 //     target was copied from. Otherwise the run ends with [ErrSourceChanged]. A failover is followed.
 //   - A switch succeeds only if the servers that it closed were still the masters afterwards.
 //   - A difference is counted only if no change on its way explains it.
-//   - Memory is bounded by the batches of the workers, the largest value, and the keys that wait or are noted.
+//   - Memory is bounded by the batches of the workers, the largest value, and the queued and dirty keys.
 //
 // # Concurrency
 //

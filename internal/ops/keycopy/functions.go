@@ -6,7 +6,7 @@ import (
 )
 
 // copyFunctions copies the source's function libraries to the target, where they replace those of the same names.
-// A failure is only noted: the keys are copied all the same.
+// A failure is only reported: the keys are copied all the same.
 func (r *run) copyFunctions(ctx context.Context) {
 	if _, ordinary := r.config.Target.(Restartable); !ordinary { // a standby gets its functions with the key patches
 		return
@@ -23,7 +23,7 @@ func (r *run) copyFunctions(ctx context.Context) {
 	}
 }
 
-// restoreFunctions gives the target the libraries in a reply to FUNCTION DUMP. A failure is only noted.
+// restoreFunctions gives the target the libraries in a reply to FUNCTION DUMP. A failure is only reported.
 func (r *run) restoreFunctions(ctx context.Context, payload []byte) {
 	r.noteLostFunctions(ctx, r.config.Target.Do(ctx, 0, []any{"FUNCTION", "RESTORE", payload, "REPLACE"}))
 }

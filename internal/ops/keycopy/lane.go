@@ -16,11 +16,12 @@ type change struct {
 	offset   int64  // behind it
 }
 
-// lane is a part of the queue, for one worker.
+// lane is the partition of the queue that one worker processes.
 type lane struct {
 	added chan struct{} // has an element when keys may wait
-	taken chan struct{} // has an element when there may be room
-	// widened has an element when there may be room for changes only; see recordingRoom.
+	taken chan struct{} // signaled when capacity may have become free
+	// widened is signaled when the capacity for changes, but not for scanned keys, may have grown; see
+	// recordingCapacityFactor.
 	widened   chan struct{}
 	recording atomic.Pointer[recording] // of the key that the worker reads in pages
 

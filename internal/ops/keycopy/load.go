@@ -86,7 +86,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 // skipped handles a record without a value. It loads a function library or search indexes, and lists a key that cannot
 // be imported for the report at the end.
 func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) error {
-	if t != taskCopy { // the first pass has noted it
+	if t != taskCopy { // the first pass has handled it
 		return nil
 	}
 	if _, ok := r.config.Target.(Searchable); ok && record.Indexes != nil {

@@ -116,7 +116,7 @@ func (m *masters) at(addr string) *master {
 	return nil
 }
 
-// assign notes which master has which slots. It returns errMoved for a master that is unknown, or has none any more.
+// assign records which master has which slots. It returns errMoved for a master that is unknown, or has none any more.
 func (m *masters) assign(ranges []client.SlotRange) error {
 	var slots [katakv.SlotCount]*master
 	with := map[*master]bool{}

@@ -44,7 +44,7 @@ func (r *run) refused(key Key, err error) error {
 	return nil
 }
 
-// taken notes that the cluster has the latest value of a key.
+// taken records that the target has accepted the latest value of a key, which clears an earlier refusal.
 func (r *run) taken(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,7 +77,7 @@ func (r *run) count(values []read) {
 	}
 }
 
-// compared notes the result of a comparison.
+// compared records the result of a comparison. A difference is only a suspect, since a change in flight may explain it.
 func (r *run) compared(e entry, problem string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +87,7 @@ func (r *run) compared(e entry, problem string) {
 	}
 }
 
-// judged notes the result of a comparison that no change on its way can explain.
+// judged records the result of a comparison that no change in flight can have affected: a difference counts at once.
 func (r *run) judged(key Key, problem string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -63,7 +63,7 @@ func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v d
 	return v, at, err
 }
 
-// noteOnce tells the user about a key, unless that has happened before.
+// warnOnce tells the user about a key, unless that has happened before.
 func (w *worker) noteOnce(key Key, text string) {
 	if w.noted == nil {
 		w.noted = map[Key]bool{}

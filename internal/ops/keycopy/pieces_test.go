@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// largeStream has more pending entries than one piece, some of which the stream has no longer.
+// largeStream has more pending entries than one chunk, some of which the stream has no longer.
 func largeStream() *rdb.Stream {
 	const entries = 5000
 	s := &rdb.Stream{
@@ -55,13 +55,13 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 		Key: "k", Value: &rdb.Value{Type: rdb.StreamType, Stream: largeStream()}, Parallel: 1,
 		Execute: func(_ context.Context, piece [][]any, _ bool) error {
 			if commands++; len(piece) > dump.MaxPieceWords {
-				t.Errorf("a piece has %d commands", len(piece))
+				t.Errorf("a chunk has %d commands", len(piece))
 			}
 			return nil
 		},
 	}
 	if err := counted.Write(t.Context()); err != nil || commands-1 < 10 { // the last call publishes the key
-		t.Errorf("the stream is written by %d pieces (%v)", commands-1, err)
+		t.Errorf("the stream is written by %d chunks (%v)", commands-1, err)
 	}
 	for range 2 { // the second time it replaces the first one
 		if err := r.writePieces(t.Context(), 0, read{entry: entry{key: Key{0, "k"}}, value: source}); err != nil {

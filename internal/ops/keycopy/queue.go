@@ -17,7 +17,7 @@ const (
 	maxWaitingChanged = 1 << 18
 	// maxChangeBytes bounds the commands that wait in each lane.
 	maxChangeBytes = 8 << 20
-	// maxNoted bounds the changed keys that are noted for a later comparison, of all lanes together.
+	// maxDirtyKeys bounds the dirty keys of all lanes together: those that have changed and must be compared again.
 	maxNoted = 1 << 20
 )
 
@@ -61,10 +61,11 @@ type queue struct {
 	mu struct {
 		sync.Mutex
 		last uint64 // the number of the latest entry, also of keys that waited already
-		// noted are the keys that changed since startNoting, with the number of the latest change; nil: none are noted.
+		// dirty has the keys that changed since rotateDirty, each with the number of its latest change. It is nil until
+		// the first rotateDirty.
 		noted    map[Key]uint64
-		overflow bool // some changed keys were not noted
-		// before are those noted before that, since differences that were found then may not be judged yet.
+		overflow bool // some changed keys did not fit into dirty
+		// before is the previous dirty set. Differences that were found in its time may not be judged yet.
 		before map[Key]uint64
 		// whole has the number of the latest entry when a database was last emptied or swapped, or copied after that.
 		whole map[int]uint64
@@ -82,7 +83,7 @@ func newQueue(lanes int) *queue {
 	return q
 }
 
-// signal makes a later receive from a channel with room for one element return.
+// signal wakes the current or next receiver of a channel with capacity 1. It never blocks.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -144,8 +145,7 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 // compares reports whether a difference between the two sides counts.
 func (t task) compares() bool { return t == taskExtra || t == taskCheck || t == taskRecheck }
 
-// number returns the number of a new entry. If the key has changed, it also adds the key to those that startNoting
-// returns next.
+// number returns the sequence number of a new entry. If the task stems from a change, it also marks the key dirty.
 func (q *queue) number(key Key, t task) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -183,7 +183,8 @@ func (q *queue) finished() uint64 {
 	return finished
 }
 
-// startNoting notes from now on which keys change. It returns those noted before, and whether these are all.
+// rotateDirty starts a new, empty set of dirty keys. It returns the previous set, and whether that has all keys that
+// changed in its time.
 func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -192,7 +193,7 @@ func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
 	return changed, complete
 }
 
-// noteAgain notes a key whose comparison was put off.
+// markDirty marks a key whose comparison was postponed, so that the next recheck includes it.
 func (q *queue) noteAgain(key Key) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -205,14 +206,14 @@ func (q *queue) noteAgain(key Key) {
 	}
 }
 
-// notesHalfFull reports whether it is time to compare the noted keys, before there are too many.
+// dirtyHalfFull reports whether it is time to compare the dirty keys, before their set overflows.
 func (q *queue) notesHalfFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.mu.noted) >= maxNoted/2
 }
 
-// changedSince reports whether a key has changed, or may have, behind the entry with a number.
+// changedSince reports whether a key has changed, or may have, after the entry with this number.
 func (q *queue) changedSince(key Key, number uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -234,7 +235,7 @@ func (q *queue) followed(database int) []Key {
 	return keys
 }
 
-// noteWhole notes that any key of a database may have changed until now.
+// markDatabaseDirty records that any key of a database may have changed until now.
 func (q *queue) noteWhole(database int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -2,8 +2,8 @@ package keycopy
 
 import "sync"
 
-// recordingRoom multiplies the limits on waiting changes of all lanes while a key is read in pages. That read waits for
-// the follower, which must not wait for room in a lane whose worker is the reader or waits for it.
+// recordingCapacityFactor multiplies the limits on waiting changes of all lanes while a key is read in pages. That read
+// waits for the follower. So the follower must not block on a full lane whose worker is the reader, or waits for it.
 const recordingRoom = 8
 
 // recording keeps the changes of a key while it is read in pages. The lane gets them as well.
@@ -43,7 +43,7 @@ func (r *recording) stop() {
 	r.lane.follow(r.key, r.followed)
 }
 
-// room returns the factor for the limits on waiting changes.
+// capacityFactor returns the factor for the limits on waiting changes.
 func (q *queue) room() int {
 	if q.recordings.Load() > 0 {
 		return recordingRoom

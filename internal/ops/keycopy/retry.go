@@ -53,7 +53,7 @@ func (r *run) awaitRetry(ctx context.Context, failure error, pause time.Duration
 	return clock.Sleep(ctx, pause)
 }
 
-// succeeded notes that both sides work.
+// succeeded records that both sides work.
 func (r *run) succeeded() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +61,7 @@ func (r *run) succeeded() {
 	r.mu.progress.Trouble = ""
 }
 
-// failed notes why something did not succeed. It returns an error if repeating is useless.
+// failed records the cause of a failure. It returns an error if a retry is useless.
 func (r *run) failed(err error) error {
 	if remote.IsPermanent(err) || remote.IsDenied(err) {
 		return err

@@ -132,8 +132,8 @@ func (r *run) again(ctx context.Context, config Config, why error) (next *run, e
 	return next, err
 }
 
-// run starts all parts of an import, each in a goroutine, and waits for their end: followers of changes, workers, then
-// the jobs that pass over all keys, and the switch. The first error ends them all.
+// run starts all components of an import, each in a goroutine, and waits for their end: followers of changes, workers,
+// then the jobs that pass over all keys, and the switch. The first error ends them all.
 func (r *run) run(ctx context.Context) (Progress, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -123,8 +123,8 @@ func (r *run) finishQueued(ctx context.Context) error {
 	return nil
 }
 
-// settled notes that the cluster has what the source had at a time, and counts differences that no change explains. It
-// returns the keys that are still to be copied for that.
+// settled records that the cluster has what the source had at a time, and counts differences that no change explains.
+// It returns the keys that are still to be copied for that.
 func (r *run) settled(at time.Time, suspects map[Key]suspect) (differ []Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

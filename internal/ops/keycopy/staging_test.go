@@ -38,7 +38,7 @@ func (i *intercepted) Do(ctx context.Context, database int, args []any) error {
 	return i.Transact(ctx, database, [][]any{args})
 }
 
-// largeValues returns a value of each type that takes several pieces, by the name of its type.
+// largeValues returns a value of each type that takes several chunks, by the name of its type.
 func largeValues() map[string]dump.Value {
 	values := map[string]dump.Value{"stream": {Payload: rdb.NewStream(largeStream()).Payload()}}
 	for _, t := range []rdb.Type{rdb.List, rdb.Set, rdb.Hash, rdb.SortedSet} {

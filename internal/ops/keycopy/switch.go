@@ -197,8 +197,8 @@ func (r *run) checkChanged(ctx context.Context) (checked int, complete bool, err
 	return checked, complete, r.settle(ctx) // what differed is judged
 }
 
-// recheckNoted lets the keys be compared that have changed since the last call, and starts a new list of changed keys.
-// If that list was full, all keys are compared.
+// recheckDirty has the keys compared that have changed since the last call, and starts a new set of dirty keys. If the
+// previous set has overflowed, all keys are compared.
 func (r *run) recheckNoted(ctx context.Context) (checked int, complete bool, err error) {
 	r.settling.Lock()
 	changed, complete := r.queue.startNoting()

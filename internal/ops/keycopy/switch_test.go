@@ -138,7 +138,7 @@ func TestManyChangesAreComparedDuringAPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r.queue.notesHalfFull() {
-		t.Error("the notes fill up during a pass")
+		t.Error("the dirty keys fill up during a pass")
 	}
 }
 

@@ -57,7 +57,7 @@ func (t *transaction) add(database int, w written) {
 	t.parts[at] = append(t.parts[at], w)
 }
 
-// queue adds the parts to the lanes of their homes, and forgets them.
+// queue adds each fragment, the writes with one home, to that home's lane, and resets the transaction.
 func (t *transaction) queue(ctx context.Context, q *queue) error {
 	for _, at := range t.homes {
 		part := t.parts[at]

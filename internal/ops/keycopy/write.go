@@ -15,9 +15,9 @@ import (
 
 const (
 	// maxPayloadBytes is the size up to which a value is written by one RESTORE. Larger collections are written in
-	// pieces: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
+	// chunks: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
 	maxPayloadBytes = 64 << 10
-	// piecesAtOnce is how many pieces of a value are written at a time, if their order does not matter.
+	// chunksAtOnce is how many chunks of a value are written at a time, if their order does not matter.
 	piecesAtOnce = 8
 )
 
@@ -215,7 +215,7 @@ func (r *run) readTarget(ctx context.Context, database int, keys ...string) []ta
 	return values
 }
 
-// writePieces replaces a key by a large value, atomically: a string by SET, a document by RESTORE, and a collection by
+// writeChunks replaces a key by a large value, atomically: a string by SET, a document by RESTORE, and a collection by
 // a [dump.Replacement].
 func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	if rdb.HoldsDocument(v.value.Payload) {
@@ -247,7 +247,7 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	if parsed.Type != rdb.StreamType || !remote.IsRefusal(err) {
 		return err
 	}
-	// An older target may not take the first piece.
+	// An older target may not take the first chunk.
 	idempotent := parsed.Stream.Idempotency != nil
 	parsed.Stream = parsed.Stream.Older()
 	if err = write(); remote.IsRefusal(err) {
@@ -260,8 +260,8 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	return err
 }
 
-// writePiece writes a piece as a transaction. A repeatable piece is retried until its outcome is known: after an error
-// all pieces are written again, and a busy cluster would never get to the end of a large value. Retries end before the
+// writeChunk writes a chunk as a transaction. A repeatable chunk is retried until its outcome is known: after an error
+// all chunks are written again, and a busy cluster would never get to the end of a large value. Retries end before the
 // staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
 func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
 	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI

@@ -16,7 +16,7 @@
 // With [Config].Hash, the fields of a record are stored as a hash instead. With [Config].Document, the value is
 // stored as a JSON document.
 //
-// # What it promises
+// # Guarantees
 //
 //   - Every record before [Progress].Position has been acknowledged, or was bad and skipped. A later [Write] that
 //     begins there loses nothing, whatever ended the first one.

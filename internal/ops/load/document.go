@@ -149,7 +149,7 @@ func (r *documentReader) skipToNextLine() error {
 	}
 }
 
-// onOneLine returns JSON without white space between its parts if it spans lines.
+// onOneLine returns JSON without white space between its tokens if it spans lines.
 func onOneLine(text []byte) []byte {
 	var compact bytes.Buffer
 	if bytes.IndexByte(text, '\n') < 0 || json.Compact(&compact, text) != nil {

@@ -59,7 +59,7 @@ func (t *tracker) count(records int) {
 	t.mu.counts.Records += int64(records)
 }
 
-// note counts a note, and keeps it unless there are too many of its kind.
+// addNote counts a note, and keeps it unless there are too many of its kind.
 func (t *tracker) note(n Note) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -141,7 +141,7 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 		if !remote.IsRefusal(results[i]) {
 			continue
 		}
-		// A KataKV takes large collections in pieces only, and old versions of Redis not every form of a payload.
+		// KataKV accepts large collections only in chunks, and old versions of Redis reject some payload encodings.
 		v, unreadable := dump.Parse(copies[i].Payload)
 		if unreadable == nil && v.Type != rdb.String && v.Type != rdb.ModuleType && v.Lost == "" {
 			results[i] = c.writePieces(ctx, &copies[i], &v)
@@ -160,7 +160,7 @@ func (c *Conn) checkDocuments(ctx context.Context) error {
 	})
 }
 
-// writePieces writes a collection by a [dump.Replacement].
+// writeChunks writes a collection in chunks, by a [dump.Replacement].
 func (c *Conn) writePieces(ctx context.Context, key *Copy, v *rdb.Value) error {
 	err := (&dump.Replacement{
 		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace,

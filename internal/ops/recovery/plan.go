@@ -15,7 +15,8 @@ import (
 
 const (
 	// indexGap is how far above its best survivor a shard's indexes continue. No lost log can have been so much longer:
-	// it is the writes of four months at a thousand entries a second. There is room for hundreds of recoveries.
+	// it is the writes of four months at a thousand entries a second. The index range allows for hundreds of
+	// recoveries.
 	indexGap katakv.Index = 10_000_000_000
 	// epochGap is the same for the epochs of the map.
 	epochGap katakv.Epoch = 1_000_000

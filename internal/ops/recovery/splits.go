@@ -10,7 +10,7 @@ import (
 )
 
 // A split is agreed on in the map, but each replica carries it out when it applies that entry of its log. So a survivor
-// may still hold in one piece what the newest map has split, or have split what the map it knows has in one piece.
+// may still hold as one shard what the newest map has split, or have split what its own map shows as one shard.
 // State is stored by slot: a shard can continue from any replica that holds its slots, which may belong to the shard
 // from which it was split.
 //

@@ -17,7 +17,7 @@ const (
 	RDB
 	// AOF is a whole append-only file: a single file, a manifest, or a directory with either.
 	AOF
-	// AOFPart is a file of commands that a manifest lists with others.
+	// AOFPart is one file of commands of a multi-part AOF, which a manifest lists.
 	AOFPart
 	// RDBDirectory has a dump.rdb and no AOF.
 	RDBDirectory

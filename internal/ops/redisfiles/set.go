@@ -14,7 +14,7 @@ import (
 
 const (
 	manifestSuffix = ".manifest"
-	// maxManifestBytes is room for ten thousand files. Redis adds one for each rewrite that fails.
+	// maxManifestBytes is enough for ten thousand files. Redis adds one for each rewrite that fails.
 	maxManifestBytes = 1 << 20
 )
 

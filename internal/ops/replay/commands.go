@@ -19,7 +19,7 @@ import (
 const (
 	// maxNameBytes is above the length of any command's name, also of a secret one from rename-command.
 	maxNameBytes = 1 << 10
-	// pieceArgs and pieceBytes bound the pieces of a variadic command, which a shard applies within milliseconds.
+	// chunkArgs and chunkBytes bound the chunks of a variadic command, which a shard applies within milliseconds.
 	pieceArgs, pieceBytes = 4000, 128 << 10
 )
 
@@ -184,13 +184,13 @@ func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 	return r.sendPiecesAfter(in, database, len(r.args)-1, group, pieceArgs)
 }
 
-// sendInPieces is sendPiecesAfter for a prefix that consists of all arguments so far.
+// sendInChunks is sendChunksAfter for a prefix that consists of all arguments so far.
 func (r *replay) sendInPieces(in *aof.Reader, database int64, group, maxArgs int) error {
 	return r.sendPiecesAfter(in, database, len(r.args), group, maxArgs)
 }
 
-// sendPiecesAfter sends the rest of a command as several, which repeat the first prefix arguments, and have whole
-// groups of up to maxArgs further ones.
+// sendChunksAfter sends the rest of a variadic command as several commands. Each repeats the first prefix arguments,
+// followed by about maxArgs more at most. A group of arguments, such as a field and its value, is never divided.
 func (r *replay) sendPiecesAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
 	prefixBytes := len(r.argBytes)
 	for {

@@ -2,7 +2,7 @@
 //
 // The node must have no other clients, and let nothing expire: an AOF's commands depend on keys that have expired
 // since. After an error it holds a part of the data, and must be discarded. So transactions need not be atomic, and
-// large values and commands are sent in pieces, which bounds memory.
+// large values and commands are sent in chunks, which bounds memory.
 //
 // An AOF is read twice. The first pass finds damage and a truncated end before anything is loaded.
 //

@@ -43,7 +43,7 @@ func withoutLimit(args [][]byte) [][]byte {
 	return args
 }
 
-// sendRestore sends RESTORE. It writes a large collection in pieces, as one of RDB data. Redis has logged the command
+// sendRestore sends RESTORE. It writes a large collection in chunks, as one of RDB data. Redis has logged the command
 // because it succeeded, so the key is absent or is replaced.
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]

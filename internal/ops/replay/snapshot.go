@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// partBytes is how much of a collection is decoded at a time. Short elements take 30 times as much memory.
+// decodeChunkBytes is how much of a collection is decoded at a time. Short elements take 30 times as much memory.
 const partBytes = 128 << 10
 
 // maxPackedBytes is the size of a key and its string up to which they share an MSET with others.
@@ -92,7 +92,7 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		record, err := in.Next()
 		switch {
 		case errors.Is(err, io.EOF) && file.OnlyRDB && in.Offset() < file.Size:
-			return errors.New("the RDB file is damaged: it continues after its end")
+			return errors.New("the RDB file is damaged: unexpected data after the EOF marker")
 		case errors.Is(err, io.EOF):
 			return cmp.Or(r.sendPacked(), r.out.wait()) // commands must find all keys
 		case err != nil:
@@ -125,7 +125,7 @@ func (r *replay) loadExtra(ctx context.Context, record *rdb.Record) error {
 	return nil
 }
 
-// loadKey writes a key, or a part of its elements.
+// loadKey writes a key, or a chunk of its elements.
 func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	expired := record.ExpireAt < 0 || !r.aof && record.ExpireAt != 0 && record.ExpireAt < r.Now
 	switch {

@@ -145,7 +145,7 @@ func (c *cluster) do(name string, args ...any) command.Reply {
 	return c.execute(operation(0, name, args...)).Reply
 }
 
-// content describes all stored records with their parts, including expired ones, but not the replication state.
+// content describes all stored records with their subkeys, including expired ones, but not the replication state.
 func (c *cluster) content() string {
 	patches, _, err := logical.CopyPatches(c.engine, slot.Range{Last: katakv.SlotCount - 1}, nil, 1<<30)
 	must(c.t, err)

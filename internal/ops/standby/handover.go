@@ -3,7 +3,7 @@ package standby
 // A switchover needs no base copy, because both clusters have the same data at one point:
 //
 //	primary    Freeze           no key changes any more, not even by expiry
-//	standby    HandOver         has everything; notes its own cursors, and is promoted
+//	standby    HandOver         has everything; records its own cursors, and is promoted
 //	primary    PrepareDemotion  replicates from those cursors, unless Thaw was called in between
 //
 // Each step may be repeated. At no time do both clusters accept writes.

@@ -18,7 +18,7 @@ const (
 	CopyPath    = "/v1/replication/copy"
 )
 
-// MaxRequestBytes has room for a cursor for every slot.
+// MaxRequestBytes is enough for a cursor for every slot.
 const MaxRequestBytes = 256 * katakv.SlotCount
 
 // Request asks a primary for the changes after some cursors, or for a base copy of one shard.
@@ -44,7 +44,7 @@ type Denied struct {
 	Code bool `json:"code,omitempty"`
 }
 
-// Message is one part of a primary's answer. Its encoding, with big endian numbers, is:
+// Message is one chunk of a primary's answer. Its encoding, with big endian numbers, is:
 //
 //	length of head (u32), length of steps (u32), head (JSON), steps, CRC-32C of all before (u32)
 type Message struct {

@@ -15,7 +15,7 @@ const (
 	FreezePath  = "/v1/replication/freeze"
 )
 
-// Role describes a cluster's part in replication.
+// Role describes a cluster's role in replication.
 type Role struct {
 	Cluster katakv.ClusterID `json:"cluster,string"`
 	// Follow is the setting of a standby. Promoted is set once its last period as a standby has ended.

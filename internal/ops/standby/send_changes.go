@@ -34,7 +34,7 @@ type Source interface {
 	Map() *placement.Map
 	// Ask executes strong reads, all at once, and returns their answers in order.
 	Ask(operations []command.Operation) []cuts.Answer
-	// Cut returns a cut that has all acknowledged writes and no open part of a transaction.
+	// Cut returns a cut that has all acknowledged writes and no open cross-shard transaction.
 	Cut() (cuts.Cut, error)
 }
 

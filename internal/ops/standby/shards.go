@@ -51,7 +51,7 @@ type numberedStep struct {
 	step   internode.StandbyStep
 }
 
-// share is what one shard has yet to apply of a batch.
+// fragment is what one shard has yet to apply of a batch.
 type share struct {
 	slots slot.Range
 	steps []numberedStep
@@ -85,7 +85,7 @@ func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) 
 	}
 }
 
-// divide returns the shares of the shards that have steps in a batch, or of all.
+// divide splits a batch into one fragment for each shard that has steps in it. With toAll, every shard gets one.
 func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 	byShard := make([][]numberedStep, len(s.slots))
 	for number := uint64(1); len(steps) > 0; number++ {
@@ -108,7 +108,7 @@ func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 	return shares, nil
 }
 
-// round sends each shard the next portion of its share, and returns what is left. If a shard has other slots than
+// round sends each shard the next portion of its fragment, and returns what is left. If a shard has other slots than
 // expected, it forgets the slots of all and returns nothing.
 func (s *shards) round(request internode.StandbyApply, shares []share) (left []share, err error) {
 	operations := make([]command.Operation, len(shares))
@@ -134,8 +134,8 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 	return left, nil
 }
 
-// portion returns the request for the share's next steps. Those of one entry of the primary stay together, unless they
-// are huge: then even a stale read of one slot sees whole transactions.
+// portion returns the request for the fragment's next steps. Those of one entry of the primary stay together, unless
+// they are huge: then even a stale read of one slot sees whole transactions.
 func (h *share) portion(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {

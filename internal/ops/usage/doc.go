@@ -3,7 +3,7 @@
 //	rows := meter.Step(replicas)          // every Interval, on every node; gossip sends rows that have changed
 //	usage.Combine(m, leaders, reportOf)   // when somebody asks
 //
-// # What it promises
+// # Guarantees
 //
 //   - A shard is missing from the result until the node of its leader has measured it: there are no guesses.
 //   - Idle shards cause no gossip: after a [Window] without operations their rates are exactly zero, and their rows

@@ -15,7 +15,7 @@ const (
 	panelTop   = 112
 	rowHeight  = 34
 	barHeight  = 20
-	valueWidth = 58 // room for a number behind the longest bar
+	valueWidth = 58 // space for a number after the longest bar
 )
 
 // svgStyle works on light and dark pages.

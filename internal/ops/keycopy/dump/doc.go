@@ -1,5 +1,5 @@
 // Package dump handles whole values in the format of DUMP: it reads them, compares them regardless of their encoding,
-// and writes large ones atomically in pieces.
+// and writes large ones atomically in chunks.
 //
 // # Concurrency
 //

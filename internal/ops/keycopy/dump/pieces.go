@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// The limits of a piece, so that a shard applies it within milliseconds.
+// The limits of a chunk, so that a shard applies it within milliseconds.
 const (
 	maxPieceBytes = 128 << 10
 	MaxPieceWords = 4000
@@ -17,8 +17,8 @@ const (
 // writers are the commands that add elements to a collection, by the order in which they take a name and its value.
 var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
 
-// Pieces yields the commands that build a collection under a key that does not exist yet. Those of a piece are to be
-// executed together, and the pieces in their order.
+// Chunks yields the commands that build a collection under a key that does not exist yet. Execute the commands of a
+// chunk together, and the chunks in order.
 func Pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	if v.Type == rdb.StreamType {
 		return StreamPieces(key, v.Stream, uint64(len(v.Stream.Entries)), slices.Values(v.Stream.Entries))
@@ -26,7 +26,7 @@ func Pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	return collectionPieces(key, v)
 }
 
-// collectionPieces is [Pieces] for a hash, list, set or sorted set.
+// collectionChunks is [Chunks] for a hash, list, set or sorted set.
 func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	together := 2
 	if v.Type == rdb.List || v.Type == rdb.Set {

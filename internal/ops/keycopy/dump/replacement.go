@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// StagingLife is the time to live of a staging key, which each piece renews: longer than a failover of the target,
+	// StagingLife is the time to live of a staging key, which each chunk renews: longer than a failover of the target,
 	// and short enough that a writer's crash does not leave the key behind for long.
 	StagingLife = time.Minute
 	// discardTimeout bounds the attempt to delete a staging key after an error. If it fails, the key expires.
@@ -81,7 +81,7 @@ func (p *Replacement) attempt(ctx context.Context) error {
 	return err
 }
 
-// stage writes all pieces to the staging key. No piece is in flight when it returns.
+// stage writes all chunks to the staging key. No chunk is in flight when it returns.
 func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
@@ -105,7 +105,7 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 			group.Wait()
 		}
 		// Renaming the staging key to itself fails if it has disappeared, so a collection that lacks its earlier
-		// pieces is never published.
+		// chunks is never published.
 		guard = [][]any{{"RENAME", name, name}}
 	}
 	group.Wait()

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// StreamPieces is [Pieces] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
+// StreamChunks is [Chunks] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
 // pending, if they are many. Pending ones that the stream has no longer are left to RESTORE: XCLAIM would drop them.
 //
 // The stream has count entries, which are read once. s.Entries needs only the ids of those that are in [Referenced].
@@ -60,7 +60,7 @@ func Referenced(s *rdb.Stream) map[rdb.ID]bool {
 	return ids
 }
 
-// inPieces divides commands into pieces.
+// inChunks groups commands into chunks.
 func inPieces(commands iter.Seq[[]any]) iter.Seq[[][]any] {
 	return func(yield func([][]any) bool) {
 		var piece [][]any

@@ -147,7 +147,7 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 	}
 	long := strings.Repeat("x", maxPieceBytes/2)
 	if n := len(divide(list(long, long, long))); n != 2 {
-		t.Errorf("three long elements: got %d commands, want two pieces", n)
+		t.Errorf("three long elements: got %d commands, want two chunks", n)
 	}
 }
 

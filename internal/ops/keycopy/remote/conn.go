@@ -131,7 +131,7 @@ func Scan(ctx context.Context, do Executor, command []any, count int, visit func
 }
 
 // DumpFunctions returns the reply to FUNCTION DUMP, or nil if the server has no libraries or does not show them. If it
-// may have some that the user must not read, note says so.
+// may have some that the user must not read, it calls onNote with a warning.
 func (c *Conn) DumpFunctions(ctx context.Context, note func(string)) ([]byte, error) {
 	reply, err := c.Do(ctx, "FUNCTION", "DUMP")
 	if refused, ok := errors.AsType[*client.ReplyError](err); ok {

@@ -55,7 +55,7 @@ func (s *keyCopyState) adopt(link standby.Link) keyCopyState {
 	return next
 }
 
-// origin returns what key patches start from. The keys have other part names than the primary's, so they need a base
+// origin returns what key patches start from. The keys have other subkey names than the primary's, so they need a base
 // copy, but only from the cluster and timelines that the key copy has read. The standby's clients keep their users.
 func (s *keyCopyState) origin(m *placement.Map) (o standby.Origin) {
 	if !s.started() {

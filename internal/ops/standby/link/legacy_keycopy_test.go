@@ -20,7 +20,7 @@ func TestKeyCopyAdoptsLink(t *testing.T) {
 	for _, c := range []struct {
 		what           string
 		other          standby.Link
-		position, part bool // part: it has a part of the keys, which may be replaced
+		position, part bool // partial: it has some of the keys, which may be replaced
 	}{
 		{"nothing has changed", at, true, true},
 		{"after 'katakv recover'", recovered, true, true},
