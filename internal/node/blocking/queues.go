@@ -44,7 +44,7 @@ type queue struct {
 	// pollAt is the sweep from which a stream needs another attempt despite its watch.
 	pollAt    uint64
 	consumers consumers
-	// turns is for [waiter.awaitTurn].
+	// permits is the semaphore of [waiter.awaitTurn].
 	turns chan struct{}
 	// relayed is set once a woken client has left since the last empty attempt.
 	relayed bool

@@ -35,7 +35,7 @@ type waiter struct {
 	batch  *router.Batch
 	client *client // guarded by hub.mu
 	woken  chan struct{}
-	// consumer and turns are set for XREADGROUP. turns has a token for each attempt in progress.
+	// consumer and permits are set for XREADGROUP. permits is a semaphore with a token for each attempt in progress.
 	consumer string
 	turns    chan struct{}
 	// blocked is set once an attempt has found nothing.
@@ -117,7 +117,8 @@ func (w *waiter) leave() {
 	w.hub.mu.leave(w.client, w.batch.Calls[0].Reply.Kind == command.ReplyError)
 }
 
-// awaitTurn applies maxGroupReads.
+// acquirePermit limits how many XREADGROUP attempts of a queue run at a time; see maxGroupReads. It gives up after
+// maxPermitWait, so a caller may proceed without a permit. Call release after the attempt in either case.
 func (w *waiter) awaitTurn(ctx context.Context) (release func()) {
 	if w.turns != nil {
 		select {

@@ -18,14 +18,14 @@ type attempt struct {
 	locking []*Transaction
 	// size is the number of transactions that share the attempt.
 	size uint64
-	// parts are those of all shards, the anchor first.
+	// participants has one element for each shard, the primary first.
 	parts []part
-	// began is when the parts were sent, by the clock that also runs while the machine is suspended.
+	// began is when the prepares were sent, by the clock that also runs while the machine is suspended.
 	began time.Duration
 
 	// takenOver is set if another coordinator has begun the attempt: see takeover.go.
 	takenOver bool
-	// answered is set if the client was told that the transaction is committed, before the anchor has logged it.
+	// answered is set if the client was told that the transaction is committed, before the primary has logged it.
 	answered bool
 	// appliedEarly is set if the other shards do not wait for that. followed is [Transaction.Followed].
 	appliedEarly, followed bool
@@ -36,7 +36,7 @@ type attempt struct {
 	retries int // in all phases
 }
 
-// part is what the coordinator knows of a shard's part.
+// participant is what the coordinator knows of one shard's prepare.
 type part struct {
 	slot  katakv.Slot
 	state partState
@@ -47,10 +47,11 @@ type part struct {
 type partState uint8
 
 const (
-	// partDoubtful means that the part is logged, or may be some time.
+	// participantInDoubt means that the prepare has no definite answer: the shard may have logged it, or may still do
+	// so.
 	partDoubtful partState = iota
 	partLogged
-	// partAbsent means that the shard has not logged the part, and never will.
+	// participantAbsent means that the shard has not logged the prepare, and never will.
 	partAbsent
 )
 
@@ -58,7 +59,7 @@ const (
 // a shard may have been split.
 func (c *Coordinator) begin(t *Transaction) {
 	t.place.waits = false
-	if t.Deadline <= c.now { // Tick has yet to answer it, and the parts would be sent for nobody
+	if t.Deadline <= c.now { // Tick has yet to answer it, and the prepares would be sent for nobody
 		c.fail(t, errContended)
 		return
 	}
@@ -79,7 +80,7 @@ func (c *Coordinator) begin(t *Transaction) {
 	c.sendParts(t)
 }
 
-// sendParts begins an attempt with the shares of a transaction.
+// sendPrepares begins an attempt: it sends each share of the transaction to its shard, all in one round.
 func (c *Coordinator) sendParts(t *Transaction) {
 	locking := t.Clients()
 	for _, m := range locking {
@@ -152,11 +153,11 @@ func (c *Coordinator) Answered(r *Request, replies []command.Reply) {
 	c.finish(r.attempt, replies)
 }
 
-// votes count the answers to the parts of an attempt.
+// votes count the answers to the prepares of an attempt.
 type votes struct {
 	absent, doubtful, changed int
-	// recalled and executed count the parts with commands: those of which the slot remembers an earlier attempt, and
-	// those that are logged now.
+	// recalled and executed count the participants with commands: those of which the slot remembers an earlier attempt,
+	// and those that are logged now.
 	recalled, executed int
 	err                *katakv.Error
 	// released is set if a shard has rejected the request id, because the client has gone on to a later request.
@@ -168,7 +169,7 @@ type votes struct {
 	highest   uint64
 }
 
-// count counts the answers to the parts of an attempt, and records what they say of each.
+// count tallies the answers to the prepares of an attempt, and sets the state of each participant.
 func (a *attempt) count(replies []command.Reply) (v votes) {
 	for i := range a.parts {
 		p, reply := &a.parts[i], &replies[i]
@@ -208,7 +209,7 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 	return v
 }
 
-// judge decides an attempt once there is an answer for each part.
+// judge decides an attempt once there is an answer or error for each prepare.
 func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	v, t := a.count(replies), a.transaction
 	for _, answer := range v.locked {
@@ -232,7 +233,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
 		c.decide(a, txn.StepAbort)
 	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
-		// Merged writers wait for the anchor instead. That round lets their clients join the next merged transaction,
+		// Merged writers wait for the primary instead. That round lets their clients join the next merged transaction,
 		// which would otherwise be half as large.
 		c.release(a)
 	default:
@@ -246,7 +247,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	}
 }
 
-// judgeAbsent goes on with a transaction after an attempt of which some part will never be logged.
+// judgeAbsent answers or retries a transaction after an attempt that cannot commit, because some participant will never
+// log its prepare.
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.released {
 		c.fail(t, command.ErrReleasedRequest)
@@ -262,7 +264,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 			c.fail(t, ErrLostReply)
 			return
 		}
-		c.repeat(t) // some shards have not applied their parts yet
+		c.repeat(t) // some participants have not applied its writes yet
 		return
 	}
 	switch {
@@ -306,7 +308,7 @@ func (c *Coordinator) committed(a *attempt) {
 	c.reply(t, a)
 }
 
-// reply answers a client with the replies of all parts.
+// reply answers a client with the replies of all participants.
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
 	replies := make([][]command.Reply, len(a.parts))
 	for i := range a.parts {
@@ -317,7 +319,7 @@ func (c *Coordinator) reply(t *Transaction, a *attempt) {
 			c.fail(t, ErrLostReply)
 			return
 		}
-		// Members without commands in this part still get their replies.
+		// Members without commands in this participant still get their replies.
 		replies[i] = slices.Repeat([]command.Reply{command.ErrorReply(ErrLostReply)}, len(t.shares[i].commands))
 	}
 	t.Replies = t.join(replies)

@@ -15,7 +15,7 @@ type Transaction struct {
 	Commands []command.Operation
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
-	// Once is the request id of the whole transaction; nil: it has none.
+	// Idempotent is the request id of the whole transaction; nil: it has none.
 	Once *command.Once
 	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest. The coordinator moves
 	// both while the transaction waits for others that commit, in all by Delay.
@@ -64,10 +64,10 @@ type Transaction struct {
 // [Coordinator.Answered].
 type Request struct {
 	Operations []command.Operation
-	// Transaction is the one whose parts these are. The request must not be repeated after an unknown outcome. It is
-	// nil for steps of transactions that have begun: those make room, and should not wait behind others.
+	// Transaction is set if the operations are its prepares, which must not be repeated after an unknown outcome. It is
+	// nil for the later steps: those release locks, and should not wait behind other requests.
 	Transaction *Transaction
-	// MayWait is set for steps that should briefly wait for the parts of the next transaction, to share their log
+	// MayWait is set for steps that should briefly wait for the prepares of the next transaction, to share their log
 	// entries. No later request may overtake them.
 	MayWait bool
 
@@ -85,7 +85,7 @@ type Effects struct {
 	Done []*Transaction
 }
 
-// Figures count transactions since the start.
+// Stats counts transactions since the start.
 type Figures struct {
 	Committed uint64
 	// Repeated counts the attempts after the first.
@@ -98,7 +98,7 @@ type Figures struct {
 
 // Coordinator is the state machine. See the package comment.
 type Coordinator struct {
-	// CountsWriters makes parts carry [txn.Part.Writers].
+	// CountsWriters makes prepares carry [txn.Part.Writers].
 	CountsWriters bool
 	// AppliesEarly is set if all nodes support [txn.StepApplyEarly].
 	AppliesEarly bool
@@ -158,7 +158,7 @@ func (c *Coordinator) Effects() Effects {
 	return out
 }
 
-// Figures returns the counts since the start.
+// Stats returns the counts since the start.
 func (c *Coordinator) Figures() Figures { return c.figures }
 
 // Busy reports whether there are transactions that are not finished.

@@ -20,7 +20,7 @@ type share struct {
 	pieces   []piece
 }
 
-// piece says to which command of the transaction one of a share belongs, and which of its keys it has.
+// fragment maps a command of a share back to the command of the transaction, and says which of its keys it has.
 type piece struct {
 	command int
 	keys    []int // nil: all of them
@@ -90,7 +90,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 	return s.list, nil
 }
 
-// addPieces divides a command that has keys in several slots.
+// addFragments divides the i-th command, which has keys in several slots, into one fragment for each group of keys.
 func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
 	for _, g := range groups {
 		s.of(g.Of).add(piece{command: i, keys: g.Keys}, op.Part(g.Keys))
@@ -135,7 +135,7 @@ func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 	}
 }
 
-// join returns the replies to the commands of a transaction. replies has those to the parts, by share.
+// join returns the replies to the commands of a transaction. replies has those of the participants, by share.
 func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	joined, merges := make([]command.Reply, len(t.Commands)), make(map[int]*command.JoinedReply)
 	for i := range t.Commands {

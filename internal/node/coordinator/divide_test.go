@@ -77,7 +77,7 @@ func describe(r *command.Reply) string {
 	return string(r.Bulk)
 }
 
-// TestLargestCommand sends a DEL with as many keys as a command may have to one shard. With what a part adds, no node
+// TestLargestCommand sends a DEL with as many keys as a command may have to one shard. With what a prepare adds, no node
 // could decode it.
 func TestLargestCommand(t *testing.T) {
 	keys := slices.Repeat([][]byte{[]byte("a")}, katakv.MaxCommandArgs-1)

@@ -13,15 +13,15 @@ import (
 type phase uint8
 
 const (
-	preparing  phase = iota // the shards log their parts
-	deciding                // the anchor logs the decision
-	applying                // the shards apply their parts
-	dropping                // the shards drop their parts
+	preparing  phase = iota // the participants log their prepares
+	deciding                // the primary logs the decision
+	applying                // the participants apply their writes
+	dropping                // the participants discard their prepares
 	forgetting              // the shards delete the decision and their applied records
 
-	// Who takes over a transaction begins with two phases more.
-	asking   // the anchor says what it has
-	counting // the other shards say whether they have their parts
+	// A takeover begins with two other phases.
+	asking   // the primary reports its state
+	counting // the other participants report whether they are prepared
 )
 
 // slotStep is a step that a shard has to take, with the attempt's id and the shard's home slot.
@@ -34,23 +34,23 @@ type slotStep struct {
 const (
 	// stepPause is how long the coordinator waits before it repeats steps that have failed.
 	stepPause = 50 * time.Millisecond
-	// finishTime is for how long the coordinator asks for steps, and believes the anchor that an attempt is aborted.
-	// After twice that time the anchor may have forgotten that it was committed: its clock may run twice as fast. Other
-	// nodes finish the attempt.
+	// finishTime is for how long the coordinator repeats steps, and trusts the primary's answer that an attempt is
+	// aborted. After twice that time the primary may have forgotten a commit, since its clock may run twice as fast. An
+	// attempt that takes longer is left to a takeover.
 	finishTime = txn.AnswerTime
 	// The records of finished attempts are deleted together, after forgetDelay or once there are maxForgotten. That is
 	// long before a leader would report them as unfinished, and leaves few behind if the coordinator is lost.
 	forgetDelay, maxForgotten = 100 * time.Millisecond, 256
 )
 
-// decide asks the anchor to log a decision. If it has one already, that counts.
+// decide asks the primary participant to log a decision. If it has one already, that one stands.
 func (c *Coordinator) decide(a *attempt, step txn.Step) {
 	a.phase, a.steps = deciding, []slotStep{{a.id, a.parts[0].slot, step}}
 	c.sendSteps(a)
 }
 
-// discard ends an attempt that can never be committed, because one of its parts will never be logged. So no shard has
-// to wait for the decision.
+// discard ends an attempt that can never commit, because one participant will never log its prepare. So the others may
+// unlock their keys without waiting for the primary's decision.
 func (c *Coordinator) discard(a *attempt) {
 	a.phase, a.steps = dropping, nil
 	for i, p := range a.parts {
@@ -66,8 +66,8 @@ func (c *Coordinator) discard(a *attempt) {
 	c.unlocked(a)
 }
 
-// addStep adds a step for a shard other than the anchor. A part without an answer may still be waiting for a lock.
-// StepAsk refuses it, so that it cannot lock its keys after StepDrop.
+// addStep adds a step for a participant other than the primary. A prepare without an answer may still be waiting for a
+// lock. StepAsk makes the shard refuse it, so that it cannot lock its keys after StepDrop.
 func (a *attempt) addStep(p part, step txn.Step) {
 	if step == txn.StepDrop && p.state == partDoubtful && !a.takenOver {
 		a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAsk})
@@ -75,8 +75,8 @@ func (a *attempt) addStep(p part, step txn.Step) {
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
 }
 
-// release answers the client of an attempt whose parts were all logged in time, and ends those parts in one round. The
-// shards need applied records unless the attempt only reads, which makes the anchor's decision irrelevant.
+// release answers the client of an attempt whose prepares were all logged in time, and has all participants apply it in
+// one round, in parallel with the primary's decision.
 func (c *Coordinator) release(a *attempt) {
 	step := txn.StepApply
 	if !a.transaction.onlyReads() {
@@ -98,7 +98,7 @@ func (c *Coordinator) sendSteps(a *attempt) {
 			r.Operations[i] = txn.StepOf(s.id, s.slot, s.step)
 		}
 		c.out.Requests = append(c.out.Requests, r)
-	case a.phase == counting: // all parts are there
+	case a.phase == counting: // all participants are prepared
 		c.decide(a, txn.StepCommit)
 	case a.phase == applying && a.takenOver: // its coordinator may still ask
 		a.phase, a.steps = forgetting, []slotStep{{a.id, a.parts[0].slot, txn.StepForgetOld}}
@@ -176,7 +176,7 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	}
 }
 
-// decided handles the anchor's decision.
+// decided handles the primary's decision.
 func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	if outcome != txn.Committed && c.boot-a.began > finishTime {
 		outcome = txn.Unknown
@@ -196,7 +196,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 			a.transaction = nil
 			c.repeat(t)
 		}
-	default: // others have finished it, and the anchor may have forgotten the decision
+	default: // others have finished it, and the primary may have forgotten the decision
 		a.phase = dropping
 		c.sendSteps(a)
 		if t := a.transaction; t != nil {
@@ -206,7 +206,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	}
 }
 
-// spread asks all shards but the anchor to take a step.
+// spread asks all participants but the primary to take a step.
 func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	for _, p := range a.parts[1:] {
 		a.addStep(p, step)

@@ -112,7 +112,7 @@ func (c *Coordinator) beginGroups() {
 	}
 }
 
-// preparing counts the transactions in recent attempts whose parts are not all answered.
+// preparing counts the transactions in recent attempts whose prepares are not all answered.
 func (g *gathering) preparing(boot time.Duration) (n int) {
 	g.recent = slices.DeleteFunc(g.recent, func(a *attempt) bool {
 		return a.phase != preparing || boot-a.began >= maxGatherTime
@@ -128,8 +128,8 @@ func (g *gathering) preparing(boot time.Duration) (n int) {
 // Shards check all watched keys before they execute any command, so members must not share keys. The queue almost
 // ensures that, but a transaction may leave it early.
 //
-// While the anchor has no leader, all keys of the group stay locked. So each member must itself need a shard on the
-// anchor's nodes, and one with the anchor's leader unless that is this node.
+// While the primary participant has no leader, all keys of the group stay locked. So each member must itself need a
+// shard on the primary's nodes, and one with the primary's leader unless that is this node.
 func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (*Transaction, []*Transaction) {
 	group := &Transaction{Deadline: first.Deadline}
 	anchor, used := first.Commands[0].Slot(), make(map[uint32]bool)
@@ -181,8 +181,8 @@ func (t *Transaction) hasKey(matches func(database uint8, key []byte) bool) bool
 	return false
 }
 
-// preferLocalAnchor moves a share that this node leads to the front. The group can then be aborted when another node
-// fails, without waiting for an election.
+// preferLocalPrimary makes a shard that this node leads the primary participant, by moving its share to the front. The
+// group can then be aborted when another node fails, without waiting for an election.
 func (c *Coordinator) preferLocalAnchor(shares []share) {
 	for i := range shares {
 		if at := shares[i].slot; c.Placement.LeadsHere(at) && c.Placement.SameNodes(shares[0].slot, at) {
@@ -192,7 +192,8 @@ func (c *Coordinator) preferLocalAnchor(shares []share) {
 	}
 }
 
-// blame keeps the members out of further groups that may be the reason why a shard has not logged its part.
+// blame finds the members that may be the reason why a participant has not logged its prepare, and keeps them out of
+// further groups.
 func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []command.Reply) {
 	for i, p := range a.parts {
 		if p.state == partLogged {

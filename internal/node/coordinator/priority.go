@@ -2,7 +2,7 @@ package coordinator
 
 import "time"
 
-// A part waits for a lock only if its priority is higher than the holder's. Otherwise its attempt is aborted. So
+// A prepare waits for a lock only if its priority is higher than the holder's. Otherwise its attempt is aborted. So
 // contended transactions are cheapest if each has a higher priority than those that reached the shard before it: then
 // they queue there, and none is aborted.
 //
@@ -15,7 +15,7 @@ import "time"
 // turn, so all contending coordinators keep their places in one rotation. Safety does not depend on any of this.
 
 const (
-	// turnStride leaves room for that many coordinators in one rotation.
+	// turnStride is how many coordinators fit into one rotation.
 	turnStride = 16
 	// attemptBits is the size of the lower part of a priority.
 	attemptBits = 8

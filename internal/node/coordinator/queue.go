@@ -7,8 +7,8 @@ import (
 )
 
 // Transactions of one node that use the same key begin one after the other, each when the one before has released its
-// keys. Otherwise most of them would log some parts, lose a conflict, and abort. The queue only saves work: the locks
-// in the shards make transactions safe.
+// keys. Otherwise most of them would prepare some participants, lose a conflict, and abort. The queue only saves work:
+// the locks in the shards make transactions safe.
 
 // maxQueuedKeys is how many keys of a transaction are compared with those of others. The node routes nothing meanwhile.
 const maxQueuedKeys = 4096
@@ -114,7 +114,7 @@ func (t *Transaction) waitFor(older *Transaction) {
 }
 
 // unlocked records that the steps which release the keys of an attempt were sent, or that others have to release them.
-// The parts of the next transaction follow those steps to the leaders, and need not wait for their answers.
+// The prepares of the next transaction follow those steps to the leaders, and need not wait for their answers.
 func (c *Coordinator) unlocked(a *attempt) {
 	locking := a.locking
 	a.locking = nil

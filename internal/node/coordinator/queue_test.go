@@ -16,7 +16,7 @@ func setBoth(a, b string, until time.Duration) *coordinator.Transaction {
 	return &coordinator.Transaction{Commands: []command.Operation{op}, RepeatUntil: until, Deadline: time.Hour}
 }
 
-// TestSameKeysWait starts many transactions on one key at the same node. Only the first whose part
+// TestSameKeysWait starts many transactions on one key at the same node. Only the first whose prepare
 // overtakes the steps before it is repeated: from then on they take turns.
 func TestSameKeysWait(t *testing.T) {
 	w := newWorld(1, 1)

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// modelSlot is what the leader of a slot does with parts and steps, by docs/decisions/0046-transactions-over-shards.md.
+// modelSlot is what the leader of a slot does with prepares and steps, by docs/decisions/0046-transactions-over-shards.md.
 type modelSlot struct {
 	number     katakv.Slot
 	values     map[string]string
@@ -21,9 +21,9 @@ type modelSlot struct {
 	last       katakv.Revision
 	parts      map[txn.ID]*txn.Part
 	decisions  map[txn.ID]txn.Outcome
-	lists      map[txn.ID][]katakv.Slot   // all slots of transactions that have their anchor here
+	lists      map[txn.ID][]katakv.Slot   // all slots of transactions that have their primary here
 	remembered map[string][]command.Reply // by request id; nil: a watched key had changed
-	found      map[txn.ID]time.Duration   // when old saw a part first
+	found      map[txn.ID]time.Duration   // when old first saw a prepared participant
 }
 
 func newModelSlot(number katakv.Slot) *modelSlot {
@@ -36,7 +36,7 @@ func newModelSlot(number katakv.Slot) *modelSlot {
 	}
 }
 
-// keysOf returns the keys that a part locks.
+// keysOf returns the keys that a participant locks.
 func keysOf(p *txn.Part) map[string]bool {
 	keys := make(map[string]bool)
 	for _, w := range p.Watched {
@@ -50,7 +50,7 @@ func keysOf(p *txn.Part) map[string]bool {
 	return keys
 }
 
-// part handles a part. It returns false if the part has to wait for a lock.
+// prepare handles a prepare. It returns false if that has to wait for a lock.
 func (s *modelSlot) part(p *txn.Part) (answer txn.PartAnswer, answered bool) {
 	if s.decisions[p.Transaction] == txn.Aborted {
 		return txn.PartAnswer{Outcome: txn.PartRefused}, true
@@ -94,7 +94,7 @@ func (s *modelSlot) part(p *txn.Part) (answer txn.PartAnswer, answered bool) {
 	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: s.execute(p, false)}, true
 }
 
-// execute executes the commands of a part. Unless apply is set, their changes are dropped.
+// execute executes the commands of a participant. Unless apply is set, their changes are dropped.
 func (s *modelSlot) execute(p *txn.Part, apply bool) []command.Reply {
 	values, replies := make(map[string]string), make([]command.Reply, len(p.Commands))
 	get := func(key []byte) string {
@@ -186,7 +186,7 @@ func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 	return state
 }
 
-// old returns the parts that have been there for a second, in the order of their ids.
+// old returns the participants that have been prepared for a second, in the order of their ids.
 func (s *modelSlot) old(now time.Duration) []*txn.Part {
 	var old []*txn.Part
 	for id, p := range s.parts {

@@ -34,7 +34,7 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	c.sendSteps(a)
 }
 
-// setSlots sets the homes of the shards that have or may have a part.
+// setSlots sets the known participants by their home slots, the primary first.
 func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 	a.parts = []part{{slot: anchor}}
 	for _, s := range all {
@@ -44,8 +44,8 @@ func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 	}
 }
 
-// anchorAsked goes on with what the anchor has: a decision, or only its part. Then the other shards are asked for
-// theirs.
+// primaryAsked continues a takeover with the primary's answer. A decision is carried out. If the primary is only
+// prepared, the other participants are asked whether they are too.
 func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.parts[0].slot, state.Slots)

@@ -42,7 +42,7 @@ func (a *abandoned) execute(op command.Operation) command.Reply {
 	return reply
 }
 
-// log has a slot log its part, unless it refuses that.
+// log has a slot log its prepare, unless it refuses that.
 func (a *abandoned) log(i int) txn.PartOutcome {
 	a.t.Helper()
 	key := []byte(a.keys[i])
@@ -116,7 +116,7 @@ func TestTakeOver(t *testing.T) {
 				continue
 			}
 			for stops := range 5 {
-				t.Run(fmt.Sprintf("parts %03b, step %d, stops after %d", logged, decision, stops), func(t *testing.T) {
+				t.Run(fmt.Sprintf("prepared %03b, step %d, stops after %d", logged, decision, stops), func(t *testing.T) {
 					a := newAbandoned(t)
 					reporter := 0
 					for i := range a.keys {
@@ -145,7 +145,7 @@ func TestTakeOver(t *testing.T) {
 						}
 					}
 					if got := a.written(); got != want {
-						t.Errorf("after late parts %d keys are written, want %d", got, want)
+						t.Errorf("after late prepares %d keys are written, want %d", got, want)
 					}
 				})
 			}
@@ -153,7 +153,7 @@ func TestTakeOver(t *testing.T) {
 	}
 }
 
-// An applied record stands for its part while the anchor is undecided, and is deleted afterwards.
+// An applied record stands for the prepare while the primary is undecided, and is deleted afterwards.
 func TestTakeOverAfterEarlyApply(t *testing.T) {
 	for _, anchorSteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
 		a := newAbandoned(t)

@@ -134,7 +134,7 @@ var (
 	errRefused = katakv.Errorf(katakv.CodeClusterDown, "refused")
 )
 
-// slowest is how long a message travels at most, and patience how long a part waits for a lock.
+// slowest is how long a message travels at most, and patience how long a prepare waits for a lock.
 const (
 	slowest  = 1500 * time.Millisecond
 	patience = 1500 * time.Millisecond

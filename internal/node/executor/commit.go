@@ -88,7 +88,7 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		return
 	}
 	releases, others := l.releasesIn(watched, writes)
-	// A shard delays a part until its scheduled time only if all its watched keys have that time.
+	// A shard delays a prepare until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
 	// If this group has closely followed the previous one, the next probably will too. Reservations mean that other
 	// writers are waiting for the keys.

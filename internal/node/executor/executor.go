@@ -181,7 +181,7 @@ func (x *Executor) rest(l *Lane) (idle bool) {
 	return idle
 }
 
-// account records how much a lane has fetched, and reports whether the node has room for it.
+// account records how much a lane has fetched, and reports whether the node has capacity for it.
 func (x *Executor) account(l *Lane, bytes int) (fits bool) {
 	x.locked(func() {
 		x.fetched += bytes - l.queue.fetched

@@ -182,7 +182,7 @@ func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then 
 	}
 }
 
-// ask sends independent operations. It repeats those for whose replies a shard had no room.
+// ask sends independent operations. It repeats those that a shard postponed because its answer was full.
 func (l *Lane) ask(operations []command.Operation, then func([]router.Call)) {
 	l.send(operations, nil, func(calls []router.Call) {
 		at := slices.IndexFunc(calls, func(call router.Call) bool { return call.Postponed() })

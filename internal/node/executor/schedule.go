@@ -16,7 +16,7 @@ const (
 	// minLead is the least margin for a scheduled attempt, in milliseconds.
 	minLead = 50
 	// maxCommitLead is how many milliseconds a scheduled commit is sent ahead at most. A shard without watched keys
-	// locks its part at once, and has the transaction aborted after a second.
+	// is prepared at once, and has the transaction aborted after a second.
 	maxCommitLead = 800
 )
 

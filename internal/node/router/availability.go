@@ -14,7 +14,7 @@ const (
 	// outageLinger is for how long after the last sign of a missing leader the coordinator forms no groups. It spans
 	// several ticks, each of which renews it during an outage.
 	outageLinger = 300 * time.Millisecond
-	// A part of a group is late once it has taken lateFactor times as long as the slowest answered part, plus
+	// A prepare of a group is late once it has taken lateFactor times as long as the slowest answered one, plus
 	// lateMargin, which exceeds the pause for a restore point.
 	lateFactor, lateMargin = 4, 50 * time.Millisecond
 	// maxLateAfter keeps the abort well ahead of a takeover, which could commit the group without its replies.
@@ -29,13 +29,13 @@ type availability struct {
 	now     *time.Duration
 
 	checkAt, outageUntil time.Duration
-	// late is the last shard whose part was abandoned. It suspends groups until it answers, or until lateUntil.
+	// late is the last shard whose prepare was abandoned. It suspends groups until it answers, or until lateUntil.
 	late      katakv.ShardID
 	lateUntil time.Duration
 }
 
-// noteAnswer records that a shard has answered a request of the coordinator. No part is late before the anchor's has
-// its answer, because only the anchor can abort the group.
+// recordAnswer records that a shard has answered a request of the coordinator, and sets when the remaining prepares of
+// a group count as late. None is late before the primary participant has answered, because only it can abort the group.
 func (a *availability) noteAnswer(g *group, sent time.Duration) {
 	if g.request.Shard == a.late {
 		a.lateUntil = 0
@@ -86,8 +86,8 @@ func (a *availability) LeadsHere(s katakv.Slot) bool {
 	return a.cluster.liveLeader(shard.ID) == a.cluster.self
 }
 
-// isSharedPart reports whether g carries a part of grouped or merged transactions. Such a part never waits for an
-// election, because some of them may not need its shard.
+// isSharedPrepare reports whether g carries a prepare of grouped or merged transactions. Such a prepare never waits for
+// an election, because some of the transactions may not need its shard.
 func (g *group) isSharedPart() bool {
 	if g.batch == nil || g.batch.request == nil {
 		return false
@@ -96,7 +96,7 @@ func (g *group) isSharedPart() bool {
 	return t != nil && len(t.Members)+len(t.Merged) > 0
 }
 
-// abandonSharedParts stops waiting for shared parts that are late, or whose shard has lost its leader.
+// abandonSharedPrepares stops waiting for shared prepares that are late, or whose shard has lost its leader.
 func (r *Router) abandonSharedParts() {
 	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {

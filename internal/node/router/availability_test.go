@@ -19,9 +19,9 @@ type burst struct {
 	members []*router.Batch
 	// silent is a node that answers nothing.
 	silent katakv.NodeID
-	// intercept may replace the answer to a part.
+	// intercept may replace the answer to a prepare.
 	intercept func(*txn.Part, *command.Reply)
-	// tookOver makes the anchor report a commit when it is asked to abort.
+	// tookOver makes the primary report a commit when it is asked to abort.
 	tookOver bool
 	attempts map[txn.ID]bool
 }
@@ -42,7 +42,7 @@ func (b *burst) run() {
 	}
 }
 
-// execute answers each command of a part with its key.
+// execute answers each command of a prepare with its key.
 func (b *burst) execute(op *command.Operation) command.Reply {
 	if !txn.IsPart(op) {
 		if _, _, step, _ := txn.ParseStep(op.Args); step == txn.StepAbort && !b.tookOver {
@@ -85,7 +85,7 @@ func (b *burst) want(results string) {
 	}
 }
 
-// failFirst gives a reply to each part with the first key of the first member.
+// failFirst gives a reply to each prepare with the first key of the first member.
 func (b *burst) failFirst(with command.Reply) {
 	b.intercept = func(p *txn.Part, reply *command.Reply) {
 		if string(p.Commands[0].Key(0)) == string(b.key(3, 0)) {
@@ -139,13 +139,13 @@ func TestGroupsFormOnlyUnderLoad(t *testing.T) {
 	for i, want := range []int{1, 1, 1, 1, 0, 0} {
 		h.startAtomic(&client{}, set(h.key(1, i)), set(h.key(2, i)))
 		if got := len(h.router.Effects().Submit); got != want {
-			t.Fatalf("transaction %d sends %d local parts, want %d", i, got, want)
+			t.Fatalf("transaction %d sends %d local prepares, want %d", i, got, want)
 		}
 	}
 	h.router.SetBootTime(100 * time.Millisecond)
 	h.tick(100 * time.Millisecond)
 	if got := len(h.router.Effects().Submit); got != 1 {
-		t.Errorf("got %d local parts behind stuck attempts, want that of one group", got)
+		t.Errorf("got %d local prepares behind stuck attempts, want that of one group", got)
 	}
 }
 
@@ -189,7 +189,7 @@ func TestLeaderlessShardDelaysNoOtherTransaction(t *testing.T) {
 			b.run()
 			b.tick(75 * time.Millisecond)
 		},
-		"part not sent": func(b *burst) {
+		"prepare not sent": func(b *burst) {
 			fx := b.router.Effects()
 			at := slices.IndexFunc(fx.Frames, func(f router.Frame) bool { return f.To == 3 })
 			unsent := fx.Frames[at]
@@ -270,7 +270,7 @@ func TestConflictsSuspendGroups(t *testing.T) {
 	}
 }
 
-// The anchor of the first member must not lock the keys of members that survive the loss of its nodes.
+// The primary of the first member must not lock the keys of members that survive the loss of its nodes.
 func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
 	b := newBurst(t)
 	b.m.Shard(3).Replicas[0].Node, b.silent = 4, 3
@@ -278,7 +278,7 @@ func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
 	b.want(".+.+.+.+")
 }
 
-// Only the anchor can abort a group. If another node leads it, members that do not need that node stay out.
+// Only the primary can abort a group. If another node leads it, members that do not need that node stay out.
 func TestGroupMembersNeedARemoteAnchorsLeader(t *testing.T) {
 	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool), silent: 3}
 	for i := range 8 {

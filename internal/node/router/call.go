@@ -32,7 +32,7 @@ type Call struct {
 	Operation command.Operation
 	Reply     command.Reply
 	// Served says which replica answered, at which index. For an operation that was split over several shards it is
-	// empty, and Parts has one element for each part.
+	// empty, and ServedByShard has one element for each fragment, or for each participant of a transaction.
 	Served katakv.Served
 	Parts  []katakv.Served
 	// Repeated is set if the operation was sent again after an attempt of unknown outcome. A write may then have taken

@@ -67,7 +67,7 @@ func (d *deadlines) dropFirst(n int) {
 	d.active = d.active[n:]
 }
 
-// replace puts the parts of a group, which have its deadline, in its place.
+// replace puts the groups into which g was divided in its place. They have its deadline, so the list stays sorted.
 func (d *deadlines) replace(g *group, parts []*group) {
 	d.live += len(parts) - 1
 	// The list must be a new one: a caller may be iterating over the old one.
@@ -202,7 +202,8 @@ const (
 // ExcuseDelay says that the next Tick may be late by up to delay on purpose. That does not count as a standstill.
 func (r *Router) ExcuseDelay(delay time.Duration) { r.excused = delay }
 
-// notePause checks whether the process has stood still until now.
+// detectPause checks whether the process was paused since the last Tick. If so, the router verifies for a while that
+// clients are still connected before it executes their writes.
 func (r *Router) notePause(now time.Duration) {
 	if r.ticked != 0 && now-r.ticked > standstill+r.excused {
 		r.carefulUntil = now + carefulTime

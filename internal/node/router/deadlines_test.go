@@ -167,7 +167,7 @@ func TestLargeAnswersAreWaitedFor(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		read       func([]byte) command.Operation
-		leaderBusy bool // the leader has no room for the answer at first
+		leaderBusy bool // the leader has no capacity for the answer at first
 	}{
 		{"a collection", func(key []byte) command.Operation { return command.New("hgetall", key) }, false},
 		{"a string", get, true},

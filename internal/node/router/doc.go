@@ -7,7 +7,7 @@
 // [Router] is a pure state machine: calls, answers, maps and ticks in; submissions, frames and finished batches out. So
 // the simulator runs the very same code.
 //
-// A [LocalRead] answers strong reads on the node that leads, without the router and the cores, with the read tickets of
+// A [LocalRead] answers strong reads on the node that leads, without the router and the cores, under the read leases of
 // the replicas.
 //
 // # Ordering

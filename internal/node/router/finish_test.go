@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// TestFinishAsksOneAfterTheOther has a router finish a transaction whose anchor is led here, and another slot elsewhere.
+// TestFinishAsksOneAfterTheOther has a router finish a transaction whose primary is led here, and another slot elsewhere.
 func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	h := newHarness(t)
 	anchor, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First

@@ -27,8 +27,8 @@ func (r *Router) send(g *group, node katakv.NodeID) {
 	}})
 }
 
-// Unsent handles a frame for which the transport had no room: a forward waits and is sent again, an answer or the end
-// of a wait is kept for the next Tick.
+// Unsent handles a frame that did not fit into the transport's queue: a forward waits and is sent again, an answer or
+// the end of a wait is kept for the next Tick.
 func (r *Router) Unsent(f Frame) {
 	// A forward without operations is the end of a wait, and has the id of the forward whose wait it ends.
 	if m, ok := f.Message.(*wire.Forward); !ok || len(m.Operations) == 0 {
@@ -38,12 +38,12 @@ func (r *Router) Unsent(f Frame) {
 	}
 }
 
-// maxUnsentBytes limits the answers to reads that are kept until the transport has room for them. One answer is always
-// kept, whatever its size.
+// maxUnsentBytes limits the answers to reads that are kept until the transport has capacity for them. One answer is
+// always kept, whatever its size.
 const maxUnsentBytes = katakv.MaxValueBytes
 
-// unsentFrames holds the answers and ends of waits for which the transport had no room. Peers depend on them: a leader
-// that misses the end of a wait gives elements to a client that has gone.
+// unsentFrames holds the answers and ends of waits that did not fit into the transport's queue. Peers depend on them: a
+// leader that misses the end of a wait gives elements to a client that has gone.
 type unsentFrames struct {
 	frames    []Frame
 	readBytes int // size of the answers to reads
@@ -72,8 +72,8 @@ func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 	u.frames = append(u.frames, f)
 }
 
-// Clogged reports whether large answers wait for room in the transport. Then the node should not produce more of them
-// yet.
+// Clogged reports whether large answers wait for capacity in the transport. Then the node should not produce more of
+// them yet.
 func (r *Router) Clogged() bool { return r.unsent.readBytes > katakv.MaxReplyBytes }
 
 // PeerDown handles the loss of the bulk connection to a node. Forwards to it may or may not have arrived. Its own long

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// An answer for which there is no room on the way to a peer is sent later.
+// An answer that does not fit into the queue for a peer is sent later.
 func TestAnswersThatWereNotSent(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -55,7 +55,7 @@ func TestAnswersThatWereNotSent(t *testing.T) {
 	}
 }
 
-// The end of a wait for which there is no room on the way to the leader is sent later. Otherwise a client that has gone
+// The end of a wait that does not fit into the queue for the leader is sent later. Otherwise a client that has gone
 // would get the next element. A client that stays still gets the leader's answer to its first forward.
 func TestTheEndOfAWaitIsSentLater(t *testing.T) {
 	for _, stays := range []bool{false, true} {
@@ -91,7 +91,7 @@ func TestTheEndOfAWaitIsSentLater(t *testing.T) {
 	}
 }
 
-// What waits for room on the way to peers takes no more memory than one answer may: the peers ask for the rest again.
+// What waits for capacity on the way to peers takes no more memory than one answer may: the peers ask for the rest again.
 func TestFewLargeAnswersWaitForRoom(t *testing.T) {
 	h := newHarness(t)
 	large := []command.Reply{command.BulkReply(make([]byte, katakv.MaxValueBytes/2-100))}

@@ -106,7 +106,7 @@ const (
 	answered
 )
 
-// part says to which call an operation of a group belongs, and which of the call's keys it has.
+// fragment says to which call an operation of a group belongs, and which of the call's keys it has.
 type part struct {
 	call int
 	keys []int // nil: all of them

@@ -92,7 +92,7 @@ func (t *tracer) reply(g *group, m *wire.ForwardReply) {
 	}
 }
 
-// parts adds what the slots have done with the parts of a transaction.
+// prepares adds each participant's answer to the journey of a transaction.
 func (t *tracer) parts(parts *Batch) {
 	if parts.Journey == nil {
 		return
@@ -107,7 +107,7 @@ func (t *tracer) parts(parts *Batch) {
 	}
 }
 
-// partKinds are the steps for the answers to parts.
+// partKinds are the steps for the answers to prepares.
 var partKinds = map[txn.PartOutcome]journey.Kind{
 	txn.PartLogged:   journey.PartLogged,
 	txn.PartRecalled: journey.PartRecalled,

@@ -12,8 +12,8 @@ const (
 	// longWait is how long the requests under way at a node may take on average before further ones are held.
 	longWait = 150 * time.Millisecond
 	// fewAtNode is how much may be under way at a node in addition, even if it finishes little. So slow requests of one
-	// client leave room for others. It also keeps several nodes that ask the same one equal: without it, a node with
-	// fewer requests there would also see fewer finished, and get an ever lower limit.
+	// client leave capacity for others. It also keeps several nodes that ask the same one equal: without it, a node
+	// with fewer requests there would also see fewer finished, and get an ever lower limit.
 	fewAtNode = 256
 	// lookInterval is how often the router measures how much the nodes finish, and paceLooks over how many measurements
 	// it averages.

@@ -12,28 +12,28 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// Tickets gives access to the read tickets of a node's replicas.
+// ReadLeases gives access to the read leases that a node's replicas have published.
 type Tickets interface {
-	// Ticket returns the current read ticket of a shard's replica; nil: there is none.
+	// ReadLease returns the current read lease of a shard's replica; nil: there is none.
 	Ticket(katakv.ShardID) *replica.Ticket
 }
 
 // LocalRead answers a batch of strong reads on the node that leads their shards, without the router and the cores. The
 // goroutine that has the batch calls three steps; between them anything may happen to the shards:
 //
-//	Begin   finds the read tickets and checks their leases; false: give the batch to the router
+//	Begin   finds the read leases and checks their expiry; false: give the batch to the router
 //	Read    reads the engine
-//	End     checks that the tickets are still current and fills in the replies; false: give the batch to the router
+//	End     checks that the leases are still published and fills in the replies; false: give the batch to the router
 //
 // The zero value is ready for use, and so is a LocalRead after End. One goroutine at a time may use it.
 type LocalRead struct {
 	batch   *Batch
-	source  Tickets           // where the tickets were found
-	current *replica.Ticket   // the ticket for the operation that is being read
-	epoch   katakv.Epoch      // of the map with which the tickets were found
+	source  Tickets           // where the read leases were found
+	current *replica.Ticket   // the read lease for the operation that is being read
+	epoch   katakv.Epoch      // of the map with which the read leases were found
 	tickets []*replica.Ticket // by call
-	// held has the same tickets, most of them once. Their leases were compared with the clock, and End checks that they
-	// are still current.
+	// held has the same leases without most duplicates. Begin has checked their expiry, and End checks that they are
+	// still published.
 	held    []*replica.Ticket
 	answers kv.Answers
 	replies []command.Reply
@@ -47,11 +47,11 @@ func NewLocalRead(seed uint64) *LocalRead {
 	return r
 }
 
-// ticketsHeld is how many of the last tickets are searched before a ticket is added again.
+// leasesSearched is how many of the last elements of LocalRead.held are searched for a duplicate.
 const ticketsHeld = 16
 
-// Begin reports whether this node may answer the whole batch. now is from the clock that goes on in suspend, read after
-// the batch was received; promises are those of other nodes.
+// Begin reports whether this node may answer the whole batch. now is from the clock that keeps running during suspend,
+// and must be read after the batch was received. grants are the lease grants of other nodes.
 func (r *LocalRead) Begin(
 	b *Batch, t *Topology, tickets Tickets, now time.Duration, promises map[katakv.NodeID]replica.Promise,
 ) bool {
@@ -75,8 +75,8 @@ func (r *LocalRead) Begin(
 	return true
 }
 
-// ticketFor returns the ticket for an operation that only reads one shard; nil: the operation must go through the
-// router.
+// readLeaseFor returns the read lease for an operation that only reads one shard; nil: the operation must go through
+// the router.
 func ticketFor(op *command.Operation, t *Topology, tickets Tickets) *replica.Ticket {
 	if op.Writes() || op.NamesShard() || op.CountsKeys() {
 		return nil
@@ -101,12 +101,12 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	}
 }
 
-// StateIsCurrent reports whether the ticket for the operation that is being read is still current. It implements
+// StateIsCurrent reports whether the read lease for the current operation is still published. It implements
 // [kv.StateCheck].
 func (r *LocalRead) StateIsCurrent() bool { return r.source.Ticket(r.current.Shard()) == r.current }
 
-// End fills in the batch's replies if the tickets are still current: then the replies are from the state that the
-// tickets describe, of replicas that led at that time.
+// End fills in the batch's replies if all its read leases are still published. Otherwise it discards what was read and
+// returns false, and the router must answer the batch.
 func (r *LocalRead) End(self katakv.NodeID, tickets Tickets) bool {
 	defer r.clear()
 	for _, ticket := range r.held {

@@ -20,7 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
-// ticketDesk is a node alone, with two shards and their tickets.
+// ticketDesk is a node alone, with two shards and their read leases.
 type ticketDesk struct {
 	tickets  map[katakv.ShardID]*replica.Ticket
 	engine   engine.Engine
@@ -69,7 +69,7 @@ func newTicketDesk(t *testing.T) *ticketDesk {
 	d.core = c
 	d.pass(t)
 	if d.tickets[1] == nil || d.tickets[2] == nil {
-		t.Fatal("no tickets")
+		t.Fatal("no read leases")
 	}
 	return d
 }
@@ -89,7 +89,7 @@ func (d *ticketDesk) pass(t *testing.T) {
 	}
 }
 
-// A ticket does not show a key that has expired since the last entry, which only its leader can tell for all.
+// A read under a read lease does not show a key that has expired since the last entry, which only its leader can tell for all.
 func TestTicketsOfKeysThatExpire(t *testing.T) {
 	const noon, ttl = 1_775_000_000_000, 5000
 	d := newTicketDesk(t)
@@ -156,7 +156,7 @@ func TestReadingLeavesTheRestToTheRouter(t *testing.T) {
 		b := gets("a", "b")
 		change(b)
 		if d.begin(new(router.LocalRead), b) {
-			t.Errorf("%s: answered with tickets", name)
+			t.Errorf("%s: answered under read leases", name)
 		}
 	}
 	var r router.LocalRead
@@ -166,7 +166,7 @@ func TestReadingLeavesTheRestToTheRouter(t *testing.T) {
 	shard, _ := d.topology.ShardAt(0)
 	delete(d.tickets, shard.ID)
 	if d.begin(&r, gets("a", "b", "c", "d")) {
-		t.Error("begun without a ticket of one of the shards")
+		t.Error("begun without a read lease of one of the shards")
 	}
 }
 
@@ -190,7 +190,7 @@ func TestReadingEndsOnlyWithTheSameTickets(t *testing.T) {
 		d.tickets[shard] = &again // another one, which tells the same
 	}
 	if d.ends(&r) || b.Calls[0].Served != (katakv.Served{}) {
-		t.Error("answered although the tickets were replaced meanwhile")
+		t.Error("answered although the read leases were replaced meanwhile")
 	}
 	if !d.reads(&r, b) {
 		t.Error("not answered at the second try")

@@ -56,9 +56,9 @@ func (g *group) hideRefusals(replies []command.Reply) {
 	}
 }
 
-// addPartsBySlot divides an operation with a request id by the slots of its keys, not only by shard. A shard's stored
-// replies move with its slots, so a retry must have the same parts even if slots have moved meanwhile. The parts for
-// one shard travel in one entry, and take effect together.
+// addFragmentsBySlot divides an operation with a request id by the slots of its keys, not only by shard. A shard's
+// stored replies move with its slots, so a retry must have the same fragments even if slots have moved meanwhile. The
+// fragments for one shard travel in one entry, and take effect together.
 func (s *splitter) addPartsBySlot(call int, op *command.Operation) {
 	groups := op.KeysBySlot()
 	for _, g := range groups {

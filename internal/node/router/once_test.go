@@ -119,7 +119,7 @@ func TestWhatIsNotRepeated(t *testing.T) {
 	}
 }
 
-// A request on several slots is divided by slot, also within a shard, and its parts travel together.
+// A request on several slots is divided by slot, also within a shard, and its fragments travel together.
 func TestRequestsAreDividedBySlot(t *testing.T) {
 	h := newHarness(t)
 	a, b, c := h.key(1, 0), h.key(1, 1), h.key(2, 0)
@@ -135,7 +135,7 @@ func TestRequestsAreDividedBySlot(t *testing.T) {
 	}
 	for i := range ops {
 		if ops[i].Once == nil || string(ops[i].Once.ID) != "id" || ops[i].Check() != nil {
-			t.Errorf("part %d: %+v", i, ops[i])
+			t.Errorf("fragment %d: %+v", i, ops[i])
 		}
 	}
 	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Replies: []command.Reply{command.IntReply(2), command.IntReply(0)}}})

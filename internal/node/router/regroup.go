@@ -42,7 +42,7 @@ func hasSlotsOf(s *placement.Shard, op *command.Operation) bool {
 	return op.NumKeys() > 0 || s.Slots.Contains(op.Slot())
 }
 
-// regroup divides a group among the shards that have its slots now, and routes the parts.
+// regroup divides a group among the shards that have its slots now, and routes the new groups.
 func (r *Router) regroup(g *group) {
 	if g.batch.Serial {
 		r.keepSerial(g)
@@ -78,7 +78,8 @@ func (g *group) take(from *group) {
 	g.tried, g.hops = 0, 0
 }
 
-// addAgain assigns an operation to the shards that have its slots now. p says which part of its call the operation is.
+// addAgain assigns an operation to the shards that have its slots now. p says which fragment of its call the operation
+// is.
 func (s *splitter) addAgain(p part, op *command.Operation) {
 	t := s.topology
 	p.settled = command.Version{} // it may be that of another shard

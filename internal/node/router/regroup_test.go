@@ -33,7 +33,7 @@ func (h *harness) answer() (shards []katakv.ShardID) {
 	return shards
 }
 
-// A group that is refused because its shard was split goes on in parts, each where its slots are, and the replies of an
+// A group that is refused because its shard was split continues as several groups, each where its slots are, and the replies of an
 // operation over both are joined.
 func TestGroupsFollowASplit(t *testing.T) {
 	h := newHarness(t)
@@ -68,7 +68,7 @@ func TestGroupsFollowASplit(t *testing.T) {
 		t.Errorf("SET: got %+v and %+v", b.Calls[0].Reply, b.Calls[2].Reply)
 	}
 	if b.Calls[3].Reply.Kind != command.ReplyNil {
-		t.Errorf("the part of another node is missing, and yet there is %+v", b.Calls[3].Reply)
+		t.Errorf("the fragment of another node is missing, and yet there is %+v", b.Calls[3].Reply)
 	}
 	h.tick(timeout + time.Second)
 	wantError(t, b, 3, katakv.CodeTryAgain)

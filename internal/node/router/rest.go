@@ -7,11 +7,11 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// A leader answers only the first operations of a pipeline if they change or read so much that there is no room for the
-// others. Those are then sent again, as a group of their own. If the replies are large, the caller does that instead,
-// once it has passed them on.
+// A leader answers only the first operations of a pipeline if their changes or replies exhaust the capacity of one
+// entry or answer, and postpones the others. Those are then sent again, as a group of their own. If the replies are
+// large, the caller does that instead, once it has passed them on.
 
-// restOf returns a new group with the operations of g for which there was no room; nil: there are none, or the caller
+// restOf returns a new group with the operations of g that the leader postponed; nil: there are none, or the caller
 // sends them.
 func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	done := slices.IndexFunc(replies, func(reply command.Reply) bool {
@@ -24,7 +24,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 		return nil // the caller first repeats that command across shards
 	}
 	if g.batch.Order.AcrossShards() && slices.ContainsFunc(replies[:done], refusedForSpace) {
-		return nil // the disk may have room by now, so the caller must skip the writes that would overtake that one
+		return nil // the disk may have space by now, so the caller must skip the writes that would overtake that one
 	}
 	rest := *g
 	for i := range replies[:done] {

@@ -50,7 +50,7 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestPartsHaveRoomLater has a shard find room for its part of an MSET only after that of another shard has taken effect.
+// TestPartsHaveRoomLater has a shard find capacity for its fragment of an MSET only after that of another shard has taken effect.
 func TestPartsHaveRoomLater(t *testing.T) {
 	h := newHarness(t)
 	b := h.start(router.Forward, set(h.key(1, 0)), command.New("mset", h.key(1, 1), []byte("v"), h.key(2, 0), []byte("v")))
@@ -91,7 +91,7 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 	wantError(t, b, 1, katakv.CodeClusterDown)
 }
 
-// The rest of a pipeline is not written after a refusal for a full disk, although the disk may have room again.
+// The rest of a pipeline is not written after a refusal for a full disk, although the disk may have space again.
 func TestRestBehindARefusedWrite(t *testing.T) {
 	h := newHarness(t)
 	calls := []router.Call{{Operation: set(h.key(1, 0))}, {Operation: set(h.key(1, 1))}}

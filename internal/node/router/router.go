@@ -61,7 +61,7 @@ type Batch struct {
 
 	// request is set if the router has made the batch, for a transaction over several slots.
 	request *coordinator.Request
-	// lateAt is when the unanswered parts of a group of transactions are abandoned; zero: never.
+	// lateAt is when the unanswered prepares of a group of transactions are abandoned; zero: never.
 	lateAt time.Duration
 
 	held    time.Duration // since when the batch is held back because of too much load; zero: it is not
@@ -98,7 +98,7 @@ type Frame struct {
 	Message wire.Message
 
 	// reads is set for answers to reads, which the peer may ask for again. until is when the router stops to offer an
-	// answer to the transport that has had no room for it.
+	// answer to the transport, whose queue was full.
 	reads bool
 	until time.Duration
 }

@@ -101,7 +101,7 @@ func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 		g.parts, g.request.Operations = g.first.part[:0], g.first.operation[:0]
 		s.include(g)
 	}
-	if len(g.parts) == cap(g.parts) { // make room for this group's share of the remaining calls
+	if len(g.parts) == cap(g.parts) { // reserve capacity for this group's share of the remaining calls
 		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.parts)/(p.call+1)
 		if len(g.parts) < sampledCalls {
 			share = min(share, sampledCalls-len(g.parts))
@@ -116,7 +116,7 @@ func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 	}
 }
 
-// addParts divides an operation by the shards of its keys.
+// addFragments divides an operation into one fragment for each shard that has some of its keys.
 func (s *splitter) addParts(call int, op *command.Operation) {
 	shares := s.topology.shardsOf(op)
 	for _, sh := range shares {
@@ -125,7 +125,7 @@ func (s *splitter) addParts(call int, op *command.Operation) {
 	s.merge(call, op, len(shares))
 }
 
-// addPiece adds the part of an operation that has some of its keys.
+// addFragment adds the fragment of an operation with the keys at the given positions to the group of a shard.
 func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
 	p := part{call: call, keys: keys}
 	if op.Dated {
@@ -134,7 +134,7 @@ func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operatio
 	s.add(shard, p, op.Part(keys))
 }
 
-// merge prepares to join the replies of a call that has so many parts.
+// merge prepares to join the replies of a call that was divided into the given number of fragments.
 func (s *splitter) merge(call int, op *command.Operation, parts int) {
 	if s.batch.merges == nil {
 		s.batch.merges = make(map[int]*command.JoinedReply)
@@ -143,8 +143,8 @@ func (s *splitter) merge(call int, op *command.Operation, parts int) {
 	s.batch.Calls[call].Parts = nil
 }
 
-// answerCalls gives the replies of a group to its calls, and sends those again for which there was no room. After the
-// last group of a batch, the batch is done.
+// answerCalls gives the replies of a group to its calls, and resends the operations that the leader postponed. After
+// the last group of a batch, the batch is done.
 func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	b, parts, rest := g.batch, g.parts, r.restOf(g, replies)
 	if rest != nil {

@@ -21,7 +21,7 @@ import (
 type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
-	// Once is the request id of the transaction; nil: it has none. The operations have none of their own.
+	// Idempotent is the request id of the transaction; nil: it has none. The operations have none of their own.
 	Once *command.Once
 	// Followed is [coordinator.Transaction.Followed].
 	Followed bool
@@ -190,8 +190,8 @@ func (r *Router) requestAnswered(b *Batch) {
 	r.transactions.coordinator.Answered(b.request, replies)
 }
 
-// recordParts records which replicas have logged the parts of a transaction. Whoever reads there at these indexes finds
-// the keys locked, or changed.
+// recordPrepares tells the clients' sessions and calls at which indexes the participants have logged their prepares. A
+// later read at these indexes finds the keys locked or changed, so it cannot miss the transaction.
 func (r *Router) recordParts(clients []*coordinator.Transaction, parts *Batch) {
 	var served []katakv.Served
 	for i := range parts.Calls {

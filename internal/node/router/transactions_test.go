@@ -106,7 +106,7 @@ func TestTransactionOverShards(t *testing.T) {
 	}
 	fx = h.reply(&fx, logged)
 	if len(fx.Done) != 1 || fx.Done[0] != b || b.Calls[0].Reply.Kind != command.ReplyOK || len(b.Calls[0].Parts) != 2 {
-		t.Fatalf("once both parts are logged, got %d done: %+v", len(fx.Done), b.Calls[0])
+		t.Fatalf("once both prepares are logged, got %d done: %+v", len(fx.Done), b.Calls[0])
 	}
 	if index, _ := b.Session.Seen(2); index != 8 {
 		t.Errorf("the session has seen index %d of shard 2, want 8", index)
@@ -125,7 +125,7 @@ func TestTransactionOverShards(t *testing.T) {
 	}
 }
 
-// Each decision of a chain leaves with the next parts, the last one by the timer, and one request per shard deletes all
+// Each decision of a chain leaves with the next prepares, the last one by the timer, and one request per shard deletes all
 // records.
 func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	const chain = 5
@@ -159,7 +159,7 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	}
 }
 
-// TestAllowOOMNeedsItsLevel: older nodes cannot parse a part that carries the flag.
+// TestAllowOOMNeedsItsLevel: older nodes cannot parse a prepare that carries the flag.
 func TestAllowOOMNeedsItsLevel(t *testing.T) {
 	for level, want := range map[katakv.FeatureLevel]bool{feature.Level11 - 1: false, feature.Level11: true} {
 		h := newHarness(t)
@@ -174,7 +174,7 @@ func TestAllowOOMNeedsItsLevel(t *testing.T) {
 	}
 }
 
-// TestLostPartOfTransaction loses the node that has a part. The part must not be sent again: the router has the
+// TestLostPartOfTransaction loses the node that has a prepare. The prepare must not be sent again: the router has the
 // transaction aborted, and begins another one.
 func TestLostPartOfTransaction(t *testing.T) {
 	h := newHarness(t)
@@ -199,7 +199,7 @@ func TestLostPartOfTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionOutlivesItsClient answers a client at its deadline while a part has no answer yet.
+// TestTransactionOutlivesItsClient answers a client at its deadline while a prepare has no answer yet.
 func TestTransactionOutlivesItsClient(t *testing.T) {
 	h := newHarness(t)
 	waits := &client{}

@@ -41,7 +41,7 @@ func (t *TornReads) ShouldLock() bool {
 	return true
 }
 
-// Note records whether a read that began without locks had to take them.
+// Record records whether a read that began without locks had to take them.
 func (t *TornReads) Note(locked bool) {
 	switch {
 	case t == nil:

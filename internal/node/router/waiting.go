@@ -102,8 +102,8 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	return true
 }
 
-// noteWaited handles that a leader refuses a group which has waited there until index. The leader had no stored reply,
-// so the next one has as much time to find one as after the first loss.
+// recordWaited handles a leader's refusal of a group that was blocked there until index. That leader had no stored
+// reply, so the time in which the request id makes a retry safe starts anew.
 func (d *deadlines) noteWaited(g *group, index katakv.Index) {
 	if index != 0 && g.waits && g.doubtful {
 		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())

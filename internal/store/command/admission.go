@@ -43,7 +43,8 @@ type ScriptFlags struct {
 	AllowOOM           bool
 }
 
-// WritesKeys reports whether a command of a part may change a key, and not only what the shard keeps for a coordinator.
+// WritesKeys reports whether a command of a transaction's participant may change a key, and not only the shard's
+// bookkeeping, such as reservations and stored replies.
 func (op *Operation) WritesKeys() bool {
 	return op.Writes() && !op.Spec.Bookkeeping
 }

@@ -19,9 +19,9 @@ import (
 //	| 1 B      | see request_id.go         | 1..3 B          | uvarint + bytes |
 //	+----------+---------------------------+-----------------+-----------------+
 //
-// From feature level 10 on, an operation that leaves no traces on its keys begins with the byte untraced, and a dated
-// read with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and
-// one that may use any slot of its shard the byte anySlot. They come in this order.
+// From feature level 10 on, an operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read
+// with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and one
+// that may use any slot of its shard the byte anySlot. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.

@@ -47,7 +47,7 @@ const (
 	// firstArrayRoom limits the elements for which memory is allocated before they are decoded, so that a wrong count
 	// in a damaged message cannot exhaust the memory.
 	firstArrayRoom = 64
-	// arrayGrowth is the factor by which that room grows once it is full, up to the announced count.
+	// arrayGrowth is the factor by which that capacity grows once it is full, up to the announced count.
 	arrayGrowth = 8
 )
 
@@ -124,7 +124,7 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 		return nil, Malformed("reply of kind %d", r.Kind)
 	}
 	if !ok {
-		return nil, Malformed("reply of kind %d cut short", r.Kind)
+		return nil, Malformed("truncated reply of kind %d", r.Kind)
 	}
 	return data, nil
 }

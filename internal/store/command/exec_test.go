@@ -227,10 +227,10 @@ func checkParts(t *testing.T, before, after *commandtest.Store, op *command.Oper
 		}
 	}
 	if !reflect.DeepEqual(&joined, whole) {
-		t.Fatalf("%q: the parts answer %s, the whole %s", op.Args, commandtest.Show(&joined), commandtest.Show(whole))
+		t.Fatalf("%q: the fragments answer %s, the whole %s", op.Args, commandtest.Show(&joined), commandtest.Show(whole))
 	}
 	if !maps.EqualFunc(before.Records, after.Records, func(a, b kata.Record) bool { return slices.Equal(a.Value, b.Value) }) {
-		t.Fatalf("%q: the parts leave %v, the whole %v", op.Args, before.Records, after.Records)
+		t.Fatalf("%q: the fragments leave %v, the whole %v", op.Args, before.Records, after.Records)
 	}
 }
 

@@ -2,7 +2,7 @@ package command
 
 import "github.com/katakv/katakv"
 
-// JoinedReply joins the replies to the parts of an operation (see [Operation.Part]) into one.
+// JoinedReply joins the replies to the fragments of an operation (see [Operation.Part]) into one.
 type JoinedReply struct {
 	reply   Reply
 	writes  bool
@@ -11,7 +11,7 @@ type JoinedReply struct {
 	err     *katakv.Error
 }
 
-// NewJoinedReply returns the reply to an operation that has so many parts.
+// NewJoinedReply returns an empty reply to an operation that was divided into the given number of fragments.
 func NewJoinedReply(op *Operation, parts int) *JoinedReply {
 	j := &JoinedReply{left: parts, writes: op.Writes()}
 	switch op.Spec.Join {
@@ -25,10 +25,11 @@ func NewJoinedReply(op *Operation, parts int) *JoinedReply {
 	return j
 }
 
-// Expect says that there are so many parts more.
+// Expect raises the number of outstanding fragments, after one was divided again.
 func (j *JoinedReply) Expect(more int) { j.left += more }
 
-// Add adds the reply to the part with some of the operation's keys, and reports whether it was the last.
+// Add adds the reply to one fragment, and reports whether it was the last. keys are the positions of the fragment's
+// keys among those of the operation.
 func (j *JoinedReply) Add(keys []int, reply *Reply) bool {
 	j.left--
 	switch reply.Kind {
@@ -48,8 +49,8 @@ func (j *JoinedReply) Add(keys []int, reply *Reply) bool {
 	return j.left == 0
 }
 
-// Reply returns the reply to the whole operation. If one shard has applied its part and another has not, the error must
-// not say that nothing has happened.
+// Reply returns the reply to the whole operation. If one shard has applied its fragment and another has not, the error
+// must not say that nothing has happened.
 func (j *JoinedReply) Reply() Reply {
 	switch {
 	case j.err == nil:

@@ -53,7 +53,7 @@ func ValueTooLarge(size, limit int) *katakv.Error {
 }
 
 // ValueLimitAdvice tells a user how to store a value of size bytes that exceeds the cluster's limit. It suggests a
-// power of two, which leaves room for similar values.
+// power of two, which leaves headroom for similar values.
 func ValueLimitAdvice(size int) string {
 	if size > katakv.MaxValueBytes {
 		return fmt.Sprintf("the limit is at most %dMiB, so split the value over several keys", katakv.MaxValueBytes>>20)

@@ -9,14 +9,14 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Operation is a command for shards whose number of arguments and options were checked, or the part of it for one
-// shard. Its arguments may alias the client's request and must not be changed.
+// Operation is a command for shards whose number of arguments and options were checked, or one shard's fragment of such
+// a command. Its arguments may alias the client's request and must not be changed.
 type Operation struct {
 	// Spec is the command's row in the table.
 	Spec *Spec
 	// Args are the whole command: its name, that of the subcommand if there is one, and the arguments.
 	Args [][]byte
-	// Once is set for a write with a request id.
+	// Idempotent is set for a write with a request id.
 	Once *Once
 	// Wait says how the operation waits if it finds nothing; nil: it does not wait, as in a transaction or script.
 	Wait *Wait
@@ -30,7 +30,7 @@ type Operation struct {
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
 	// script that is allowed there. It reaches other nodes only within a [txn.Part], from feature level 11 on.
 	AllowOOM bool
-	// Untraced is set if the operation does not count as a use of its keys, unless it is a TOUCH.
+	// NoTouch keeps the operation from updating the access statistics of its keys, unless it is a TOUCH.
 	Untraced bool
 	// Dated is set for a read whose reply also says since when its keys are as it has found them; see [DatedReply].
 	Dated bool
@@ -147,8 +147,8 @@ func (op *Operation) Key(i int) []byte {
 	return op.Args[p.at(i)]
 }
 
-// Part returns the operation on some of its keys, given by their positions among the keys. Only commands with a
-// [Spec.Join] can be divided.
+// Fragment returns the same command on a subset of its keys, given by their positions among the keys. Only commands
+// with a [Spec.Join] can be divided.
 func (op *Operation) Part(keys []int) Operation {
 	s, part := op.Spec, *op
 	part.Args = make([][]byte, 0, s.FirstKey+len(keys)*s.Step)

@@ -8,9 +8,10 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Once is the request id of a write, with which a retry is safe: the shard stores the id and the reply for some time,
-// and answers a repeated request with the stored reply instead of executing it again. All keys of such a write must be
-// in one slot, because request ids are stored by slot: the router divides an operation by slot instead of by shard.
+// Idempotent is the request id of a write, which makes a retry safe: the shard stores the id and the reply for some
+// time, and answers a repeated request with the stored reply instead of executing it again. All keys of such a write
+// must be in one slot, because request ids are stored by slot: the router divides an operation by slot instead of by
+// shard.
 type Once struct {
 	// ID is chosen by the client: 1 to katakv.MaxRequestIDBytes arbitrary bytes.
 	ID []byte

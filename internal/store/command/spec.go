@@ -95,22 +95,22 @@ type Spec struct {
 	onlyKey int
 	// needs is the result of KeyNeeds for a command without VariableNeeds.
 	needs [2]Needs
-	// traceless is the opposite of LeavesTraces.
+	// noTouch is the opposite of CountsAsAccess.
 	traceless bool
 }
 
 // Func is the code of a command; see [Spec.Exec].
 type Func = func(tx Tx, args [][]byte) Reply
 
-// Join says how the replies of the parts of an operation are combined.
+// Join says how the replies to the fragments of an operation are combined.
 type Join uint8
 
 // The ways to combine replies.
 const (
 	JoinNone  Join = iota // the operation is never divided
-	JoinOK                // every part returns OK
-	JoinSum               // parts return numbers, which are added
-	JoinArray             // parts return an element for each key
+	JoinOK                // every fragment returns OK
+	JoinSum               // fragments return numbers, which are added
+	JoinArray             // fragments return an element for each key
 )
 
 // Target says what a command without keys works on.

@@ -1,14 +1,14 @@
 package command
 
-// traceless has the commands that do not count as a use of their keys when it is decided which to evict: those that
-// tell nothing of the value, as in Redis.
+// noTouch lists the commands that do not update the access statistics of their keys, by which eviction chooses. As in
+// Redis, these are the commands that reveal nothing of the value.
 var traceless = ByCommand(map[string]string{
 	"looks only": "exists type kata|type ttl pttl expiretime pexpiretime memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount",
 	"holds other commands": "transaction readtransaction",
 })
 
-// markTraceless notes the commands without traces in their rows, which every read looks at.
+// markNoTouch copies that property into the specs, so that reads need no map lookup. Scripts get it too.
 func markTraceless(specs []*Spec) {
 	for _, s := range specs {
 		s.traceless = traceless[s.FullName()] != "" || s.Flags.Has(SpecScript)
@@ -16,5 +16,5 @@ func markTraceless(specs []*Spec) {
 	}
 }
 
-// LeavesTraces reports whether the command counts as a use of its keys.
+// CountsAsAccess reports whether the command updates the access statistics of its keys.
 func (s *Spec) LeavesTraces() bool { return !s.traceless }

@@ -131,7 +131,7 @@ func TestKeysOfOperations(t *testing.T) {
 				continue
 			}
 			if whole := op.Part(all); !commandtest.SameOperation(&whole, &op) {
-				t.Fatalf("%q: got %q from all its parts", op.Args, whole.Args)
+				t.Fatalf("%q: got %q from a fragment with all its keys", op.Args, whole.Args)
 			}
 		}
 		if drawn == 0 {

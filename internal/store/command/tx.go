@@ -138,7 +138,7 @@ type Keyspace interface {
 	// Walk returns the slot after the last one that was visited completely, which may lie before w.Last because the
 	// shard ends there. It returns 0 if keys of the walk are left.
 	Walk(w Walk, visit func(s katakv.Slot, key []byte, v KeyInfo) bool) (next int)
-	// Census counts the keys of a walk, from cached counts where it can. next is as for Walk.
+	// KeyCounts counts the keys of a walk, from cached counts where it can. next is as for Walk.
 	Census(w Walk) (result census.Result, next int)
 	// Flush deletes the keys of the database in the slots of w, or those of all databases if all is set. Its result is
 	// that of Walk.

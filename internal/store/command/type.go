@@ -29,8 +29,8 @@ const (
 const maxType = 15
 
 // DataType is the interface between a data type and the rest of the store. Every type but the string is a collection:
-// a head and parts in a [collection.Store], which the store copies, replicates and backs up without interpreting them.
-// The string only has the first group of fields.
+// a head and subkeys in a [collection.Store], which the store copies, replicates and backs up without interpreting
+// them. The string only has the first group of fields.
 type DataType struct {
 	ID Type
 	// Name is what TYPE returns.
@@ -67,9 +67,10 @@ type DataType struct {
 	Text func(head []byte) ([]byte, bool)
 	// MayBeEmpty is set if a key can exist without elements.
 	MayBeEmpty bool
-	// SharesParts is set if a part holds many elements. CDC includes the dump of such a value only if it has a Text.
+	// PacksElements is set if a subkey holds many elements. CDC includes the dump of such a value only if it has a
+	// Text.
 	SharesParts bool
-	// AppendOnly is set if the names in a deleted range of parts are never used again.
+	// AppendOnly is set if the names in a deleted range of subkeys are never used again.
 	AppendOnly bool
 	// Grew reports, from two heads of a value, whether blocked readers may find something new; nil means always.
 	Grew func(before, after []byte) bool

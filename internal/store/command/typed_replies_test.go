@@ -38,7 +38,7 @@ func TestTypedReplies(t *testing.T) {
 	}
 }
 
-// asked is a state that notes which page it is asked for.
+// asked is a state that records which page it is asked for.
 type asked struct {
 	internode.Shard
 	command.Tx

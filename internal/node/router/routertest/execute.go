@@ -43,7 +43,7 @@ func Execute(store Shards, b router.Batch) {
 	}
 }
 
-// drive executes a transaction, and returns which shards have logged its parts.
+// drive executes a transaction, and returns which shards have logged its prepares.
 func drive(store Shards, t *coordinator.Transaction) (served []katakv.Served) {
 	c := coordinator.New(katakv.BootID(boots.Add(1)), store.HomeOf)
 	c.AppliesEarly = true

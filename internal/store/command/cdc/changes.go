@@ -369,7 +369,7 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 		c.Key = d.BytesUpTo(katakv.MaxValueBytes)
 	}
 	if d.Failed {
-		return c, nil, command.Malformed("change that is cut short")
+		return c, nil, command.Malformed("truncated change")
 	}
 	return c, d.Data, nil
 }

@@ -70,7 +70,7 @@ type Shard interface {
 	BeginAudit()
 }
 
-// Fetch returns the operation with which a workspace reads a key's record and some of its parts from the leader.
+// Fetch returns the operation with which a workspace reads a key's record and some of its subkeys from the leader.
 // Package kv encodes the query and decodes the reply.
 func Fetch(key, query []byte) command.Operation { return command.New("fetch", key, query) }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Search asks the shard that has a slot for its part of a search. It passes the read barrier like any long read, and
-// is then answered from the node's indexes.
+// Search asks the shard that has a slot for its fragment of a search. It passes the read barrier like any long read,
+// and is then answered from the node's indexes.
 type Search struct {
 	Slot    katakv.Slot
 	Index   uint64 // the ID of the definition

@@ -20,10 +20,10 @@ type SnapshotRound uint16
 
 // The rounds. The first three are in order. Every reply comes with the shard's applied index.
 const (
-	// RoundDrain makes the leader reject new transaction parts. It replies once no part is open.
+	// RoundDrain makes the leader reject new prepares. It replies once no prepared transaction is left in the shard.
 	RoundDrain SnapshotRound = iota + 1
 	// RoundPin makes the leader hold back all writes and, once its log is applied, pin an engine snapshot. It replies
-	// 1, or 0 if it has pinned nothing because a transaction part is open.
+	// 1, or 0 if it has pinned nothing because a transaction is prepared there.
 	RoundPin
 	// RoundConfirm ends the freeze. It is a strong read of the shard's slots: see [command.Reply.SlotRange].
 	RoundConfirm

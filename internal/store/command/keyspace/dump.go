@@ -124,7 +124,7 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	// An older leader may have to apply the transaction part that this one accepts.
+	// An older leader may have to apply the transaction that this one prepares.
 	if level := tx.FeatureLevel(); level < feature.Level12 && rdb.HoldsTemplateHash(args[3]) {
 		return command.ErrorReply(command.FeatureLevelError("a template hash", feature.Level12, level))
 	}

@@ -58,7 +58,7 @@ func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(1)
 }
 
-// errNoTraces refuses to tell how a key is used.
+// errNoAccessStats is the reply of a shard that keeps no access statistics for the key.
 var errNoTraces = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
 
 var _ = Commands.Add(&command.Spec{
@@ -71,7 +71,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the LFU counter of a key; without maxmemory, an estimate from sampled commands",
 })
 
-// LacksTraces reports whether the reply says that the shard does not record how keys are used.
+// LacksAccessStats reports whether the reply says that the shard keeps no access statistics.
 func LacksTraces(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == subcode.NoAccessHistory
 }

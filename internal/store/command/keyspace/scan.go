@@ -286,8 +286,8 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 var errCollisions = katakv.Errorf(katakv.CodeTooLarge,
 	"keys with the same CRC-32C take more than %d MiB: SCAN cannot tell them apart", MaxListedBytes>>20)
 
-// endGroup ends a group of keys, and reports whether the page has room for the next one. Without brief, a page has only
-// one group.
+// endGroup ends a group of keys, and reports whether the page has capacity for the next one. Without brief, a page has
+// only one group.
 func (s *scanner) endGroup(next uint64, brief bool) bool {
 	s.closeGroup()
 	if !s.full && (int(s.page.Count) >= s.Count || len(s.page.Keys) >= maxScanBytes || !brief) {

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Assembly rebuilds a collection in memory from its pieces, to dump it. The zero value is ready, and can be used for
+// Assembly rebuilds a collection in memory from its chunks, to dump it. The zero value is ready, and can be used for
 // one collection after another.
 type Assembly struct {
 	kind  command.Type
@@ -24,7 +24,7 @@ func (a *Assembly) Add(piece []byte) error {
 	case p.First:
 		a.kind, a.store = p.Type, assembled{size: p.Size, head: p.Head}
 	case p.Type != a.kind:
-		return command.Malformed("piece of a collection without its first piece")
+		return command.Malformed("corrupt collection: missing first chunk")
 	}
 	p.Each(func(name, value []byte) { a.store.parts = append(a.store.parts, assembledPart{name, value}) })
 	return nil
@@ -40,12 +40,12 @@ func (a *Assembly) Dump(now int64) ([]byte, error) {
 		payload = kind.DataType().Dump(&store).Payload()
 	}
 	if store.damage != "" {
-		return nil, command.Malformed("collection is damaged: %s", store.damage)
+		return nil, command.Malformed("corrupt collection: %s", store.damage)
 	}
 	return payload, nil
 }
 
-// assembled is a read-only [collection.Store]. Its parts are sorted by name, as pieces have them.
+// assembled is a read-only [collection.Store]. Its subkeys are sorted by name, as they are in chunks.
 type assembled struct {
 	collection.Unmetered
 	size   int
@@ -63,7 +63,7 @@ func (s *assembled) search(name []byte) (int, bool) {
 	})
 }
 
-// between returns the parts whose names lie in [from, to).
+// between returns the subkeys whose names lie in [from, to).
 func (s *assembled) between(from, to []byte) []assembledPart {
 	first, _ := s.search(from)
 	end := len(s.parts)
@@ -82,7 +82,7 @@ func (s *assembled) Head() []byte { return s.head }
 // Expired implements [collection.Store].
 func (s *assembled) Expired(at int64) bool { return at <= s.now }
 
-// Part implements [collection.Store].
+// Subkey implements [collection.Store].
 func (s *assembled) Part(name []byte) ([]byte, bool) {
 	if i, found := s.search(name); found {
 		return s.parts[i].value, true

@@ -150,7 +150,7 @@ func (p *Patch) takeValue(d *codec.Decoder) bool {
 }
 
 // takeRenames accepts only renames in which no key is the source or the target twice: two records would then share
-// their parts.
+// their subkeys.
 func (p *Patch) takeRenames(d *codec.Decoder) bool {
 	sources, targets := make(map[string]bool), make(map[string]bool)
 	for len(d.Data) > 0 {

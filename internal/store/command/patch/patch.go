@@ -15,7 +15,7 @@ import (
 )
 
 // Patch describes a change of one key, so that another shard or cluster can repeat it at a cost that depends on the
-// change, not on the size of the value. It names parts without the creation revision that their engine keys contain:
+// change, not on the size of the value. It names subkeys without the creation revision that their engine keys contain:
 // the shard that applies the patch uses its own.
 type Patch struct {
 	Kind Kind
@@ -24,13 +24,13 @@ type Patch struct {
 	Key []byte
 
 	// Type, Long, Size, ExpireAt and Head describe the record after a KindReplace or KindUpdate. Long is set for a
-	// string that is stored in parts. The Head of any other string is its value.
+	// string that is stored in chunks. The Head of any other string is its value.
 	Type     command.Type
 	Long     bool
 	Size     int
 	ExpireAt int64
 	Head     []byte
-	// Parts are applied in order.
+	// Subkeys are applied in order.
 	Parts []PartChange
 	// Edits describe the same KindUpdate of a list or stream for the change feed, if HasEdits is set.
 	Edits    collection.Edits
@@ -66,7 +66,7 @@ const (
 	KindNotify
 )
 
-// PartChange is one change of the parts of a collection or long string.
+// SubkeyChange is one change to the subkeys of a collection or long string.
 type PartChange struct {
 	Kind PartChangeKind
 	// Value is the exclusive end of the range for PartDeleteRange, and unused for PartDelete.
@@ -76,7 +76,7 @@ type PartChange struct {
 // PartChangeKind says what a [PartChange] does.
 type PartChangeKind uint8
 
-// The kinds of changes of parts. Their numbers are part of the encoding.
+// The kinds of subkey changes. Their numbers are part of the encoding.
 const (
 	PartSet PartChangeKind = iota + 1
 	PartDelete
@@ -169,7 +169,7 @@ var Commands command.Family
 
 // Shard is what these commands need of a [command.Tx], beyond its own methods.
 type Shard interface {
-	// AddPiece writes a piece of a collection from a backup. The first piece replaces any value of the key. A later one
+	// AddChunk writes a chunk of a collection from a backup. The first chunk replaces any value of the key. A later one
 	// is ignored unless the collection is still incomplete.
 	AddPiece(key []byte, p *Piece, expireAt int64)
 	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It

@@ -19,7 +19,7 @@ func TestInvalidPatchesAreRejected(t *testing.T) {
 		"no type":              {Kind: patch.KindReplace, Key: a},
 		"wrong length":         {Kind: patch.KindReplace, Key: a, Type: command.TypeString, Size: 1},
 		"long hash":            {Kind: patch.KindReplace, Key: a, Type: command.TypeHash, Long: true, Size: 1},
-		"part without a name":  {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Parts: []patch.PartChange{{Kind: patch.PartSet}}},
+		"unnamed subkey":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Parts: []patch.PartChange{{Kind: patch.PartSet}}},
 		"backward range":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Parts: []patch.PartChange{{Kind: patch.PartDeleteRange, Name: b, Value: a}}},
 		"one source twice":     {Kind: patch.KindRename, Key: b, Renames: []patch.Rename{{From: a, To: b}, {From: a, To: c}}},
 		"rename between slots": {Kind: patch.KindRename, Key: b, Renames: []patch.Rename{{From: []byte("x"), To: b}}},

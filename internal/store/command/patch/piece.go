@@ -8,22 +8,21 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Piece is a collection in a backup, or a part of a large one:
+// Chunk is a collection in a backup, or a run of subkeys of a large one:
 //
 //	+------+-------+----------+----------------------+-----------------------------------+
-//	| type | flags | elements | head                 | parts: name and value, one by one |
+//	| type | flags | elements | head                 | subkeys: names and values         |
 //	| 1 B  | 1 B   | uvarint  | uvarint length, bytes| each the same                     |
 //	+------+-------+----------+----------------------+-----------------------------------+
 //
-// Type is 2 for a hash, 3 for a list, 4 for a set, 5 for a sorted set, 6 for a stream. Flag 1 marks the first piece of
-// a collection, flag 2 the last one. All pieces of a collection have the same number of elements, which is that of the
-// whole collection, and the same head.
+// Type is 2 for a hash, 3 for a list, 4 for a set, 5 for a sorted set, 6 for a stream. Flag 1 marks the first chunk of
+// a collection, flag 2 the last one. Every chunk repeats the head and the element count of the whole collection.
 type Piece struct {
 	Type        command.Type
 	First, Last bool
 	Size        int
 	Head        []byte
-	// Parts are names and values in turn, each after its length.
+	// Subkeys holds alternating names and values, each after its length.
 	Parts []byte
 }
 
@@ -32,7 +31,7 @@ const (
 	pieceLast  = 2
 )
 
-// Append appends the encoded piece to dst.
+// Append appends the encoded chunk to dst.
 func (p *Piece) Append(dst []byte) []byte {
 	flags := byte(0)
 	if p.First {
@@ -45,11 +44,11 @@ func (p *Piece) Append(dst []byte) []byte {
 	return append(command.AppendBytes(dst, p.Head), p.Parts...)
 }
 
-// DecodePiece decodes a piece, which aliases data. It checks the format only, not whether the elements are those of a
+// DecodePiece decodes a chunk, which aliases data. It checks the format only, not whether the elements are those of a
 // valid collection.
 func DecodePiece(data []byte) (*Piece, error) {
 	if len(data) < 2 || !command.IsCollection(int64(data[0])) || data[1] > pieceFirst|pieceLast {
-		return nil, command.Malformed("piece of a collection")
+		return nil, command.Malformed("corrupt collection chunk")
 	}
 	p := &Piece{Type: command.Type(data[0]), First: data[1]&pieceFirst != 0, Last: data[1]&pieceLast != 0}
 	size, rest, ok := command.TakeUvarint(data[2:])
@@ -58,18 +57,18 @@ func DecodePiece(data []byte) (*Piece, error) {
 		p.Head, p.Parts, ok = command.TakeBytes(rest, katakv.MaxValueBytes)
 	}
 	if !ok || !p.Each(func(_, _ []byte) {}) {
-		return nil, command.Malformed("piece of a collection")
+		return nil, command.Malformed("corrupt collection chunk")
 	}
 	return p, nil
 }
 
-// PieceLevel returns the [command.HeadLevel] of an encoded piece; zero if it is malformed.
+// PieceLevel returns the [command.HeadLevel] of an encoded chunk; zero if it is malformed.
 func PieceLevel(piece []byte) katakv.FeatureLevel {
 	if len(piece) == 0 || !command.IsCollection(int64(piece[0])) {
 		return 0
 	}
 	if of := command.Type(piece[0]); of.DataType().HeadLevel == nil {
-		return command.HeadLevel(of, nil) // no need to decode the piece
+		return command.HeadLevel(of, nil) // no need to decode the chunk
 	}
 	p, err := DecodePiece(piece)
 	if err != nil {
@@ -78,15 +77,15 @@ func PieceLevel(piece []byte) katakv.FeatureLevel {
 	return command.HeadLevel(p.Type, p.Head)
 }
 
-// PieceContinues reports whether an encoded piece follows another one of its collection.
+// PieceContinues reports whether an encoded chunk follows another one of its collection.
 func PieceContinues(piece []byte) bool { return len(piece) > 1 && piece[1]&pieceFirst == 0 }
 
-// CompletesCollection reports whether the operation is an [AddPiece] that makes earlier pieces visible.
+// CompletesCollection reports whether the operation is an [AddPiece] that makes earlier chunks visible.
 func CompletesCollection(op *command.Operation) bool {
 	return op.Spec.Name == "addpiece" && PieceContinues(op.Args[2]) && op.Args[2][1]&pieceLast != 0
 }
 
-// Each calls visit for each part. It returns false if the parts are malformed.
+// Each calls visit for each subkey. It returns false if the subkeys are malformed.
 func (p *Piece) Each(visit func(name, value []byte)) bool {
 	for rest := p.Parts; len(rest) > 0; {
 		var name, value []byte
@@ -102,7 +101,7 @@ func (p *Piece) Each(visit func(name, value []byte)) bool {
 	return true
 }
 
-// AddPiece returns the operation that writes an encoded piece. The collection becomes visible with its last piece.
+// AddPiece returns the operation that writes an encoded chunk. The collection becomes visible with its last chunk.
 // expireAt is as in [command.Tx]'s Set.
 func AddPiece(key, piece []byte, expireAt int64) command.Operation {
 	return command.New("addpiece", key, piece, syntax.Number(uint64(expireAt)))

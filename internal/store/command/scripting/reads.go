@@ -9,7 +9,7 @@ import (
 )
 
 // maxScriptReadsBytes limits the undeclared keys that one script reports: some thousand. Half of what is remembered
-// with a request id leaves room for the reply itself.
+// with a request id remains for the reply itself.
 const maxScriptReadsBytes = katakv.MaxRememberedReplyBytes / 2
 
 // Reads are the keys that scripts have read without declaring them. They travel in a [command.ReplyPublishing], as

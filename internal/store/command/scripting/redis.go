@@ -44,7 +44,7 @@ func newScriptGlobals() (globals, methods *lua.Table) {
 		redis.SetField(name, lua.Int(n))
 	}
 	for _, name := range []string{"KEYS", "ARGV", "_G"} {
-		globals.SetField(name, lua.Bool(false)) // room for those of each script
+		globals.SetField(name, lua.Bool(false)) // placeholders for those of each script
 	}
 	globals.SetMeta(script.UnknownNames())
 	globals.Freeze()

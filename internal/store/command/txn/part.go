@@ -17,9 +17,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// A transaction over several slots consists of one part for each shard. Its coordinator, a node's router, sends the
-// parts and then the steps (see step.go) as operations to the leaders. They name the shard by its first slot,
-// which stays with it when it is split. docs/decisions/0046 has the protocol.
+// A transaction over several slots has one participant for each shard. Its coordinator, a node's router, sends each
+// shard's leader a prepare (see [Participant.Operation]) and then the steps that end the transaction (see step.go).
+// Both name the shard by its first slot, which it keeps when it is split. docs/decisions/0046 has the protocol.
 
 // ID names one attempt of a transaction over slots. A repetition has another id.
 type ID struct {
@@ -30,26 +30,27 @@ type ID struct {
 // String returns the id for messages, such as "n3-17".
 func (id ID) String() string { return fmt.Sprintf("%v-%d", id.Node, id.Number) }
 
-// Part is what one shard executes of a transaction.
+// Participant is one shard's share of a cross-shard transaction.
 //
-// A leader that accepts it executes it on trial, logs it, and locks its keys until the decision. Send each part only
-// once: if the answer is lost, have the anchor abort the transaction.
+// The leader prepares it: it executes the commands on trial to get their replies, logs the participant, and locks its
+// keys until the decision. Send each prepare only once. If the answer is lost, ask the primary participant to abort the
+// transaction.
 type Part struct {
 	Transaction ID
-	// Slot is where the part is logged: the first slot of the shard.
+	// Slot is where the participant is logged: the first slot of the shard.
 	Slot katakv.Slot
 	// Repeats is the priority: of two transactions, the one with the higher number goes first. Its lowest byte is how
 	// often the transaction has been repeated after conflicts.
 	Repeats uint64
-	// Anchor is the Slot of the part with the transaction's first key; it logs the decision. Slots lists the Slot of
-	// each part, including the anchor, in the anchor's part. In others it is empty.
+	// Primary is the Slot of the primary participant, which logs the decision. It is usually the one with the
+	// transaction's first key. Only the primary has Slots, which lists the Slot of every participant, including itself.
 	Anchor katakv.Slot
 	Slots  []katakv.Slot
-	// Writers is the number of parts with write commands, in each of them, if change feeds are to link these parts.
-	// Otherwise it is zero. It needs feature level 11.
+	// Writers is the number of participants with write commands. Each of them carries it if change feeds are to link
+	// their changes; otherwise it is zero. It needs feature level 11.
 	Writers int
-	// Once is the request id of the whole transaction; nil: it has none. With one, the keys of each command are in
-	// one slot, which remembers its reply.
+	// Idempotent is the request id of the whole transaction; nil: it has none. With one, the keys of each command are
+	// in one slot, which remembers its reply.
 	Once *command.Once
 	// ScriptRules are those of [command.Operation.ScriptRules].
 	ScriptRules []byte
@@ -81,19 +82,19 @@ const allKeysMark = 100
 // allowOOMMark is added to the number of the database of a command with [command.Operation.AllowOOM].
 const allowOOMMark = 200
 
-// The operation of a part has these arguments:
+// A prepare has these arguments:
 //
 //	name  slot  head  number of watched keys  { database  key  state }
 //	{ database  number of arguments  argument... }
 //
 // The head is binary, all numbers are uvarints:
 //
-//	node  number  repeats  anchor  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
+//	node  number  repeats  primary  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
 const partHead = 2 // position of the head
 
-// Operation returns the operation that a coordinator sends to the leader of the slot. Its reply is that of
+// Operation returns the prepare, which a coordinator sends to the leader of the slot. Its reply is that of
 // [DecodePartAnswer].
 func (p *Part) Operation() command.Operation {
 	args := make([][]byte, 0, p.arguments())
@@ -117,7 +118,7 @@ func (p *Part) Operation() command.Operation {
 	return command.Operation{Spec: partSpec, Args: args, ScriptRules: p.ScriptRules}
 }
 
-// Fits reports whether the operation of the part has so few arguments that nodes can decode it.
+// Fits reports whether the participant's prepare has so few arguments that nodes can decode it.
 func (p *Part) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
 
 func (p *Part) arguments() int {
@@ -184,7 +185,7 @@ func (p *Part) takeHead(data []byte) bool {
 
 var errNoPart = syntax.Invalidf("malformed transaction part")
 
-// ParsePart parses the arguments of [Part.Operation]. The part aliases args, and lacks the rules for scripts.
+// ParsePart parses the arguments of [Part.Operation]. The result aliases args, and lacks the rules for scripts.
 func ParsePart(args [][]byte) (*Part, *katakv.Error) {
 	s, _ := syntax.ParseInt(args[1])
 	p := &Part{Slot: katakv.Slot(s)}
@@ -265,12 +266,12 @@ func takePartCommand(args [][]byte) (c command.Operation, rest [][]byte, err *ka
 	return c, rest[n:], nil
 }
 
-// PartOutcome says what a slot's leader did with a part.
+// ParticipantOutcome says what a shard's leader did with a prepare.
 type PartOutcome uint8
 
 const (
-	// PartLogged means that the part is in the log and its keys are locked. Replies has a reply for each command: that
-	// which the client gets if the transaction is committed.
+	// ParticipantLogged means that the participant is prepared: it is in the log, and its keys are locked. Replies has
+	// the reply that the client gets for each command if the transaction commits.
 	PartLogged PartOutcome = iota + 1
 	// PartRecalled means that an earlier attempt with the same request id was committed. Replies are its replies. This
 	// attempt has locked nothing here.
@@ -280,11 +281,11 @@ const (
 	PartConflict
 	// PartChanged means that a watched key has another revision. With a request id, no attempt is executed any more.
 	PartChanged
-	// PartRefused means that the part came too late: somebody has aborted the transaction.
+	// ParticipantRefused means that the prepare came too late: somebody has aborted the transaction.
 	PartRefused
 )
 
-// PartAnswer is a leader's answer to a part. Only after PartLogged does the slot have anything of the
+// ParticipantAnswer is a leader's answer to a prepare. Only after ParticipantLogged does the shard hold locks for the
 // transaction.
 type PartAnswer struct {
 	Outcome PartOutcome
@@ -311,13 +312,13 @@ func (a *PartAnswer) Reply() command.Reply {
 	}
 }
 
-// DecodePartAnswer decodes the reply to a [Part]. Any other reply is an error that wraps [command.ErrMalformed]. If the
-// leader could not execute the part, for example because it is too large, the reply is a [command.ReplyError]: look for
-// that first.
+// DecodeParticipantAnswer decodes the reply to a prepare. Any other reply is an error that wraps
+// [command.ErrMalformed]. If the leader could not execute the prepare, for example because it is too large, the reply
+// is a [command.ReplyError]: check for that first.
 func DecodePartAnswer(r *command.Reply) (PartAnswer, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) == 0 || r.Array[0].Kind != command.ReplyInt ||
 		r.Array[0].Int < int64(PartLogged) || r.Array[0].Int > int64(PartRefused) {
-		return PartAnswer{}, command.Malformed("reply of kind %d is no answer to a part", r.Kind)
+		return PartAnswer{}, command.Malformed("reply of kind %d is no answer to a prepare", r.Kind)
 	}
 	outcome, rest := PartOutcome(r.Array[0].Int), r.Array[1:]
 	if outcome == PartConflict && len(rest) >= 2 {
@@ -351,5 +352,5 @@ var partSpec = &command.Spec{
 
 var _ = Commands.AddInternal(partSpec)
 
-// IsPart reports whether the operation prepares a part of a cross-shard transaction.
+// IsPrepare reports whether the operation prepares a participant of a cross-shard transaction.
 func IsPart(op *command.Operation) bool { return op.Spec == partSpec }

@@ -17,24 +17,24 @@ func TestPartRoundTrip(t *testing.T) {
 		op := want.Operation()
 		sent, rest, err := command.DecodeOperation(command.AppendOperation(nil, &op))
 		if err != nil || len(rest) > 0 || !sent.Writes() || sent.Slot() != want.Slot {
-			t.Fatalf("part %d: got %+v for slot %d, %v", i, sent, sent.Slot(), err)
+			t.Fatalf("participant %d: got %+v for slot %d, %v", i, sent, sent.Slot(), err)
 		}
 		got, refusal := txn.ParsePart(sent.Args)
 		if refusal != nil {
-			t.Fatalf("part %d: %v", i, refusal)
+			t.Fatalf("participant %d: %v", i, refusal)
 		}
 		got.ScriptRules = sent.ScriptRules
 		if len(got.Commands) != len(want.Commands) {
-			t.Fatalf("part %d: got %d commands", i, len(got.Commands))
+			t.Fatalf("participant %d: got %d commands", i, len(got.Commands))
 		}
 		for c := range want.Commands {
 			if !commandtest.SameOperation(&got.Commands[c], &want.Commands[c]) {
-				t.Errorf("part %d: command %d is %q", i, c, got.Commands[c].Args)
+				t.Errorf("participant %d: command %d is %q", i, c, got.Commands[c].Args)
 			}
 		}
 		got.Commands, want.Commands = nil, nil
 		if !reflect.DeepEqual(*got, want) {
-			t.Errorf("part %d: got %+v, want %+v", i, *got, want)
+			t.Errorf("participant %d: got %+v, want %+v", i, *got, want)
 		}
 	}
 }
@@ -43,14 +43,14 @@ func TestPartsRefused(t *testing.T) {
 	key := []byte("{a}k")
 	here := slot.Of(key)
 	for name, spoil := range map[string]func(*txn.Part){
-		"anchor without slots":    func(p *txn.Part) { p.Slots = nil },
-		"slots without anchor":    func(p *txn.Part) { p.Slots = []katakv.Slot{here + 1} },
-		"slots beside the anchor": func(p *txn.Part) { p.Anchor++ },
-		"copy to another slot":    func(p *txn.Part) { p.Commands[0] = command.New("copy", key, []byte("other")) },
-		"unknown database":        func(p *txn.Part) { p.Commands[0].DB = slot.Single + 1 },
-		"no key":                  func(p *txn.Part) { p.Commands[0] = command.New("dbsize") },
-		"watched nowhere":         func(p *txn.Part) { p.Watched[0].DB = slot.Single + 1 },
-		"long key":                func(p *txn.Part) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
+		"primary without slots":  func(p *txn.Part) { p.Slots = nil },
+		"slots without primary":  func(p *txn.Part) { p.Slots = []katakv.Slot{here + 1} },
+		"slots at a non-primary": func(p *txn.Part) { p.Anchor++ },
+		"copy to another slot":   func(p *txn.Part) { p.Commands[0] = command.New("copy", key, []byte("other")) },
+		"unknown database":       func(p *txn.Part) { p.Commands[0].DB = slot.Single + 1 },
+		"no key":                 func(p *txn.Part) { p.Commands[0] = command.New("dbsize") },
+		"watched nowhere":        func(p *txn.Part) { p.Watched[0].DB = slot.Single + 1 },
+		"long key":               func(p *txn.Part) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
 	} {
 		p := txn.Part{
 			Slot: here, Anchor: here, Slots: []katakv.Slot{here},

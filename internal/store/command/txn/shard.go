@@ -10,8 +10,8 @@ var Commands command.Family
 
 // Shard is what these commands need of a [command.Tx], beyond its own methods.
 type Shard interface {
-	// PreparePart executes a part of a transaction over several slots on trial, logs it and locks its keys. Its reply
-	// is a [PartAnswer].
+	// PrepareParticipant executes this shard's share of a cross-shard transaction on trial, logs it and locks its keys.
+	// Its reply is a [ParticipantAnswer].
 	PreparePart(p *Part) command.Reply
 	// StepTransaction does the next step of such a transaction in a slot. Its reply is a [State].
 	StepTransaction(id ID, s katakv.Slot, step Step) command.Reply

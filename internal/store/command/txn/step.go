@@ -9,40 +9,42 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Retention is how long a shard keeps in mind that a transaction was aborted, or that its part was refused,
-// by the shard's clock.
+// Retention is how long, by its own clock, a shard remembers that a transaction was aborted or that it must refuse the
+// transaction's prepare.
 const Retention = 2 * command.NodeRetention
 
-// AnswerTime is for how long a coordinator may answer its client without a logged decision, counted from when it sent
-// the first part: the shard's clock may run twice as fast.
+// AnswerTime is for how long after sending the prepares a coordinator may answer its client without a logged decision.
+// Later, a shard may have forgotten a refusal and logged the delayed prepare of an aborted transaction. It is less than
+// half of Retention because the shard's clock may run twice as fast.
 const AnswerTime = Retention * 2 / 5
 
-// Step is what a shard is asked to do with a transaction of which it may have a part. Every step may be repeated.
+// Step is what a shard is asked to do with a transaction after the prepares. Every step may be repeated.
 type Step uint8
 
 const (
-	// StepAsk asks what the shard has. If it has nothing, it logs that its part is refused from now on, and answers
-	// Aborted. Who finishes a transaction asks the anchor first, then the shards that this has listed.
+	// StepAsk asks for the shard's state of the transaction. A shard that has none logs that it refuses the prepare
+	// from now on, and answers Aborted. A node that takes over a transaction asks the primary participant first, and
+	// then the participants that the primary lists.
 	StepAsk Step = iota + 1
-	// StepCommit is for the anchor only. It logs the decision to commit, and applies its own part. If there is another
-	// decision already, that counts, and is the answer.
+	// StepCommit is for the primary only. It logs the decision to commit, and applies its own writes. If it has logged
+	// a decision before, that one stands, and is the answer.
 	StepCommit
-	// StepAbort is StepCommit for the decision to abort: the anchor drops its part, or refuses it from now on.
+	// StepAbort is StepCommit for the decision to abort: the primary unlocks its keys, and refuses a late prepare.
 	StepAbort
-	// StepApply is for the other shards, once the anchor has answered that the transaction is committed. It applies the
-	// part if it is there, and unlocks its keys.
+	// StepApply is for the other participants, once the primary has answered that the transaction is committed. A
+	// participant that is still prepared applies its writes and unlocks its keys.
 	StepApply
-	// StepDrop drops the part if it is there, once the anchor has answered that the transaction is aborted.
+	// StepDrop discards a prepared participant and unlocks its keys, once the transaction can no longer commit.
 	StepDrop
-	// StepForget deletes the decision at the anchor, or an applied record. Only the coordinator may send it, when all
-	// shards have applied their parts, and when it will not ask again.
+	// StepForget deletes the primary's decision, or an applied record. Only the coordinator may send it, when all
+	// participants have applied their writes and it will not ask again.
 	StepForget
 	// StepForgetOld is StepForget for others who have finished the transaction. The decision stays until it is older
 	// than Retention, because the coordinator may still ask.
 	StepForgetOld
-	// StepApplyEarly is StepApply for a coordinator that has seen all parts logged within AnswerTime, and does not wait
-	// for the anchor. The shard keeps an applied record, and answers StepAsk with Committed, until another step implies
-	// that the anchor has decided. It needs feature level 12.
+	// StepApplyEarly is StepApply for a coordinator that has seen all participants logged within AnswerTime, and does
+	// not wait for the primary. The shard keeps an applied record, and answers StepAsk with Committed, until another
+	// step implies that the primary has decided. It needs feature level 12.
 	StepApplyEarly
 
 	lastStep = StepApplyEarly
@@ -80,20 +82,19 @@ type Outcome uint8
 const (
 	// Unknown means that the shard has nothing of it: it has been finished, and was forgotten.
 	Unknown Outcome = iota
-	// Logged means that the shard has its part, and no decision.
+	// Logged means that the participant is prepared, and has no decision.
 	Logged
 	// Committed is the decision to commit.
 	Committed
-	// Aborted is the decision to abort. From a shard other than the anchor it means that its part is
-	// refused.
+	// Aborted is the decision to abort. From a participant other than the primary it means that it refuses the prepare.
 	Aborted
 )
 
 // State is a leader's answer to a step.
 type State struct {
 	Outcome Outcome
-	// Slots are the first slots of all shards of the transaction, if the anchor answers, and has the part or the
-	// decision to commit.
+	// Slots are the first slots of all participants. The primary lists them while it is prepared or has the decision to
+	// commit.
 	Slots []katakv.Slot
 }
 
