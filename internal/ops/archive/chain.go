@@ -49,11 +49,14 @@ func (a *Archive) changes(
 	for next := from; err == nil && len(chain) > 0; {
 		p := chain[0]
 		err = a.ReadChanges(ctx, p, func(index katakv.Index, payload []byte) error {
+			// Objects may overlap, and the first and the last may reach beyond the range.
 			if index < next || index > to {
 				return nil
 			}
 			return visit(index, payload)
 		})
+		// A merge stores the large object before it deletes the small ones, so a new listing has the changes again. An
+		// object is downloaded whole before its first change is visited, so resuming at next repeats none.
 		if errors.Is(err, ErrNoObject) && replans < maxReplans {
 			replans++
 			chain, err = a.Chain(ctx, shard, next, to)
@@ -129,6 +132,7 @@ func (a *Archive) find(
 func follow(pieces []Piece, from, to katakv.Index) found {
 	f := found{next: from, listed: len(pieces)}
 	for f.next <= to {
+		// Invariant: the chain covers from..f.next-1. Of the objects that contain f.next, take the one that ends last.
 		best, at := -1, 0
 		for ; at < len(pieces) && pieces[at].First <= f.next; at++ {
 			if pieces[at].Last >= f.next && (best < 0 || pieces[at].Last > pieces[best].Last) {

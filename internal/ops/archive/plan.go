@@ -13,13 +13,15 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// Plan says from which copies, and by which changes behind them, the state at a cut is rebuilt.
+// Plan says how the state at a cut is rebuilt: which base copies (snapshots of one shard) are installed, and how far
+// the changes after each are replayed.
 type Plan struct {
 	Cut
 	Surroundings
 	// CopyBytes is the length of the copies' streams, ChangeBytes the size of the objects with changes.
 	CopyBytes, ChangeBytes int64
 
+	// bases are in the order in which they must be installed. Each shard of the cut belongs to exactly one.
 	bases []base
 	// archive is the view along the cut's timelines.
 	archive *Archive
@@ -84,6 +86,7 @@ func chooseBases(cut *Cut, copies []Copy) (bases []base, lacking []Position) {
 		best := -1
 		for i := range copies {
 			c := &copies[i]
+			// Replay only goes forwards, so a copy from after its own shard's position in the cut is useless.
 			if index, known := at[c.Shard]; known && c.Index <= index && contains(c.Slots, p.Slots) &&
 				(best < 0 || c.Index > copies[best].Index) {
 				best = i
@@ -101,14 +104,17 @@ func chooseBases(cut *Cut, copies []Copy) (bases []base, lacking []Position) {
 		}
 		bases[i].shards = append(bases[i].shards, p)
 	}
+	// Of two copies with common slots, the one with the lower index must be replayed first. Its replay drops the shards
+	// that the other one provides, and only then are their slots free for that copy.
 	slices.SortFunc(bases, func(a, b base) int {
 		return cmp.Or(cmp.Compare(a.copy.Index, b.copy.Index), cmp.Compare(a.copy.Shard, b.copy.Shard))
 	})
 	return bases, lacking
 }
 
-// end returns up to which index the changes of a shard are needed when it is rebuilt from b: up to the cut if it is one
-// of b's shards. Otherwise it is followed only until those are split from it, which was before its own newer copy.
+// end returns the last index of a shard that may have to be replayed on b's copy. For one of b's shards, that is its
+// position in the cut. Any other shard is an ancestor that is replayed only until b's shards have split off. These
+// splits precede the ancestor's own newer copy, so the index of that copy is an upper bound.
 func (p *Plan) end(b *base, shard katakv.ShardID) katakv.Index {
 	if i := slices.IndexFunc(b.shards, func(p Position) bool { return p.Shard == shard }); i >= 0 {
 		return b.shards[i].Index
@@ -128,8 +134,8 @@ type place struct {
 	index katakv.Index
 }
 
-// copiesFor returns the copies from which a cut may be rebuilt. It leaves out those for which use returns false; newest
-// tells it whether the copy is the newest one of a shard that has others. Nil uses all.
+// copiesFor returns the base copies at or before a cut from which [chooseBases] may choose. use, unless nil, filters
+// them. Its argument newest is true for a shard's newest copy if the shard also has an older one.
 func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, newest bool) bool) ([]Copy, error) {
 	older := make(map[katakv.ShardID][]katakv.Index)
 	complete := true
@@ -151,7 +157,9 @@ func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, ne
 	var copies []Copy
 	for _, p := range cut.Shards {
 		indexes := older[p.Shard]
-		if complete { // then only the newest ones matter
+		// If every shard has a copy of its own, only the newest ones can be chosen. Otherwise a shard needs a copy of
+		// an ancestor from before the split. That may be any of the older ones, and only its description has the slots.
+		if complete {
 			indexes = indexes[len(indexes)-1:]
 		}
 		for _, index := range indexes {
@@ -173,9 +181,14 @@ func (a *Archive) Plan(ctx context.Context, cut *Cut, s *Surroundings) (*Plan, e
 	return a.plan(ctx, cut, s, nil)
 }
 
+// plan chooses a base copy for each shard of a cut, and checks that the archive has all changes from there to the cut.
+// It downloads neither copies nor changes, so it finds missing changes, but not corrupt data. use filters the copies as
+// in [Archive.copiesFor]: Restore excludes corrupt ones, and PlanVerify the newest ones.
 func (a *Archive) plan(
 	ctx context.Context, cut *Cut, s *Surroundings, use func(at place, newest bool) bool,
 ) (*Plan, error) {
+	// After a rollback, one index stands for different changes on different timelines. All lookups, here and during the
+	// restore, must use this view, or they could combine a copy with the changes of another timeline.
 	view, err := a.AlongCut(ctx, cut)
 	if err != nil {
 		return nil, err
@@ -185,6 +198,8 @@ func (a *Archive) plan(
 		return nil, err
 	}
 	p := &Plan{Cut: *cut, Surroundings: *s, archive: view}
+	// Collect the problems of all shards rather than stop at the first. PlanAt skips older cuts by them, and OnlyNewest
+	// would mistake a real gap for upload lag if it saw only some.
 	missing := &MissingError{Moment: cut.Time}
 	var lacking []Position
 	p.bases, lacking = chooseBases(cut, copies)
@@ -255,6 +270,8 @@ func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
 	downwards := slices.SortedFunc(slices.Values(p.Shards), func(a, b Position) int {
 		return cmp.Compare(b.Slots.First, a.Slots.First)
 	})
+	// Going down the slots, a child comes before its parent. An ancestor that is rebuilt from another copy still
+	// counts: its log has the split that creates the child.
 	var child katakv.ShardID // the latest one whose parent is still to be found
 	for _, s := range downwards {
 		if s.Shard != b.copy.Shard && contains(b.copy.Slots, s.Slots) && (b.needs(s.Slots) || s.Shard < child) {
@@ -320,6 +337,8 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		var problem *MissingError
 		switch {
 		case err == nil && missing != nil:
+			// This cut is older than the one that was asked for. Restoring it would silently lose writes, so it is only
+			// offered, together with the first cut's error.
 			return nil, found, missing
 		case err == nil:
 			return found, nil, nil

@@ -48,6 +48,9 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 		return nil, fmt.Errorf("remove what an earlier restore has left: %w", err)
 	}
 	var manifest *backup.Manifest
+	// A corrupt or missing copy can be replaced by an older copy and more changes. Corrupt changes cannot, because an
+	// older copy needs them too. Each round excludes one more copy, so the loop ends. It starts with an empty engine,
+	// since a replay is unusable after an error.
 	for damaged := make(map[place]bool); ; {
 		err := a.rebuild(ctx, p, dir, &o, nil, func(view engine.Reader) (err error) {
 			source := &rebuilt{view: view, plan: p, cluster: a.cluster, keep: o.Keep}
@@ -104,6 +107,9 @@ func (a *Archive) rebuild(
 			return err
 		}
 	}
+	// A restore point may fall inside a cross-shard transaction. Its outcome depends on which participants had logged
+	// it at the cut, so it can be decided only now that every shard is there. Deciding earlier could abort a
+	// transaction that a client saw succeed.
 	if err := r.replay.FinishTransactions(); err != nil {
 		return err
 	}
@@ -143,6 +149,8 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 	if err != nil {
 		return &copyError{place{c.Shard, c.Index}, err}
 	}
+	// A child exists in the replay only once its parent's split entry is applied. From there their slots are disjoint,
+	// so each shard can be replayed to its end before the next one starts.
 	for following := []katakv.ShardID{c.Shard}; len(following) > 0; {
 		shard := following[0]
 		children, err := r.follow(ctx, b, shard)
@@ -165,6 +173,8 @@ func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) 
 		if err != nil || child == 0 {
 			return err
 		}
+		// The entry was a split. A half without any of b's shards is rebuilt from a newer copy. It must be dropped, or
+		// it would occupy the slots into which that copy is installed.
 		if b.needs(*r.replay.Meta(child).Slots) {
 			children = append(children, child)
 		} else if err := r.replay.Drop(child); err != nil {
@@ -175,6 +185,8 @@ func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) 
 		}
 		return nil
 	}
+	// A verification stops at each copy on the way, to compare checksums. In a restore, r.check is nil and end is the
+	// only stop.
 	for _, stop := range append(r.check.indexes(shard, r.replay.Meta(shard).Applied, end), end) {
 		err := r.changes(ctx, shard, stop, apply)
 		if errors.Is(err, errEnough) {
@@ -207,5 +219,7 @@ func (r *rebuilding) changes(
 	if err != nil {
 		return err
 	}
+	// The archive omits entries without effects, so the last change may be before to. The chain of objects covers all
+	// indexes up to there, which proves that none is missing.
 	return r.replay.Advance(shard, to)
 }

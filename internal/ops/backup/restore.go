@@ -327,6 +327,8 @@ func (f *restoreRun) runSenders(ctx context.Context, cancel context.CancelCauseF
 		group.Go(func() {
 			s := sender{run: f, current: i}
 			for p := range parts {
+				// Frames are written in any order, except that the chunks of one collection must arrive in order.
+				// Waiting cannot deadlock: the previous frame has left the channel earlier, so another sender has it.
 				if p.previous != nil {
 					select {
 					case <-p.previous.finished:

@@ -87,6 +87,8 @@ func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error
 	if err != nil {
 		return err
 	}
+	// A pinned state exists only on the node that led the shard at the cut. It must be read there even if the leader
+	// has changed since: any other replica would send a state from another instant.
 	byAddress, indexes := make(map[string]*stream), make(map[katakv.ShardID]katakv.Index)
 	for _, p := range snapshot.Shards {
 		if byAddress[p.Address] == nil {

@@ -99,6 +99,7 @@ func (a *Attempt) Resume(answers []Answer, wall time.Time) []command.Operation {
 		a.failed = a.failed || answers[i].Reply.Err != nil || answers[i].Index == 0
 	}
 	c := a.coordinator
+	// A restore selects a cut by its time, so a small step back of the clock must not reorder cuts.
 	if earliest := c.held.Add(time.Millisecond); wall.Before(earliest) && earliest.Sub(wall) <= maxStep {
 		wall = earliest
 	}
@@ -113,8 +114,14 @@ func (a *Attempt) Resume(answers []Answer, wall time.Time) []command.Operation {
 func (a *Attempt) Cut(answers []Answer) (Cut, bool) {
 	c := a.coordinator
 	c.unfinished--
+	// Attempts overlap. One that finishes after a later one is discarded, so that cuts are reported in order.
 	ok := !a.failed && a.round > c.found
 	for i := range answers {
+		// Round two began after all answers to round one, and indexes only grow. So if every shard reports the same
+		// index twice, all shards were at these indexes at one instant between the rounds. Holding writes only makes
+		// that likely: a hold that ends early costs the cut, not its consistency.
+		//
+		// The slots must match too. After a split that the map does not show yet, the cut would lack the new shard.
 		slots, err := answers[i].Reply.SlotRange()
 		ok = ok && err == nil && slots == a.cut.Shards[i].Slots && answers[i].Index == a.cut.Shards[i].Index
 	}

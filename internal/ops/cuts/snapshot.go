@@ -63,6 +63,8 @@ func TakeDrainedCut(id internode.SnapshotID, attempt int, m *placement.Map, ask 
 	return drainAndCut(id, attempt, m, internode.RoundHold, ask)
 }
 
+// drainAndCut makes one attempt at a cut without open cross-shard transactions, in three rounds to all leaders. second
+// is the middle round: RoundPin also pins an engine snapshot of each shard, and RoundHold does not.
 func drainAndCut(
 	id internode.SnapshotID, attempt int, m *placement.Map, second internode.SnapshotRound, ask Ask,
 ) ([]Pinned, error) {
@@ -87,6 +89,16 @@ func drainAndCut(
 		}
 		return answers
 	}
+	// Drain: leaders reject new participants of transactions, and answer once their open ones have finished. Other
+	// writes continue, because an open transaction may need a write on another shard to finish.
+	//
+	// Second round: leaders hold back all writes, and report their applied index and whether a participant is open.
+	//
+	// Confirm: leaders report their index again, by a strong read, and resume.
+	//
+	// The confirm round must not start before all shards have answered the second. Only then do equal indexes prove
+	// that all these states were current at one instant. No participant was open at that instant, so each transaction
+	// is in all of its shards or in none. A leader may end its freeze at any time, which can only fail the attempt.
 	var pinned []Answer
 	if run(internode.RoundDrain); failure == nil {
 		pinned = run(second)
@@ -106,6 +118,8 @@ func drainAndCut(
 // confirm fills in where the shard is pinned. If that state is not part of a snapshot, it returns why.
 func (p *Pinned) confirm(pinned, confirmed *Answer) (reason string) {
 	p.Index, p.Node = pinned.Index, pinned.Node
+	// The second round answers 1 if the shard had no open participant. Other slots than the map's mean a split, whose
+	// new shard was not asked.
 	switch slots, err := confirmed.Reply.SlotRange(); {
 	case pinned.Reply.Int != 1:
 		return "has an open cross-shard transaction"

@@ -105,12 +105,16 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	if s.Promoted {
 		return false, ErrPromoted
 	}
+	// An earlier applier may have left a committed cut half applied. Completing it needs no primary, and must come
+	// first: the fence is closed until then, and batches staged now would be applied as if they belonged to that cut.
 	if err := a.finish(); err != nil {
 		return false, err
 	}
 	if s.Stopped != "" {
 		return false, fmt.Errorf("%w: %s", ErrStopped, s.Stopped)
 	}
+	// Expiry must be off before the first change arrives. Otherwise a shard could delete a key whose TTL the primary
+	// has extended in a change that is still to come.
 	if !s.Held {
 		if err := a.hold(); err != nil {
 			return false, err
@@ -192,7 +196,12 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 			return err
 		}
 	}
+	// Only the last message of a cut has an Instant. Batches normally wait for it, so that a promotion can drop an
+	// incomplete cut and keep the previous one. They are committed without a cut if the backlog is too large to stage,
+	// or if the data is inconsistent anyway.
 	overflows := m.Instant.IsZero() && s.Staging.Bytes+int64(len(m.Steps)) > a.MaxStagedBytes
+	// The cursors are stored in the same write as the batch's last chunk. Stored earlier, a crash would lose the batch.
+	// Stored later, the changes would be fetched again and applied twice, under another batch number.
 	advance := func() {
 		s.Cursors, s.CodeMissing, s.Problem = m.Cursors, m.Denied.Code, ""
 		switch {
@@ -223,6 +232,9 @@ func (s *State) commit(at Point) {
 	if !s.Staging.empty() {
 		s.Commit = &at
 	}
+	// Point normally advances in finish, once the batches are applied. With nothing staged, the data is at the cut
+	// already. Without a cut, Point must be cleared before the first batch is applied, or reads and promotion would
+	// trust data that matches no instant of the primary.
 	if s.Staging.empty() || at.Instant.IsZero() {
 		s.Point = at
 	}
@@ -234,6 +246,9 @@ func (a *Applier) finish() error {
 	if s.Commit == nil {
 		return nil
 	}
+	// Invariant: no shard gets a batch before all shards have applied the previous one. A shard ignores everything
+	// below its position, so a batch that overtook another would make it lose that one's steps. For the same reason it
+	// is safe to start again at First after a crash, or while another applier does the same.
 	for number := s.Staging.First; number < s.Staging.Next; {
 		steps, next := a.latest.steps, a.latest.next
 		var err error
@@ -248,6 +263,7 @@ func (a *Applier) finish() error {
 		}
 		number = next
 	}
+	// Clearing Commit opens the fence, so it must wait until every shard has applied the whole cut.
 	s.Point, s.Commit, a.latest.steps = *s.Commit, nil, nil
 	s.Staging.drop()
 	return s.storeAndPrune(a.cluster)
@@ -270,6 +286,8 @@ func (a *Applier) copy(primary Primary, first katakv.Slot) error {
 		if number++; !m.Last {
 			return nil
 		}
+		// The slots get their cursor only with the last message. Until then they count as uncovered, so the next step
+		// repeats an interrupted copy.
 		s.Cursors = m.Cursors
 		return s.store(a.cluster)
 	})
@@ -279,6 +297,8 @@ func (a *Applier) copy(primary Primary, first katakv.Slot) error {
 func (a *Applier) beginCopy(m *Message) (number uint64, err error) {
 	s := &a.state
 	s.Primary, s.Problem, s.CodeMissing = m.Cluster, "", s.CodeMissing || m.Denied.Code
+	// The cursors are past the staged batches, which reserve would drop. So they must be applied, although they end at
+	// no cut. The zero Point also marks the data as inconsistent before the copy overwrites any key.
 	s.commit(Point{})
 	if err := s.store(a.cluster); err != nil {
 		return 0, err

@@ -59,6 +59,8 @@ func ReadBetweenCuts(r FenceReader, mayWrite bool, read func()) (Fence, *katakv.
 			return "", err
 		}
 		read()
+		// An open fence has another value after each applied cut, so equal values mean that none was applied during
+		// read. An empty fence may mean a promotion: then the writes may have taken effect, and must not be repeated.
 		switch after, err := r.Fence(); {
 		case err != nil && mayWrite:
 			return "", katakv.Errorf(katakv.CodeUnknown, "%s", err.Message)

@@ -44,6 +44,8 @@ func (a *Applier) promote(force bool, handover *Handover) (err error) {
 	if err := s.adopt(a.link, &a.origin); err != nil {
 		return err
 	}
+	// Some shards may have applied their steps of a committed cut, and steps cannot be undone. So the only consistent
+	// state within reach is the end of that cut.
 	if err = a.finish(); errors.Is(err, errDiverged) {
 		s.diverge()
 		err = nil
@@ -57,6 +59,8 @@ func (a *Applier) promote(force bool, handover *Handover) (err error) {
 			s.Handover = handover
 		}
 		s.Promoted, s.Held, s.Problem, s.Freeze, s.Next = true, false, "", 0, nil
+		// This stores the state, which fails every other applier's next compare-and-swap. It then moves each shard's
+		// position above all batches, so that their requests still in flight are ignored.
 		err = a.markShards(true)
 	}
 	if errors.Is(err, ErrSuperseded) {

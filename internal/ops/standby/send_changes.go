@@ -197,6 +197,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		until, s.until[shard] = p.applied, p.applied
 	}
 	err = history.EachEntry(&p.Page, func(index katakv.Index, payload []byte) error {
+		// A page may reach beyond the cut. Those entries belong to the next cut, and the cursor stops before them.
 		if index > until {
 			return nil
 		}

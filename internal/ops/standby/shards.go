@@ -88,6 +88,9 @@ func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) 
 // divide splits a batch into one fragment for each shard that has steps in it. With toAll, every shard gets one.
 func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 	byShard := make([][]numberedStep, len(s.slots))
+	// Steps are numbered within the whole batch, not within a fragment. So a shard's position keeps its meaning when
+	// the shard is split and the batch is divided differently. A step with a range of slots, such as a flush, goes to
+	// every shard that overlaps the range.
 	for number := uint64(1); len(steps) > 0; number++ {
 		step, rest, err := internode.TakeStandbyStep(steps)
 		if err != nil {
@@ -126,6 +129,8 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 			s.slots = nil
 			return nil, nil
 		default:
+			// The reported position decides what is left, not what was sent: a shard stops early when its log entry is
+			// full, and may be ahead because of another applier.
 			if h.skip(request.Batch, answer.Position); len(h.steps) > 0 {
 				left = append(left, h)
 			}
