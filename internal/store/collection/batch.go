@@ -17,7 +17,8 @@ func (b *Batch) Add(key, value []byte) {
 	b.ends = append(Doubled(b.ends, 1), batchEnds{len(b.Data) - len(value), len(b.Data)})
 }
 
-// Doubled makes room for n more items. append would copy a long slice five times over.
+// Doubled returns items with capacity for n more, doubling it if necessary. append grows a long slice in smaller steps,
+// and would copy it five times over.
 func Doubled[T any](items []T, n int) []T {
 	if cap(items)-len(items) >= n {
 		return items
@@ -28,7 +29,7 @@ func Doubled[T any](items []T, n int) []T {
 // Len returns the number of elements.
 func (b *Batch) Len() int { return len(b.ends) }
 
-// Cost returns what a part for each element takes of a [Budget].
+// Cost returns how much of a [Budget] it takes to write or delete one subkey for each element.
 func (b *Batch) Cost() int { return len(b.Data) + PartCost*b.Len() }
 
 // At returns an element, which aliases the batch.

@@ -6,20 +6,21 @@ const (
 	maxSamples      = 10_000
 )
 
-// Bytes returns about how many bytes a collection takes. It reads up to samples parts and assumes that the others are
+// Bytes returns about how many bytes a collection takes. It reads up to samples subkeys and assumes that the others are
 // as long. If samples is 0 it reads as many as maxSamples allows.
 func Bytes(store Store, samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples
 	}
-	// A sorted set has two parts for each element; the names of the second ones begin with OrderFirst. In a map, the
-	// parts there are expiry times.
+	// The subkeys from OrderFirst on are a secondary index: a sorted set's tree, or a hash's expiry times. Their sizes
+	// differ from those of the elements, so the two ranges are sampled separately.
 	middle := []byte{OrderFirst}
 	bytes := len(store.Head()) + sampledBytes(store, nil, middle, samples)
 	return bytes + sampledBytes(store, middle, nil, samples)
 }
 
-// sampledBytes estimates the bytes of the parts between two names from the first few.
+// sampledBytes returns the size of the subkeys in [from, to). If there are too many to read, it extrapolates from the
+// first few, assuming one subkey for each element.
 func sampledBytes(store Store, from, to []byte, samples int) int {
 	seen, bytes, all := 0, 0, true
 	store.Ascend(from, to, func(name, value []byte) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/zset"
 )
 
-// TestBytesAreNearToWhatIsStored compares with all that the head and the parts have.
+// TestBytesAreNearToWhatIsStored compares the estimate with the total size of the head and the subkeys.
 func TestBytesAreNearToWhatIsStored(t *testing.T) {
 	element := func(i int) []byte {
 		return append(fmt.Appendf(nil, "%d ", i), bytes.Repeat([]byte("x"), i*7919%100)...)

@@ -7,25 +7,26 @@ type Changed struct {
 	Deleted  bool
 }
 
-// ElementParts reads the parts of a structure that has one for each element.
+// ElementSubkeys decodes the subkeys of a type that stores one for each element, so that CDC can report changes of
+// single elements.
 type ElementParts interface {
-	// HasParts reports whether a head leaves the elements to parts.
+	// HasSubkeys reports whether the collection with this head stores its elements in subkeys, rather than in the head.
 	HasParts(head []byte) bool
-	// ChangedBy returns the element to which a part belongs that was written, or deleted if value is nil. counts is
-	// false for a part that only orders others. ok is false if the part does not say which element it is: if a long
-	// name was deleted, only a hash of it is left.
+	// ChangedBy returns the element that the write of a subkey changes; a nil value is a deletion. counts is false for
+	// a subkey that only indexes elements. ok is false if the element cannot be identified: the deletion of a long name
+	// contains only its prefix and hash.
 	ChangedBy(part, value []byte) (e Changed, counts, ok bool)
 }
 
-// MapParts reads the parts of a [Map]. Expiring is set for a hash, whose fields have expiry times.
+// MapSubkeys decodes the subkeys of a [Map]. Expiring is set for a hash, whose fields have expiry times.
 type MapParts struct{ Expiring bool }
 
-// HasParts implements [ElementParts].
+// HasSubkeys implements [ElementSubkeys].
 func (MapParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagParts != 0 }
 
-// ChangedBy implements [ElementParts].
+// ChangedBy implements [ElementSubkeys].
 func (p MapParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
-	if len(part) > 0 && part[0]&OrderFirst != 0 { // of times or of a sequence
+	if len(part) > 0 && part[0]&OrderFirst != 0 { // in the expiry index, or in a sorted set's tree
 		return e, false, true
 	}
 	if len(part) < HashBytes {

@@ -5,12 +5,12 @@ import (
 	"math"
 )
 
-// Counted is a sequence of elements in order of their keys, in which ranks are found fast: how many elements lie before
-// a key, and which element has a given rank. A key is any string of bytes, also an empty one.
+// Counted is an order-statistic B-tree: a sequence of elements sorted by key, in which ranks are found fast: how many
+// elements lie before a key, and which element has a given rank. A key is any string of bytes, also an empty one.
 //
-// Each element is a part. Ranks are found with a tree of nodes, which are parts as well but contain no elements. A node
-// has a key and two numbers. It covers the keys from its own up to the key of the next node of its level. So a change
-// writes the element and a few bytes for each level.
+// Each element is a subkey, and so is each node of the tree. A node holds neither elements nor pointers, only its key,
+// its weight and the number of elements below it. It covers the keys from its own up to the key of the next node of its
+// level. So a change writes the element and a few bytes for each level.
 //
 //	name                        value
 //	firstByte           key     what the element holds
@@ -20,11 +20,12 @@ import (
 //	level 1    ""         c      g         m      p
 //	elements      a b bc  cc d e gh i k l  n o    p pq
 //
-// The children of a node are the nodes that it covers on the level below; on level 1, the elements. The root is not a
-// part: the caller stores its data ([Counted.AppendState]). If there are no levels, the root's children are the
-// elements.
+// The children of a node are the nodes that it covers on the level below. The nodes of level 1 are the leaves, and
+// their children are the elements. The root is not a subkey: the caller stores it in the head ([Counted.AppendState]).
+// If there are no levels, the root's children are the elements.
 //
-// A node is split when its weight exceeds MaxNodeWeight, and removed when it is empty.
+// The weight of a node is the cost of scanning its children: one for each child, and more for a long element. A node is
+// split when its weight exceeds MaxNodeWeight, and removed when it is empty. Nodes are never merged.
 //
 // Invariant: each level has a node with an empty key, and the key of each node is also a key on the level below.
 type Counted struct {
@@ -35,8 +36,8 @@ type Counted struct {
 	maxWeight      int // of a node: MaxNodeWeight, except in tests
 	// path has the nodes that cover the last changed key, from level 1 up, as they are stored.
 	path []node
-	// end is the key of the node behind path[0], nil if there is none, once endKnown. It is looked up when several
-	// changes in a row are found to have the same path, as repeated says.
+	// end is the key of the leaf after path[0], or nil if there is none; it is valid if endKnown is set. It is only
+	// looked up once repeated is set, which means that consecutive searches have found the same leaf.
 	end                []byte
 	endKnown, repeated bool
 	// Ends is nil if the caller does not know them.
@@ -53,7 +54,7 @@ type Counted struct {
 	}
 }
 
-// ends tells between which keys all elements lie.
+// ends gives bounds for the keys of all elements, so that scans can avoid the tombstones beyond them.
 type ends interface {
 	FirstKey() []byte
 	BehindLastKey() []byte
@@ -78,8 +79,8 @@ type node struct {
 	weight, elements int
 }
 
-// NewCounted returns the sequence that is stored in the parts whose names begin with first or one of the MaxLevels
-// bytes after it. state is what AppendState returned after the last change; nil if there are no elements.
+// NewCounted opens the tree whose subkey names begin with the byte first, or one of the MaxLevels bytes after it. state
+// is what AppendState returned after the last change; nil if there are no elements.
 func NewCounted(store Store, first byte, state []byte) *Counted {
 	c := &Counted{store: store, firstByte: first, maxWeight: MaxNodeWeight}
 	c.path, c.name, c.values = c.inline.path[:0], c.inline.name[:0], c.inline.values[:0]
@@ -91,15 +92,15 @@ func NewCounted(store Store, first byte, state []byte) *Counted {
 		weight, size = binary.Uvarint(state[1:])
 	}
 	if size <= 0 || weight > math.MaxUint32 {
-		store.Damaged("what its head says of the tree is cut short")
+		store.Damaged("corrupt head: truncated or invalid B-tree root")
 		return c
 	}
 	c.levels, c.weight = int(state[0]), int(weight)
 	return c
 }
 
-// ReportMissing reports that there are fewer parts than there should be.
-func (c *Counted) ReportMissing() { c.store.Damaged("parts of it are missing") }
+// ReportMissing reports corruption: an element or node that must exist was not found.
+func (c *Counted) ReportMissing() { c.store.Damaged("corrupt B-tree: missing element or node") }
 
 // AppendState appends the data of the root, which NewCounted needs: a few bytes.
 func (c *Counted) AppendState(dst []byte) []byte {
@@ -111,14 +112,14 @@ func (c *Counted) Get(key []byte) (value []byte, found bool) {
 	return c.store.Part(c.briefName(0, key))
 }
 
-// briefName is partName in memory that the next call overwrites. The bounds of a scan need partName, because its
-// visitor may use the sequence.
+// scratchName is subkeyName in a buffer that the next call overwrites. The bounds of a scan need subkeyName, because
+// the visitor may call other methods of the tree.
 func (c *Counted) briefName(level int, key []byte) []byte {
 	c.name = c.appendName(c.name[:0], level, key)
 	return c.name
 }
 
-// keep returns a copy of a few bytes, which nothing overwrites.
+// stableCopy returns a copy of a few bytes, which nothing overwrites.
 func (c *Counted) keep(data []byte) []byte {
 	if cap(c.values)-len(c.values) < len(data) {
 		c.values = make([]byte, 0, max(len(data), min(4*cap(c.values), maxValuesBytes)))
@@ -128,7 +129,7 @@ func (c *Counted) keep(data []byte) []byte {
 	return c.values[from:len(c.values):len(c.values)]
 }
 
-// partName returns the name of a part.
+// subkeyName returns the name of the subkey for a node on a level, or for an element on level 0.
 func (c *Counted) partName(level int, key []byte) []byte {
 	return c.appendName(make([]byte, 0, 1+len(key)), level, key)
 }
@@ -147,7 +148,7 @@ func (c *Counted) descend(level int, from, to []byte, visit func(key, value []by
 		func(name, value []byte) bool { return visit(name[1:], value) })
 }
 
-// upperBound returns the name before which the parts of a level end whose keys are below to; nil: all of the level.
+// upperBound returns the exclusive end of a scan of a level's keys below to. A nil to means the whole level.
 func (c *Counted) upperBound(level int, to []byte) []byte {
 	if to == nil {
 		return c.partName(level+1, nil)
@@ -158,11 +159,11 @@ func (c *Counted) upperBound(level int, to []byte) []byte {
 // Successor returns the smallest key above key.
 func Successor(key []byte) []byte { return append(append(make([]byte, 0, len(key)+1), key...), 0) }
 
-// readNode decodes the value of a node's part, or reports damage.
+// readNode decodes a stored node, or reports corruption.
 func (c *Counted) readNode(value []byte) node {
 	n, ok := decodeNode(value)
 	if !ok {
-		c.store.Damaged("what a node of its tree counts is cut short")
+		c.store.Damaged("corrupt B-tree node: truncated or invalid counts")
 	}
 	return n
 }

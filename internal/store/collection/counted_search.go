@@ -100,7 +100,7 @@ func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 	}
 }
 
-// visitKept visits an element of a group, and reports whether to go on.
+// visitCached charges the i-th element of a cached group to the read limit, visits it, and reports whether to continue.
 func (c *Counted) visitKept(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
 	key, value := elements.child(i)
 	return c.store.MayRead(len(key)+len(value)) && visit(key, value)
@@ -121,7 +121,7 @@ const (
 	beforeKey // just before it; a nil key is the end of the sequence
 )
 
-// precedes reports whether the goal lies before a node, which has a key and so many elements before it.
+// precedes reports whether the goal lies before the node with this key. before is the rank of the node's first element.
 func (g goal) precedes(key []byte, before int) bool {
 	switch g.by {
 	case atRank:
@@ -133,13 +133,15 @@ func (g goal) precedes(key []byte, before int) bool {
 	}
 }
 
-// cover is what a node covers: the keys in [from, to), before which lie so many elements. The zero value is the root's.
+// cover is the range of keys [from, to) that a node covers; a nil to means no upper bound. before is the number of
+// elements with smaller keys. The zero value is the root's.
 type cover struct {
 	from, to []byte
 	before   int
 }
 
-// findLeaf returns the node on level 1 that covers a goal, and its elements if the store keeps them.
+// findLeaf descends from the root to the leaf that covers a goal. It also returns the leaf's elements if the store
+// caches them.
 func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
 		child, ok := c.keptChild(level, at, g, rankReads)
@@ -151,8 +153,8 @@ func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
 	return at, c.keptElements(at, rankReads)
 }
 
-// keptLeaf is findLeaf for a read of the keys in [from, to). It gives up where the store keeps nothing: then elements
-// is nil.
+// cachedLeaf is findLeaf for a read of the keys in [from, to), using only cached groups. If one is not cached, elements
+// is nil, and the caller scans the elements directly.
 func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
 		var ok bool
@@ -160,15 +162,15 @@ func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGr
 			return at, nil
 		}
 	}
-	// Beyond the ends of a queue lie many deleted elements, which the engine skips slowly. A read that would not pass
-	// them must not do so for the sake of a group.
+	// Beyond the ends of a queue lie many tombstones, which the engine skips slowly. Without Ends, loading the first or
+	// last leaf into the cache would scan them, so that is only done for a read that would scan them anyway.
 	if c.Ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
 		return at, nil
 	}
 	return at, c.keptElements(at, rangeReads)
 }
 
-// keptElements returns the elements that a node on level 1 covers, or nil if the store does not keep them.
+// cachedElements returns the elements of a leaf, or nil if the store does not cache them. reads is [Group.Reads].
 func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
 	if c.Ends != nil && len(leaf.from) == 0 {
 		leaf.from = c.Ends.FirstKey()
@@ -179,7 +181,8 @@ func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
 	return c.store.Kept(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
 }
 
-// keptChild returns the child of a node that covers a goal, if the store keeps the children. They lie on a level.
+// cachedChild returns the child of parent that covers a goal, by binary search in the cached group of its children.
+// level is that of the children. ok is false if they are not cached.
 func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
 	nodes := packedGroup(c.store.Kept(Group{
 		First: c.firstByte + byte(level), From: parent.from, To: parent.to, Reads: reads, Pack: packNodes,
@@ -202,7 +205,7 @@ func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child c
 	return child, true
 }
 
-// scanChild is keptChild that reads the children one after the other.
+// scanChild is cachedChild without the cache: it scans the children in the store.
 func (c *Counted) scanChild(level int, parent cover, g goal) cover {
 	child, before := parent, parent.before
 	child.from = slices.Clone(parent.from)

@@ -155,7 +155,7 @@ func TestCountedIsASortedSlice(t *testing.T) {
 				}
 			}
 			if n := r.store.Parts(); n != 0 {
-				t.Fatalf("%d parts are left of nothing", n)
+				t.Fatalf("%d subkeys are left of nothing", n)
 			}
 			if got := r.AppendState(nil); !bytes.Equal(got, []byte{0, 0}) {
 				t.Fatalf("state of nothing: %x", got)
@@ -187,7 +187,7 @@ func TestFilledAtOnceIsTheSame(t *testing.T) {
 			r.remove(random.IntN(len(r.keys)))
 		}
 		if n := r.store.Parts(); n != 0 {
-			t.Fatalf("%d parts are left of %d elements", n, count)
+			t.Fatalf("%d subkeys are left of %d elements", n, count)
 		}
 	}
 }

@@ -28,7 +28,7 @@ var damages = []func(*rand.Rand, []byte) []byte{
 	},
 }
 
-// damage changes the head, how many elements there are, a part, or a part's name.
+// damage changes the head, how many elements there are, a subkey, or a subkey's name.
 func damage(rng *rand.Rand, s *collectiontest.Store) (what string) {
 	size, head := s.Size(), bytes.Clone(s.Head())
 	change := damages[rng.IntN(len(damages))]
@@ -43,13 +43,13 @@ func damage(rng *rand.Rand, s *collectiontest.Store) (what string) {
 		})
 		if place == 2 && len(value) > 0 {
 			s.SetPart(name, change(rng, bytes.Clone(value)))
-			return fmt.Sprintf("the part %q, which was %q", name, value)
+			return fmt.Sprintf("the subkey %q, which was %q", name, value)
 		}
 		s.DeletePart(name)
 		if rng.IntN(2) == 0 {
 			s.SetPart(change(rng, bytes.Clone(name)), value)
 		}
-		return fmt.Sprintf("the name of the part %q", name)
+		return fmt.Sprintf("the name of the subkey %q", name)
 	}
 	if place == 1 {
 		s.Set([]int{1, size - 1, size + 1, 1 << 31}[rng.IntN(4)], head)
@@ -108,7 +108,7 @@ var uses = map[string]struct {
 	},
 }
 
-// element returns the name of an element; some are too long for that of a part.
+// element returns the name of an element; some are too long to appear in full in a subkey's name.
 func element(i int) []byte {
 	name := fmt.Appendf(nil, "element %d", i)
 	if i%7 == 0 {

@@ -2,7 +2,7 @@
 // for hashes and sets, and [Counted] for lists and sorted sets. The types themselves are below package datatype.
 //
 // A small collection is packed into the head, which is in the record of its key: it takes one read and one write. A
-// large one has a part for each element, so that a change writes only what it changes.
+// large one has a subkey for each element, so that a change writes only what it changes.
 //
 // # Concurrency
 //

@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// Group stands for the children of one node of a [Counted]. A [Store] may keep them packed while the collection does
-// not change, so that a search takes neither an iterator nor a look at each of them.
+// Group identifies the children of one node of a [Counted]. A [Store] may cache them as one packed value while the
+// collection does not change, so that a search is a binary search in memory instead of a scan of the engine.
 type Group struct {
 	// First is the first byte of their names, and the rest lies in [From, To). A nil To means no upper bound. While the
 	// collection does not change, First and From determine To and Pack.
@@ -16,7 +16,7 @@ type Group struct {
 	From, To []byte
 	// Reads is how often the group must be asked for without a change in between before it is worth packing.
 	Reads int
-	// Pack returns the parts as the Store is to keep them, or nil if it should not.
+	// Pack encodes the subkeys for the cache, or returns nil if they should not be cached.
 	Pack func(parts iter.Seq2[[]byte, []byte]) []byte
 }
 
@@ -30,8 +30,8 @@ func (g Group) Bounds() (from, to []byte) {
 }
 
 const (
-	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that
-	// for ranges, which mostly read a tenth of them.
+	// rankReads is [Group.Reads] for ranks: without the cache, half of the group is read anyway. rangeReads is that for
+	// ranges, which mostly read a tenth of it.
 	rankReads, rangeReads = 2, 16
 
 	// maxGroupBytes is how large a packed group may be: a little more than a node covers, unless it has one large

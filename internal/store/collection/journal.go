@@ -2,8 +2,8 @@ package collection
 
 import "encoding/binary"
 
-// Edits are Redis commands that repeat changes of a list or stream on a copy of it. The changed parts alone do not say
-// that: they lack the indexes of elements, and what a rewritten block held before. Each command is encoded, without
+// Edits are Redis commands that repeat changes of a list or stream on a copy of it. The changed subkeys alone do not
+// say that: they lack the indexes of elements, and what a rewritten block held before. Each command is encoded, without
 // its key, as:
 //
 //	number of words (uvarint)  { length (uvarint)  word }

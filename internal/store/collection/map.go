@@ -11,7 +11,7 @@ package collection
 //	+-------+--------------------+  +--------------+-----------------------------+--------------------+
 //
 // The times are there only if some element expires. A larger map has only flags and the first time in the head, and a
-// part for each element (see map_parts.go).
+// subkey for each element (see map_subkeys.go).
 //
 // Expired elements are not returned, but stay stored until they are overwritten or [Map.Purge] deletes them.
 type Map struct {
@@ -28,15 +28,15 @@ type Map struct {
 const (
 	// The last bits of the flags are the [Encoding].
 	flagEncoding   = 1<<2 - 1
-	flagParts      = 1 << 2 // each element has a part
+	flagParts      = 1 << 2 // each element has a subkey
 	flagTimes      = 1 << 3 // some element expires
 	flagTimeOffset = 1 << 4 // see map_shift.go
 )
 
 const (
 	// maxPackedBytes and maxPacked bound a packed map: each change writes all of it, and each read searches through it.
-	// To change a field of 30 bytes logs 110 bytes in a map with parts, however many fields there are. In a packed map
-	// it logs up to 1.1 KiB, which is still less than the block that a disk writes.
+	// To change a field of 30 bytes logs 110 bytes in a map with subkeys, however many fields there are. In a packed
+	// map it logs up to 1.1 KiB, which is still less than the block that a disk writes.
 	maxPackedBytes = 1 << 10
 	maxPacked      = 128
 )
@@ -50,7 +50,7 @@ func OpenSet(s Store) *Map { return openMap(s, true) }
 func openMap(s Store, isSet bool) *Map {
 	m := &Map{store: s, isSet: isSet, size: s.Size(), head: HeadOf(s)}
 	if len(m.head) > 0 && !m.headValid() {
-		s.Damaged("its head says nothing of elements")
+		s.Damaged("corrupt head: invalid flags, length or element count")
 		m.head = nil
 	}
 	if len(m.head) == 0 {
@@ -214,7 +214,7 @@ func (m *Map) Save() {
 	case m.size > 0:
 		m.updateNextExpiry()
 	case !m.inParts() && len(m.head) > m.elementsStart():
-		m.store.Damaged("it has more elements than its head says")
+		m.store.Damaged("corrupt head: more packed elements than the stored count")
 	}
 	m.changed, m.ownsHead = false, false
 	if m.size == 0 {

@@ -117,7 +117,7 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 				popped.Add(nil, name)
 			} else if rewrite {
 				kept.Add(nil, name)
-				if keptBytes += len(name); len(name) > MaxShortName { // its part holds the name twice
+				if keptBytes += len(name); len(name) > MaxShortName { // its subkey holds the name twice
 					keptBytes += MaxShortName
 				}
 			}

@@ -28,7 +28,7 @@ func (m *Map) elementsStart() int {
 func (m *Map) element(at int) (e element, end int) {
 	e, end, ok := readPacked(m.head, at, m.isSet)
 	if !ok {
-		m.store.Damaged("an element in its head is cut short")
+		m.store.Damaged("corrupt head: truncated element")
 		return element{}, len(m.head)
 	}
 	return e, end
@@ -107,7 +107,7 @@ func (m *Map) splice(at, end int, with []byte) {
 	m.head = slices.Replace(m.head, at, end, with...)
 }
 
-// unpack writes a part for each element of a packed map.
+// unpack writes a subkey for each element of a packed map.
 func (m *Map) unpack() {
 	m.each(func(e element) bool {
 		m.setPart(&e, 0)
@@ -116,7 +116,7 @@ func (m *Map) unpack() {
 	m.head, m.ownsHead, m.changed = append([]byte{m.head[0] | flagParts}, m.head[1:m.elementsStart()]...), true, true
 }
 
-// pack moves all elements from their parts into the head, unless they are too large.
+// pack moves all elements from their subkeys into the head, unless they are too large.
 func (m *Map) pack() {
 	var all []element
 	size := 0

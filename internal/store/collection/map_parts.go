@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 )
 
-// A large map has a part for each element. Parts are ordered by a hash of the name, so that a number can be the cursor
-// of a scan, and a random element is found without reading all.
+// A large map has a subkey for each element. Subkeys are ordered by a hash of the name, so that a number can be the
+// cursor of a scan, and a random element is found without reading all.
 //
 //	name   +------+------------------------------------------+
 //	       | hash | the element's name, if it is short, else |
@@ -19,16 +19,16 @@ import (
 //	       | set                |                     |       |
 //	       +--------------------+---------------------+-------+
 //
-// Each element that expires has a second part, without a value. These parts are ordered by time. Their first bit is
-// set:
+// Each element that expires has a second subkey, without a value. These form the expiry index, ordered by time. Their
+// first bit is set, so they sort after all elements:
 //
 //	name   +------+----------------+----------------------------+
-//	       | 0x80 | u64 when it is | name of the element's part |
+//	       | 0x80 | u64 when it is | name of the first subkey   |
 //	       +------+----------------+----------------------------+
 const (
 	HashBits  = 31
 	HashBytes = 4
-	// MaxShortName is the longest name that is stored in full in the part's name: engines keep the keys of parts in
+	// MaxShortName is the longest name that is stored in full in the subkey's name: engines keep the keys of subkeys in
 	// their indexes.
 	MaxShortName = 64
 	// longBegin is how many bytes of a long name precede its SHA-256: together they are longer than any short name.
@@ -39,7 +39,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // hashOf returns the hash of a name: its CRC-32C, followed by the last steps of MurmurHash3, because a CRC alone
 // spreads similar names in a pattern. An attacker who finds many names with the same hash gains little, as each still
-// has its own part.
+// has its own subkey.
 func hashOf(name []byte) uint32 {
 	h := crc32.Checksum(name, castagnoli)
 	h = (h ^ h>>16) * 0x85ebca6b
@@ -47,12 +47,12 @@ func hashOf(name []byte) uint32 {
 	return (h ^ h>>16) >> (32 - HashBits)
 }
 
-// PartName returns the name of an element's part.
+// SubkeyName returns the name of an element's subkey.
 func PartName(name []byte) []byte {
 	return AppendPartName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
 }
 
-// AppendPartName appends a [PartName].
+// AppendSubkeyName appends a [SubkeyName].
 func AppendPartName(dst, name []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, hashOf(name))
 	if len(name) <= MaxShortName {
@@ -62,7 +62,8 @@ func AppendPartName(dst, name []byte) []byte {
 	return append(append(dst, name[:longBegin]...), digest[:]...)
 }
 
-// setPart writes the part of an element. before is the expiry time that the element had; 0 if none.
+// setSubkey writes the subkey of an element, and updates the expiry index. before is the element's previous expiry
+// time; 0 if none.
 func (m *Map) setPart(e *element, before int64) {
 	name := PartName(e.Name)
 	var part []byte
@@ -84,7 +85,8 @@ func (m *Map) setPart(e *element, before int64) {
 	}
 }
 
-// deletePart deletes the part with a name, and the one for its expiry time at, if that is not 0.
+// deleteSubkey deletes an element by the name of its subkey. at is its expiry time; unless that is 0, its entry in the
+// expiry index is deleted too.
 func (m *Map) deletePart(name []byte, at int64) {
 	m.store.DeletePart(name)
 	if at != 0 {
@@ -94,7 +96,7 @@ func (m *Map) deletePart(name []byte, at int64) {
 	m.changed = true
 }
 
-// part returns the element with a name, if it has a part.
+// subkey looks up an element in a map with subkeys, even if it has expired.
 func (m *Map) part(name []byte) (e element, found bool) {
 	part := PartName(name)
 	data, found := m.store.Part(part)
@@ -104,7 +106,7 @@ func (m *Map) part(name []byte) (e element, found bool) {
 	return m.readPart(part, data), true
 }
 
-// readPart decodes a part's name and value.
+// decodeSubkey decodes an element from the name and value of its subkey.
 func (m *Map) readPart(part, data []byte) (e element) {
 	at, ok := 0, len(part) >= HashBytes
 	if ok && !m.isSet {
@@ -116,14 +118,14 @@ func (m *Map) readPart(part, data []byte) (e element) {
 		e.Name = part[HashBytes:]
 	}
 	if !ok {
-		m.store.Damaged("the part of an element is cut short")
+		m.store.Damaged("corrupt element: truncated name or value")
 		return element{}
 	}
 	e.Value, e.expireAt = data[at:], m.actualTime(e.expireAt)
 	return e
 }
 
-// ascend visits the parts from a hash on until visit returns false, also expired elements.
+// ascend visits the elements in hash order from a hash on, including expired ones, until visit returns false.
 func (m *Map) ascend(from uint32, visit func(hash uint32, e element) bool) {
 	m.store.Ascend(HashBound(from), HashBound(1<<HashBits), func(part, data []byte) bool {
 		e := m.readPart(part, data)
@@ -131,10 +133,11 @@ func (m *Map) ascend(from uint32, visit func(hash uint32, e element) bool) {
 	})
 }
 
-// HashBound returns the lowest part name with a hash.
+// HashBound returns the lowest subkey name with a hash.
 func HashBound(hash uint32) []byte { return binary.BigEndian.AppendUint32(nil, hash) }
 
-// OrderFirst is the first byte of part names in the sequence. No member's part begins with it.
+// OrderFirst is the first byte of the subkey names in a sorted set's tree. It sorts after the subkeys of all members,
+// because hashes have only 31 bits.
 const OrderFirst = 1 << 7
 
 // Hashes is the number of different hashes.

@@ -103,7 +103,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 // wideWindow is how many members a window of randomMember has on average. It hardly ever has twice as many.
 const wideWindow = 12
 
-// randomMember is Random for a set with parts, in two scans on average. It draws a window of hashes and a position in
+// randomMember is Random for a set with subkeys, in two scans on average. It draws a window of hashes and a position in
 // it, until a member is there. Every member lies in equally many windows, and at one position in each.
 func (m *Map) randomMember(random func() uint64) (name []byte, found bool) {
 	width := max(wideWindow*Hashes/uint64(m.size), 1)

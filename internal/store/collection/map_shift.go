@@ -6,7 +6,7 @@ import (
 )
 
 // When a shard's clock steps, the expiry times of all elements move by the same amount. A packed map is rewritten. A
-// map with parts may be too large for that, so its head gets an offset, which is added to the times in its parts:
+// map with subkeys may be too large for that, so its head gets an offset, which is added to the times in its subkeys:
 //
 //	+-----------------+--------------------+------------+
 //	| flags, with     | u64 when the first | i64 offset |
@@ -32,7 +32,7 @@ func ShiftTime(at, delta int64) int64 {
 	return max(at+delta, minShiftedTime)
 }
 
-// TimeOffset returns what must be added to the expiry times in the parts of a map with this head.
+// TimeOffset returns what must be added to the expiry times in the subkeys of a map with this head.
 func TimeOffset(head []byte) int64 {
 	if len(head) != offsetHeadBytes || head[0]&flagTimeOffset == 0 {
 		return 0
@@ -59,7 +59,8 @@ func ShiftHead(head []byte, delta int64) []byte {
 	return shifted
 }
 
-// partsHead returns the head of a map with parts, of which some expire.
+// headWithSubkeys returns the head of a map with subkeys in which some element expires. next is the earliest expiry
+// time.
 func partsHead(flags byte, next, offset int64) []byte {
 	head := binary.BigEndian.AppendUint64([]byte{flags &^ flagTimeOffset}, uint64(next))
 	if offset != 0 {
@@ -69,11 +70,11 @@ func partsHead(flags byte, next, offset int64) []byte {
 	return head
 }
 
-// HeadWithoutOffset returns the head that goes with parts that [ShiftPart] has moved by the [TimeOffset] of head,
-// which must not be zero.
+// HeadWithoutOffset returns head without its [TimeOffset], which must not be zero. The caller must add that offset to
+// each subkey with [ShiftSubkey].
 func HeadWithoutOffset(head []byte) []byte { return partsHead(head[0], NextExpiry(head), 0) }
 
-// ShiftPart returns the name and value of a hash's part with its expiry time moved by delta. The order of names is
+// ShiftSubkey returns the name and value of a hash's subkey with its expiry time moved by delta. The order of names is
 // preserved.
 func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
 	if len(name) >= 1+timeBytes && name[0] == firstTimePart {
@@ -86,7 +87,7 @@ func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byt
 	return name, append(binary.AppendUvarint(nil, uint64(ShiftTime(at, delta))), value[end:]...)
 }
 
-// storedTime converts an expiry time to the form in which the map's parts hold it.
+// storedTime converts an expiry time to the form in which the map's subkeys hold it.
 func (m *Map) storedTime(at int64) int64 { return ShiftTime(at, -TimeOffset(m.head)) }
 
 // actualTime is the inverse of storedTime.

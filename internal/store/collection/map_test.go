@@ -147,7 +147,7 @@ func (m *mapModel) purge(t *testing.T) {
 		t.Fatalf("the next element expires at %d, want %d", got, next)
 	}
 	if parts := m.store.Parts(); m.store.Size() != len(m.want) || parts > 0 && parts != len(m.want)+len(m.times) {
-		t.Fatalf("%d elements of %d remain, in %d parts", m.store.Size(), len(m.want), parts)
+		t.Fatalf("%d elements of %d remain, in %d subkeys", m.store.Size(), len(m.want), parts)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestMapAgainstPlainMap(t *testing.T) {
 			}
 			m.check(t)
 			if !metAll() {
-				t.Errorf("%d names: %d scans, in parts %v, packed again %v", names, m.scans, wasInParts, wasPacked)
+				t.Errorf("%d names: %d scans, had subkeys %v, packed again %v", names, m.scans, wasInParts, wasPacked)
 			}
 		}
 	}

@@ -4,11 +4,12 @@ import "encoding/binary"
 
 const (
 	timeBytes = 8
-	// firstTimePart is the first byte of the names of parts that hold expiry times.
+	// expiryPrefix is the first byte of the subkey names in the expiry index.
 	firstTimePart = 0x80
 )
 
-// timePart returns the name of the part that holds the expiry time of another part's element.
+// expirySubkey returns the name of the entry in the expiry index for an element, given the name of the element's
+// subkey.
 func timePart(at int64, part []byte) []byte { return append(timeBound(at), part...) }
 
 func timeBound(at int64) []byte {
@@ -65,13 +66,13 @@ func (m *Map) updateNextExpiry() {
 	binary.BigEndian.PutUint64(m.head[1:], uint64(next))
 }
 
-// visitExpiring visits the elements that have an expiry time until visit returns false. In a map with parts they come
-// in order of time, and name is that of the element's part.
+// visitExpiring visits the elements that have an expiry time until visit returns false. In a map with subkeys they come
+// in order of time, and name is that of the element's subkey.
 func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 	if m.inParts() {
 		m.store.Ascend([]byte{firstTimePart}, nil, func(part, _ []byte) bool {
 			if len(part) < 1+timeBytes {
-				m.store.Damaged("when an element expires is cut short")
+				m.store.Damaged("corrupt expiry index: truncated time")
 				return false
 			}
 			return visit(m.actualTime(int64(binary.BigEndian.Uint64(part[1:]))), part[1+timeBytes:])

@@ -2,12 +2,12 @@ package collection
 
 // Meter limits the work of a command, during which the other commands of its core wait.
 type Meter interface {
-	// CanRead reports whether the command may read so many more parts, and refuses it if not. With zero it only
+	// CanRead reports whether the command may read so many more subkeys, and refuses it if not. With zero it only
 	// reports whether the command is still running.
 	CanRead(parts int) bool
 	// CanReturn reports whether a reply may hold so many values with so many bytes, and refuses the command if not.
 	CanReturn(values, bytes int) bool
-	// Skim calls read under a much higher read limit. It is for scans that do little with each part, and that bound
+	// Skim calls read under a much higher read limit. It is for scans that do little with each subkey, and that bound
 	// what they keep by other means.
 	Skim(read func())
 	// Budget returns the budget that all commands of the transaction or script share. It is nil if the store needs
@@ -15,11 +15,11 @@ type Meter interface {
 	Budget() *Budget
 }
 
-// Budget bounds what removals write part by part, because every replica applies those writes in one step. A removal
-// that exceeds it deletes a range of parts instead. That takes no time, but each range slows down the engine's reads
-// for a while.
+// Budget bounds how many subkeys removals write or delete one by one, because every replica applies those writes in one
+// step. A removal that exceeds it uses a range deletion instead. That takes no time, but each range tombstone slows
+// down the engine's reads for a while.
 type Budget struct {
-	// Left is in bytes, with PartCost for each part.
+	// Left is in bytes, with SubkeyCost for each subkey.
 	Left int
 }
 
@@ -27,7 +27,7 @@ const (
 	// RemovalBudget is the initial [Budget]: about 230,000 short elements of a list, or half as many of a sorted set.
 	RemovalBudget = 24 << 20
 
-	// PartCost is how many bytes take as long to write as another part.
+	// SubkeyCost is the fixed cost of writing a subkey, as the number of bytes that take equally long to write.
 	PartCost = 64
 	// SmallRemoval is the cost up to which elements are always removed one by one.
 	SmallRemoval = 64 << 10
@@ -50,7 +50,8 @@ func (b *Budget) Spend(cost int) {
 	}
 }
 
-// CheaperToRewrite reports whether writing the parts that are kept makes a smaller log entry than deleting the others.
+// CheaperToRewrite reports whether writing the subkeys that are kept makes a smaller log entry than deleting the
+// others.
 func CheaperToRewrite(kept, keptBytes, deleted, deletedBytes int) bool {
 	const overhead = 28 // the rest of an engine key, and the lengths
 	return kept*overhead+keptBytes < deleted*overhead+deletedBytes

@@ -44,7 +44,7 @@ func TestCountedRemovesManyAtOnce(t *testing.T) {
 		r.remove(random.IntN(len(r.keys)))
 	}
 	if r.store.Parts() != 0 || r.store.Damage != "" {
-		t.Errorf("%d parts are left, damage: %q", r.store.Parts(), r.store.Damage)
+		t.Errorf("%d subkeys are left, damage: %q", r.store.Parts(), r.store.Damage)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestPopRemovesWhatDrawDistinctDraws(t *testing.T) {
 		s = collection.OpenSet(store)
 		same := slices.EqualFunc(drawn, popped, func(e collection.Element, name []byte) bool { return slices.Equal(e.Name, name) })
 		if left := max(size-n, 0); !same || slices.ContainsFunc(popped, s.Has) || s.Len() != left || store.Parts() != left {
-			t.Errorf("pop %d: same members: %t; %d members and %d parts are left", n, same, s.Len(), store.Parts())
+			t.Errorf("pop %d: same members: %t; %d members and %d subkeys are left", n, same, s.Len(), store.Parts())
 		}
 	}
 }
@@ -85,7 +85,7 @@ func TestPopBeyondTheBudgetDeletesRanges(t *testing.T) {
 		first[string(popped[0])] = true
 		if writes := store.Writes - full.Writes; len(popped) != n || slices.ContainsFunc(popped, s.Has) ||
 			store.Size() != size-n || store.Parts() != size-n || writes > 3 {
-			t.Errorf("seed %d: popped %d in %d writes, and left %d parts", seed, len(popped), writes, store.Parts())
+			t.Errorf("seed %d: popped %d in %d writes, and left %d subkeys", seed, len(popped), writes, store.Parts())
 		}
 	}
 	if len(first) < 9 {

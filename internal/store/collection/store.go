@@ -1,8 +1,8 @@
 package collection
 
-// Store holds one collection: a head, which is in the record of its key, and parts in the order of their names. Reads
-// see earlier writes of the same command. Returned slices must not be changed, and heads and values that were passed in
-// must not change until the Raft entry of the command is made. Names are copied.
+// Store holds one collection: a head, which is in the record of its key, and subkeys, which are separate engine records
+// sorted by name. Reads see earlier writes of the same command. Returned slices must not be changed, and heads and
+// values that were passed in must not change until the Raft entry of the command is made. Names are copied.
 //
 // A command that reads more than a reply may hold is refused. The Store then reports everything as absent, and the
 // command's result is ignored.
@@ -13,44 +13,44 @@ type Store interface {
 	Size() int
 	// Head returns the head; nil if the key does not exist.
 	Head() []byte
-	// Set writes the number of elements and the head. It must end each change, also one of parts only, because it gives
-	// the key a new revision. The key's expiry time does not change. A size of 0 with a nil head deletes the key and
-	// all its parts; a stream without elements keeps its head.
+	// Set writes the number of elements and the head. It must end each change, even one that only touches subkeys,
+	// because it gives the key a new revision. The key's expiry time does not change. A size of 0 with a nil head
+	// deletes the key and all its subkeys; a stream without elements keeps its head.
 	Set(size int, head []byte)
 
 	// Expired reports whether a time, in milliseconds since 1970, has passed by the clock that decides when keys
 	// expire.
 	Expired(at int64) bool
 
-	// Part returns the value of a part, if it exists.
+	// Subkey returns the value of a subkey, if it exists.
 	Part(name []byte) (value []byte, found bool)
-	// Ascend visits the parts whose names lie in [from, to), in order, until visit returns false. Descend visits them
+	// Ascend visits the subkeys whose names lie in [from, to), in order, until visit returns false. Descend visits them
 	// in reverse order. A nil to means no upper bound. name and value are valid during the call of visit, which must
 	// not write to the Store.
 	Ascend(from, to []byte, visit func(name, value []byte) bool)
 	Descend(from, to []byte, visit func(name, value []byte) bool)
-	// Last returns the first part that Descend would visit, usually without an allocation. name and value are valid
+	// Last returns the first subkey that Descend would visit, usually without an allocation. name and value are valid
 	// until the next call of the Store.
 	Last(from, to []byte) (name, value []byte, found bool)
-	// Names is Ascend without the values, which do not count as read: a command may pass over many large parts.
+	// Names is Ascend without the values, which do not count as read: a command may pass over many large subkeys.
 	Names(from, to []byte, visit func(name []byte) bool)
-	// Kept returns what the group's Pack made of its parts, or nil if the Store does not keep that. The result stays
-	// valid. MayRead counts the bytes of a part that is taken from there, and reports whether the command may read on.
+	// CachedGroup returns the group's subkeys as packed by its Pack, or nil if the Store does not cache them. The
+	// result stays valid. MayRead charges the bytes of a subkey taken from it to the read limit, and reports whether
+	// the command may continue.
 	Kept(g Group) []byte
 	MayRead(bytes int) bool
-	// SetPart writes a part. Its name is not empty: [command.Tx.Move] deletes such a part to leave a mark in the
-	// history of changes.
+	// SetSubkey writes a subkey. The name must not be empty: [command.Tx.Move] deletes the subkey with the empty name
+	// to leave a mark in the change log.
 	SetPart(name, value []byte)
-	// DeletePart deletes a part, if it exists.
+	// DeleteSubkey deletes a subkey, if it exists.
 	DeletePart(name []byte)
-	// DeleteParts deletes the parts whose names lie in [from, to), however many there are. Unless the store has a
+	// DeleteSubkeys deletes the subkeys whose names lie in [from, to), however many there are. Unless the store has a
 	// [Budget], no such name may be read or written again: older releases overlook the range until it is applied.
 	DeleteParts(from, to []byte)
-	// ClearParts deletes all parts, however many there are.
+	// ClearSubkeys deletes all subkeys, however many there are.
 	ClearParts()
 
-	// Damaged reports stored data that this package cannot have written. The command is refused, as when it reads too
-	// much.
+	// Damaged reports corrupt stored data. The command is refused, as when it reads too much.
 	Damaged(what string)
 }
 
@@ -72,7 +72,7 @@ func LastByDescend(s Store, from, to []byte) (name, value []byte, found bool) {
 func HeadOf(s Store) []byte {
 	head := s.Head()
 	if len(head) == 0 && s.Size() > 0 {
-		s.Damaged("its head is missing")
+		s.Damaged("corrupt record: missing head")
 	}
 	return head
 }

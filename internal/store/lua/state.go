@@ -164,7 +164,7 @@ func (s *State) String(text string) Value {
 	return s.newString(text)
 }
 
-// NewTable returns a table of this run with room for array elements and for other keys. It counts the memory.
+// NewTable returns a table of this run with capacity for array elements and for other keys. It counts the memory.
 func (s *State) NewTable(array, others int) *Table {
 	s.Alloc(tableBytes)
 	t := s.newTable()

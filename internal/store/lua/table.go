@@ -205,7 +205,7 @@ func (c *keyCounts) arraySize(all int) (size, used int) {
 	return size, used
 }
 
-// rehash chooses new sizes for the array and the nodes, with room for one more key.
+// rehash chooses new sizes for the array and the nodes, with capacity for one more key.
 func (t *Table) rehash(s *State, extra Value) {
 	var whole keyCounts
 	all, numbers := 1, whole.add(extra)

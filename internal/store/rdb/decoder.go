@@ -25,7 +25,7 @@ type decoder struct {
 	// templates are those of a file, by their number: see templates.go.
 	templates     map[uint64][][]byte
 	templateBytes int
-	// items is the position in the current collection: see parts.go.
+	// items is the position in the current collection: see chunks.go.
 	items items
 }
 
@@ -53,7 +53,7 @@ func (d *decoder) number(bytes uint64, order binary.ByteOrder) uint64 {
 	var room [8]byte
 	if order == binary.ByteOrder(binary.BigEndian) {
 		copy(room[8-bytes:], d.take(bytes))
-		return binary.BigEndian.Uint64(room[:]) // order.Uint64 would move room to the heap
+		return binary.BigEndian.Uint64(room[:]) // order.Uint64 would move the buffer to the heap
 	}
 	copy(room[:], d.take(bytes))
 	return binary.LittleEndian.Uint64(room[:])

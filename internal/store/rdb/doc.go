@@ -13,7 +13,7 @@
 //	r, err := rdb.NewReader(file, maxBytes)
 //	record, err := r.Next() // until io.EOF
 //
-// [NewPartReader] divides large collections into several records.
+// [NewChunkReader] divides large collections into several records.
 //
 // A value that was parsed has the right form, but may still be one that no collection has, such as a set with a member
 // twice.

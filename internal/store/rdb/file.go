@@ -68,7 +68,7 @@ type Record struct {
 	// Indexes are the search indexes of database 0, likewise.
 	Indexes []SearchIndex
 	// More is set if the next record has further elements of this key, and LongStream if the stream in Value lacks its
-	// entries. Only [NewPartReader] makes such records.
+	// entries. Only [NewChunkReader] makes such records.
 	More       bool
 	LongStream *LongStream
 }
@@ -235,7 +235,7 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	return r.value(form, record)
 }
 
-// value takes the value of a key, or its next part.
+// value takes the value of a key, or its next chunk.
 func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	d := &r.d
 	r.beginPart(form, record)
@@ -288,7 +288,7 @@ func (r *Reader) end() error {
 			return err
 		}
 		if got != 0 && got != want && (r.parts == nil || !r.parts.IgnoreChecksum) {
-			return fmt.Errorf("the RDB file is damaged: its checksum is %x, that of its content %x", got, want)
+			return fmt.Errorf("the RDB file is damaged: checksum mismatch: stored %x, computed %x", got, want)
 		}
 	}
 	if r.parts == nil && d.fill(1) {

@@ -45,8 +45,8 @@ const (
 	formExpiringHash       = 24
 	formExpiringHashPacked = 25
 
-	// From firstApart on, Redis and Valkey use the same numbers for different forms. What Valkey writes has versions
-	// from valkeyVersion on.
+	// From firstDivergentForm on, Redis and Valkey use the same numbers for different forms. What Valkey writes has
+	// versions from valkeyVersion on.
 	firstApart    = 22
 	valkeyVersion = 80
 	// valkeyExpiringHash is a hash with fields that expire, of Valkey 9.0.
@@ -199,7 +199,8 @@ func packed(read func(d *packedDecoder) [][]byte) func(d *decoder) [][]byte {
 	}
 }
 
-// nodes reads the pieces of a list, of which some may be a single element.
+// nodes returns the reader for a Redis quicklist, a list stored as a series of nodes. If marked is false, each node is
+// a ziplist. Otherwise each begins with its kind: 1 for a single plain element, 2 for a listpack.
 func nodes(marked bool) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(1); d.nextItem(); {

@@ -1,7 +1,7 @@
 package rdb
 
-// decompressLZF returns what data was before it was compressed with LibLZF, if that has so many bytes. Each piece
-// begins with a byte:
+// decompressLZF decompresses data in the format of LibLZF, and reports whether it was valid and gave exactly size
+// bytes. The data is a series of literal runs and back references, each of which begins with a control byte:
 //
 //	000lllll                      l+1 bytes follow as they are
 //	lllooooo oooooooo             l+2 bytes are those from o+1 bytes before on, which may overlap with what they make

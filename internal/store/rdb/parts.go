@@ -6,18 +6,19 @@ import (
 	"math"
 )
 
-// PartOptions configure [NewPartReader].
+// ChunkOptions configure [NewChunkReader].
 type PartOptions struct {
 	// MaxBytes is as for [NewReader].
 	MaxBytes int
-	// PartBytes is about how much of the file one record covers, counting compressed strings by their full size.
+	// ChunkBytes is about how much of the file one record covers, counting compressed strings by their full size.
 	PartBytes int64
 	// IgnoreChecksum is Redis's "rdbchecksum no".
 	IgnoreChecksum bool
 }
 
-// NewPartReader is [NewReader] with memory that does not grow with the size of a collection: see [Record.More]. Like
-// Redis, it ignores what follows the end of the RDB data, such as the commands of an AOF.
+// NewChunkReader is [NewReader], but returns a large collection in chunks, one record each, so that memory does not
+// grow with its size: see [Record.More]. Like Redis, it ignores what follows the end of the RDB data, such as the
+// commands of an AOF.
 func NewPartReader(file *io.SectionReader, options PartOptions) (*Reader, error) {
 	r, err := NewReader(file, options.MaxBytes)
 	if err == nil {
@@ -29,11 +30,11 @@ func NewPartReader(file *io.SectionReader, options PartOptions) (*Reader, error)
 // Offset returns how many bytes of the file the records so far have covered.
 func (r *Reader) Offset() int64 { return r.d.position() }
 
-// partReader is the state of a [Reader] that divides large values.
+// chunkReader is the state of a [Reader] that divides large values.
 type partReader struct {
 	PartOptions
 	file io.ReaderAt
-	// key is the record of the current key without its value, and start the offset of its current part.
+	// key is the record of the current key without its value, and start the offset of its current chunk.
 	key   Record
 	form  byte
 	start int64
@@ -43,7 +44,7 @@ type partReader struct {
 type items struct {
 	// left is how many have not been read. Between two records it is zero, unless the collection continues.
 	left uint64
-	// limit is the offset in the file at which the current part ends; zero: values are read whole.
+	// limit is the offset in the file at which the current chunk ends; zero: values are read whole.
 	limit int64
 	// firstExpiry is the time from which the expiries of a hash's fields are counted.
 	firstExpiry uint64
@@ -58,7 +59,7 @@ func (d *decoder) beginItems(elements uint64) {
 	}
 }
 
-// nextItem reports whether another item belongs to the current part.
+// nextItem reports whether another item belongs to the current chunk.
 func (d *decoder) nextItem() bool {
 	if d.failed || d.items.left == 0 || d.partIsFull() && !d.tooLong { // a value that is skipped is skipped to its end
 		return false
@@ -71,7 +72,7 @@ func (d *decoder) partIsFull() bool {
 	return d.items.limit > 0 && d.position()+int64(min(d.unpacked, math.MaxInt32)) >= d.items.limit
 }
 
-// countBytes is more than the counts take that precede the first item. Every part has at least one item.
+// countBytes exceeds the size of the counts that precede the first item, so that every chunk has at least one item.
 const countBytes = 32
 
 func (r *Reader) beginPart(form byte, record *Record) {

@@ -40,7 +40,8 @@ func collectionsFile(t *testing.T, n int) []byte {
 	return data.Bytes()
 }
 
-// joinParts returns the records of a reader with whole values, and the most elements that one record has had.
+// joinChunks returns the records of a reader with the chunks of each value joined, and the most elements that one chunk
+// had.
 func joinParts(r *rdb.Reader, err error) (records []rdb.Record, most int, _ error) {
 	for err == nil {
 		var part *rdb.Record
@@ -77,7 +78,7 @@ func TestPartsEqualWholeValues(t *testing.T) {
 	for _, partBytes := range []int64{1, 100, 5000} {
 		got, most, err := joinParts(partReader(append(data[:len(data):len(data)], "*1\r\n"...), partBytes))
 		if !errors.Is(err, io.EOF) || len(want) != 6 || !reflect.DeepEqual(got, want) || most > 1000 {
-			t.Errorf("parts of %d bytes: got %d records of up to %d elements, which differ: %v", partBytes, len(got), most, err)
+			t.Errorf("chunks of %d bytes: got %d records of up to %d elements, which differ: %v", partBytes, len(got), most, err)
 		}
 	}
 }

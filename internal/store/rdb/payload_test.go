@@ -67,7 +67,7 @@ func TestTooManyElements(t *testing.T) {
 	for i := range uint64(1000) {
 		s.Entries = append(s.Entries, rdb.Entry{ID: rdb.ID{Ms: i + 1}, Fields: [][]byte{[]byte("f"), []byte("v")}})
 	}
-	if _, err := rdb.ParseUpTo(rdb.NewStream(s).Payload(), maxBytes, 3000); err != nil { // with room for one listpack
+	if _, err := rdb.ParseUpTo(rdb.NewStream(s).Payload(), maxBytes, 3000); err != nil { // with capacity for one listpack
 		t.Errorf("a stream with 2000 elements: %v", err)
 	}
 	if _, err := rdb.ParseUpTo(rdb.NewStream(s).Payload(), maxBytes, 1999); err == nil || err.Code != katakv.CodeTooLarge {

@@ -41,7 +41,7 @@ type Value struct {
 // MaxFieldExpiry is the latest expiry of a field, in milliseconds since 1970: Redis's limit, in the year 4199.
 const MaxFieldExpiry = 1<<46 - 1
 
-// takeTimes takes the times from behind the values. It reports false if one is none.
+// extractFieldExpiries takes the times from behind the values. It reports false if one is none.
 func (v *Value) takeTimes() bool {
 	if len(v.Elements)%3 != 0 {
 		return false

@@ -15,7 +15,7 @@ type cached[T any] struct {
 	bytes int
 }
 
-// maxCacheBytes has room for some hundred scripts of the usual size.
+// maxCacheBytes is enough for some hundred scripts of the usual size.
 const maxCacheBytes = 64 << 20
 
 func (c *cache[T]) get(source []byte) (value T, ok bool) {

@@ -27,7 +27,7 @@ type Store struct {
 	Refuses bool
 	// Damage is the first damage that was reported. It sets Refuses.
 	Damage string
-	// deleted are the ranges of parts that were deleted, whose names must not be used again.
+	// deleted are the ranges of subkeys that were deleted, whose names must not be used again.
 	deleted [][2]string
 	// groups are those that were asked for since the last write, by the name at which they begin.
 	groups map[string]group
@@ -54,7 +54,7 @@ func (s *Store) Clone() *Store {
 	return &c
 }
 
-// Parts returns the number of parts.
+// SubkeyCount returns the number of subkeys.
 func (s *Store) Parts() int { return s.parts.Len() }
 
 // Size implements [collection.Store].
@@ -99,7 +99,7 @@ func (s *Store) Damaged(what string) {
 // Expired implements [collection.Store].
 func (s *Store) Expired(at int64) bool { return at <= s.Now }
 
-// Part implements [collection.Store].
+// Subkey implements [collection.Store].
 func (s *Store) Part(name []byte) ([]byte, bool) {
 	if s.Refuses {
 		return nil, false
@@ -119,7 +119,8 @@ func (s *Store) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	})
 }
 
-// Kept implements [collection.Store]. It keeps groups as a node does for reads, so commands meet both kinds.
+// CachedGroup implements [collection.Store]. It caches groups as a node does for reads, so tests cover both the cached
+// and the uncached path.
 func (s *Store) Kept(g collection.Group) []byte {
 	if s.Refuses {
 		return nil
@@ -167,20 +168,20 @@ func (s *Store) Last(from, to []byte) (name, value []byte, found bool) {
 	return collection.LastByDescend(s, from, to)
 }
 
-// SetPart implements [collection.Store].
+// SetSubkey implements [collection.Store].
 func (s *Store) SetPart(name, value []byte) {
 	s.use(name)
 	s.wrote(len(name) + len(value))
 	s.parts.ReplaceOrInsert(part{slices.Clone(name), slices.Clone(value)})
 }
 
-// DeletePart implements [collection.Store].
+// DeleteSubkey implements [collection.Store].
 func (s *Store) DeletePart(name []byte) {
 	s.wrote(len(name))
 	s.parts.Delete(part{name: name})
 }
 
-// DeleteParts implements [collection.Store].
+// DeleteSubkeys implements [collection.Store].
 func (s *Store) DeleteParts(from, to []byte) {
 	s.wrote(len(from) + len(to))
 	var gone []part
@@ -196,7 +197,7 @@ func (s *Store) DeleteParts(from, to []byte) {
 	}
 }
 
-// ClearParts implements [collection.Store].
+// ClearSubkeys implements [collection.Store].
 func (s *Store) ClearParts() {
 	s.wrote(0)
 	s.deleted = nil
@@ -209,11 +210,11 @@ func (s *Store) CanRead(int) bool { return !s.Refuses }
 // Budget implements [collection.Meter].
 func (s *Store) Budget() *collection.Budget { return s.Removals }
 
-// use stops the test if a part is used whose range was deleted.
+// use stops the test if a subkey is used whose range was deleted.
 func (s *Store) use(name []byte) {
 	for _, r := range s.deleted {
 		if !s.Refuses && r[0] <= string(name) && string(name) < r[1] {
-			panic(fmt.Sprintf("part %q is used after the range from %q to %q was deleted", name, r[0], r[1]))
+			panic(fmt.Sprintf("subkey %q is used after the range from %q to %q was deleted", name, r[0], r[1]))
 		}
 	}
 }

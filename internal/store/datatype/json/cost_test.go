@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
-// meteredStore counts the parts that are read, and the work that is reported.
+// meteredStore counts the subkeys that are read, and the work that is reported.
 type meteredStore struct {
 	*collectiontest.Store
 	reads, work int
@@ -87,8 +87,8 @@ func TestSmallChangesAreSmallWrites(t *testing.T) {
 				k.run(t, parse(strings.ReplaceAll(change, "#", fmt.Sprint(47*i))))
 				reads, bytes = max(reads, k.store.reads), max(bytes, k.store.Bytes)
 			}
-			if t.Logf("%s, %.25s: up to %d parts read, %d bytes written", name, change, reads, bytes); reads > maxReads || bytes > maxBytes {
-				t.Errorf("want at most %d parts and %d bytes", maxReads, maxBytes)
+			if t.Logf("%s, %.25s: up to %d subkeys read, %d bytes written", name, change, reads, bytes); reads > maxReads || bytes > maxBytes {
+				t.Errorf("want at most %d subkeys and %d bytes", maxReads, maxBytes)
 			}
 		}
 	}

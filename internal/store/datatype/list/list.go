@@ -10,17 +10,17 @@ import (
 
 // List is a list of elements in a [collection.Store]. Changes are stored by Save.
 //
-// A small list is packed into the head. When it grows, each element gets a part, and the list keeps its parts until it
-// is empty. The parts are a [collection.Counted] sequence, whose keys are positions.
+// A small list is packed into the head. A larger one has a subkey for each element, and stays so until it is empty or a
+// large removal rewrites it. The subkeys form the tree, a [collection.Counted] whose keys are positions.
 //
 //	head, packed    0  { length(uvarint) element }
-//	head            1  position of the first element, and of the last one  state of the sequence
+//	head            1  position of the first element, and of the last one  root of the tree
 type List struct {
 	store collection.Store
-	// packed has the elements of a list without parts.
+	// packed has the elements of a list without subkeys.
 	packed [][]byte
 	parts  *collection.Counted // nil if the list is packed
-	// size is the number of elements, and first and last are their outermost positions, in a list with parts.
+	// size is the number of elements, and first and last are their outermost positions, in a list with subkeys.
 	size        int
 	first, last position
 	journal     *collection.Journal // nil for a list that was packed: its head has all elements
@@ -38,14 +38,14 @@ const (
 const (
 	listPacked = 0
 	listParts  = 1
-	// listFirstPart is the first byte of part names.
+	// listTreePrefix is the first byte of the subkey names of elements.
 	listFirstPart = 0
-	// usualHeadBytes is enough for the head of a list with parts, unless elements were inserted in its middle.
+	// usualHeadBytes is enough for the head of a list with subkeys, unless elements were inserted in its middle.
 	usualHeadBytes = 32
 
 	// maxPackedElements and maxPackedListBytes bound a packed list. Each push to one logs all elements, where a push to
-	// a list with parts logs some 50 bytes besides the element. But parts must be read with an iterator, and each part
-	// is a write to the engine.
+	// a list with subkeys logs some 50 bytes besides the element. But subkeys must be read with an iterator, and each
+	// subkey is a write to the engine.
 	maxPackedElements  = 128
 	maxPackedListBytes = 1 << 10
 )
@@ -66,7 +66,7 @@ func Open(store collection.Store) *List {
 		return l
 	}
 	size := store.Size()
-	l.packed = make([][]byte, 0, min(size, len(head))+1) // with room for a push
+	l.packed = make([][]byte, 0, min(size, len(head))+1) // with capacity for a push
 	ok := head[0] == listPacked
 	for at := 1; ok && at < len(head); {
 		var element []byte
@@ -75,7 +75,7 @@ func Open(store collection.Store) *List {
 		}
 	}
 	if !ok || len(l.packed) != size {
-		store.Damaged("its head does not hold its elements")
+		store.Damaged("corrupt head: malformed packed elements or wrong count")
 		l.packed = nil
 	}
 	return l

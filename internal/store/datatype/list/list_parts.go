@@ -8,9 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// position orders the elements of a list with parts. Elements that are pushed get positions that are stride apart,
-// which leaves room for insertions. When there is no room between two elements, rebalance moves those around them. An
-// element's key in the sequence is its position, big endian, without trailing zeros.
+// position orders the elements of a list with subkeys. Elements that are pushed get positions that are stride apart,
+// which leaves gaps for insertions. When no position is free between two elements, rebalance moves those around them.
+// An element's key in the tree is its position, big endian, without trailing zeros.
 type position uint64
 
 const (
@@ -45,7 +45,7 @@ func readPosition(head []byte) (position, []byte) {
 	return origin + position(strides<<strideBits) + position(rest), head[max(n, 0)+max(m, 0):]
 }
 
-// unpack writes a part for each element of a packed list.
+// unpack writes a subkey for each element of a packed list.
 func (l *List) unpack() {
 	elements := l.packed
 	l.packed, l.parts = nil, collection.NewCounted(l.store, listFirstPart, nil)
@@ -118,7 +118,8 @@ func (l *List) keyAt(index int) []byte {
 	return key
 }
 
-// partAt returns the element at an index and its key. If it is missing, partAt reports damage, and key is nil.
+// treeElementAt returns the element at an index and its key. If the element is missing, it reports corruption, and key
+// is nil.
 func (l *List) partAt(index int) (key, element []byte) {
 	from, steps := Left, index
 	if index > l.size/2 {
@@ -141,7 +142,7 @@ func (l *List) partAt(index int) (key, element []byte) {
 	return key, element
 }
 
-// insertPart inserts an element before the one at an index, which is not the first.
+// insertIntoTree inserts an element before the one at an index, which is not the first.
 func (l *List) insertPart(index int, element []byte) {
 	key := l.keyAt(index)
 	if key == nil { // damage was reported, so the command is refused
@@ -166,9 +167,9 @@ func (l *List) positionBefore(key []byte) (p position) {
 	return p
 }
 
-// rebalance makes room after a position. It spreads the elements evenly in the smallest range around the position that
-// is not too full. The larger the range, the less full it may be. So an insertion moves few elements on average: about
-// the logarithm of their number.
+// rebalance opens a gap after a position. It spreads the elements evenly in the smallest aligned range around the
+// position that is not too full. The larger the range, the less full it may be. So an insertion moves few elements on
+// average: about the logarithm of their number.
 func (l *List) rebalance(around position) {
 	for bits := 3; ; bits++ {
 		size := position(1) << bits

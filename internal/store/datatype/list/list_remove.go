@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// popParts is Pop for a list with parts.
+// popFromTree is Pop for a list with subkeys.
 func (l *List) popParts(at End, n int) [][]byte {
 	size := 0
 	popped, next, ok := l.readEnd(at, n, func(b *collection.Batch, element []byte) bool {
@@ -24,7 +24,7 @@ func (l *List) popParts(at End, n int) [][]byte {
 	return popped.Values()
 }
 
-// trimParts is Trim for a list with parts.
+// trimTree is Trim for a list with subkeys.
 func (l *List) trimParts(index, n int) {
 	budget, right := l.store.Budget(), l.size-index-n
 	if n == 0 {
@@ -120,7 +120,7 @@ func (l *List) cutEnd(at End, n int, next position) {
 	l.setEnd(at, next)
 }
 
-// replaceParts deletes all parts, and makes elements the whole list.
+// replaceAll deletes all subkeys, and makes elements the whole list. Save unpacks it again if it is large.
 func (l *List) replaceParts(elements [][]byte) {
 	l.store.ClearParts()
 	l.packed, l.parts, l.size = elements, nil, 0
@@ -157,8 +157,8 @@ func (l *List) search(from End, element []byte, n int) (m matches) {
 	return m
 }
 
-// removeParts is Remove for a list with parts. The elements lie anywhere, so it writes either a deletion for each of
-// them, or the remaining ones.
+// removeFromTree is Remove for a list with subkeys. The matches are scattered, so no range deletion can remove them: it
+// either deletes each one, or rewrites the remaining elements.
 func (l *List) removeParts(from End, element []byte, n int) int {
 	m := l.search(from, element, n)
 	if n = len(m.positions); n == 0 || !l.store.CanRead(0) {

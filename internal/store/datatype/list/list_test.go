@@ -67,7 +67,7 @@ func (m *modelList) change(grow bool) {
 		l.Set(index, element)
 		m.want[index] = element
 	case choice == 8:
-		// Often at one place, so that there is no more room between neighbours.
+		// Often at one place, so that there is no free position between neighbours.
 		index, element := min(size, 5+m.IntN(2)), m.element()
 		l.Insert(index, element)
 		m.want = slices.Insert(m.want, index, element)
@@ -113,7 +113,7 @@ func (m *modelList) check() {
 	}
 	if len(m.want) == 0 {
 		if m.store.Parts() > 0 {
-			m.Fatalf("an empty list has %d parts", m.store.Parts())
+			m.Fatalf("an empty list has %d subkeys", m.store.Parts())
 		}
 		return
 	}
@@ -147,7 +147,7 @@ func TestListIsASlice(t *testing.T) {
 	}
 }
 
-// TestListMakesRoomAtOnePlace inserts at one place of a long list, where that takes the most room.
+// TestListRebalancesAtOnePlace inserts repeatedly at one place of a long list, which uses up free positions fastest.
 func TestListMakesRoomAtOnePlace(t *testing.T) {
 	const long, inserted = 3000, 3000
 	for _, step := range []int{0, 1} { // before the last one that was inserted, and behind it

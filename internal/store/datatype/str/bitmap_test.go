@@ -51,7 +51,7 @@ func TestBitsAsInRedis(t *testing.T) {
 	commandtest.CompareWithRedis(t, calls)
 }
 
-// TestLongBits works on a string that is read in several pieces.
+// TestLongBits works on a string that is read in several chunks.
 func TestLongBits(t *testing.T) {
 	s := commandtest.NewStore(t)
 	s.MaxBytes = 1 << 20

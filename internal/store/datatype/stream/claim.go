@@ -12,9 +12,9 @@ import (
 // release, then the others by delivery time and id. A released entry is stored without an owner, and with a delivery
 // time far in the past that counts the group's releases. So (time, id) is the claim order of all entries.
 //
-// A group that uses either command has an index with one empty part for each part of its pending list:
+// A group that uses either command has an index with one empty subkey for each subkey of its pending list:
 //
-//	group's prefix  't'  time (8 B, sign bit flipped)  id     of the list part's first entry in claim order
+//	group's prefix  't'  time (8 B, sign bit flipped)  id     of that subkey's first entry in claim order
 
 const (
 	noOwner       = 0 // consumers are numbered from 1
@@ -108,18 +108,18 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 				return false
 			}
 			if l.openPart(first.id); !bytes.Equal(name, l.indexed) {
-				g.stream.damaged("the index of its pending entries does not match them")
+				g.stream.damaged("corrupt claim index: does not match the pending list")
 				return false
 			}
 			queue.add(l.entries, upTo)
-			visitUpTo(first) // the parts that are still unread have only later entries
+			visitUpTo(first) // the subkeys that are still unread have only later entries
 			return more
 		})
 	}
 	visitUpTo(owned{at: upTo, id: MaxID})
 }
 
-// indexName returns the name under which a part with these entries is indexed; nil if it is not.
+// indexName returns the name under which a subkey with these entries is indexed; nil if it is not.
 func (l *pendingList) indexName(entries []owned) []byte {
 	if l.index == nil || len(entries) == 0 {
 		return nil
@@ -137,7 +137,7 @@ func parseIndexName(name []byte) (first owned, ok bool) {
 	return first, ok
 }
 
-// updateIndex indexes the open part by its current entries.
+// updateIndex indexes the open subkey by its current entries.
 func (l *pendingList) updateIndex() {
 	name := l.indexName(l.entries)
 	if bytes.Equal(name, l.indexed) {

@@ -1,6 +1,6 @@
 package stream
 
-// Many entries share a part, so the read limit lets a command build a reply of millions of them before it is refused
+// Many entries share a subkey, so the read limit lets a command build a reply of millions of them before it is refused
 // for its size. Measuring a long reply first takes a small fraction of that time, and no memory.
 
 // manyEntries is the number of entries from which a reply is measured.

@@ -17,8 +17,8 @@ import (
 //	| length    | the group    | since 1970      | 0: never            | entries         |
 //	+-----------+--------------+-----------------+---------------------+-----------------+
 //
-// A group's part holds up to maxPackedConsumers in this form, after how many there are and the highest number that
-// one has had. More have two parts each:
+// A group's subkey holds the number of consumers, the highest consumer number ever assigned, and up to
+// maxPackedConsumers in this form. In a larger group, each consumer has two subkeys:
 //
 //	name                                  value
 //	group's prefix  'c'  its number       as above
@@ -31,7 +31,7 @@ type Consumer struct {
 
 	number  uint64
 	pending int
-	stored  []byte // its own part; nil if it has none
+	stored  []byte // its own subkey; nil if it has none
 }
 
 // Pending returns the number of the consumer's pending entries.
@@ -49,7 +49,8 @@ type consumers struct {
 	opened []*Consumer
 }
 
-// read decodes the consumers in a group's part. With inParts they have parts of their own, which are read when needed.
+// read decodes the consumers in a group's subkey. If inSubkeys is set, only the counters are there, and each consumer
+// is read when it is needed.
 func (c *consumers) read(r *codec.Decoder, inParts bool) {
 	c.inParts, c.count, c.highest = inParts, readCount(r), r.Uint64()
 	if inParts {
@@ -116,12 +117,12 @@ func (g *Group) Consumer(name []byte) *Consumer {
 	r := &codec.Decoder{Data: value}
 	c := g.consumer(r.Uint64())
 	if !bytes.Equal(c.Name, name) {
-		g.stream.damaged("the name of a consumer leads to another one")
+		g.stream.damaged("corrupt consumer group: name index points to the wrong consumer")
 	}
 	return c
 }
 
-// consumer returns the consumer with a number, to which a part refers.
+// consumer returns the consumer with a number. The number comes from stored data, so a missing consumer is corruption.
 func (g *Group) consumer(number uint64) *Consumer {
 	at, found := g.consumers.find(number)
 	if found {
@@ -132,19 +133,19 @@ func (g *Group) consumer(number uint64) *Consumer {
 		c = g.stream.readConsumer(value)
 	}
 	if len(c.stored) == 0 || c.number != number {
-		g.stream.damaged("a consumer is missing")
+		g.stream.damaged("corrupt consumer group: missing consumer")
 		c.number = number
 	}
 	g.consumers.opened = slices.Insert(g.consumers.opened, at, c)
 	return c
 }
 
-// readConsumer decodes a consumer's own part.
+// readConsumer decodes a consumer's own subkey.
 func (s *Stream) readConsumer(value []byte) *Consumer {
 	r := &codec.Decoder{Data: value}
 	c := readConsumer(r)
 	if c.stored = value; r.Failed || len(r.Data) > 0 {
-		s.damaged("a consumer does not decode")
+		s.damaged("corrupt consumer: malformed record")
 	}
 	return c
 }
@@ -200,7 +201,7 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	return created
 }
 
-// nameConsumer writes the part with which a consumer is found by its name.
+// nameConsumer writes the subkey that maps a consumer's name to its number.
 func (g *Group) nameConsumer(c *Consumer) {
 	g.stream.store.SetPart(
 		appendName(g.part(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
@@ -224,7 +225,7 @@ func (g *Group) DeleteConsumer(c *Consumer) int {
 	return pending
 }
 
-// saveConsumers writes the parts of consumers that have changed.
+// saveConsumers writes the subkeys of consumers that have changed.
 func (g *Group) saveConsumers() {
 	if !g.consumers.inParts {
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/stream"
 )
 
-// changePart cuts a random part short, changes a bit of it, or deletes it.
+// damageSubkey truncates a random subkey, flips one of its bits, or deletes it.
 func changePart(r *rand.Rand, s *collectiontest.Store) (what string) {
 	var name, value []byte
 	skip := r.IntN(s.Parts())
@@ -20,7 +20,7 @@ func changePart(r *rand.Rand, s *collectiontest.Store) (what string) {
 		skip--
 		return skip >= 0
 	})
-	what = fmt.Sprintf("part %q, which was %q", name, value)
+	what = fmt.Sprintf("subkey %q, which was %q", name, value)
 	switch {
 	case len(value) == 0 || r.IntN(8) == 0:
 		s.DeletePart(name)
@@ -68,12 +68,12 @@ func useGroups(r *rand.Rand, s *stream.Stream) {
 	s.Save()
 }
 
-// Whatever has become of the parts of groups, commands come to an end, and mostly notice it.
+// However the subkeys of groups are corrupted, commands terminate, and mostly detect it.
 func TestDamagedGroups(t *testing.T) {
 	r := rand.New(rand.NewPCG(require.Seed(t), 0))
 	whole := newStore()
 	s := stream.Open(whole)
-	for _, n := range []int{10, 150} { // packed, and with parts
+	for _, n := range []int{10, 150} { // packed, and with subkeys
 		g := s.CreateGroup(fmt.Append(nil, n), stream.ID{}, 0)
 		for i := range n {
 			name := fmt.Appendf(nil, "consumer %d", i%(n/6))

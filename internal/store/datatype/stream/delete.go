@@ -80,7 +80,7 @@ func (s *Stream) without(block []byte, id ID) (rest []byte, left int, found bool
 
 // SetLastID sets the id above which the next entry must be. It must not be below that of an entry.
 func (s *Stream) SetLastID(id ID) {
-	if s.size > 0 && id.Less(s.last) { // entries that follow must not be below the name of the last part
+	if s.size > 0 && id.Less(s.last) { // entries that follow must not be below the name of the last stored block
 		var name, block []byte
 		s.store.Descend(partName(id), []byte(entriesEnd), func(part, data []byte) bool {
 			name, block = bytes.Clone(part), bytes.Clone(data)

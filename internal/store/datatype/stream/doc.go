@@ -2,7 +2,7 @@
 // by their ids, and the groups of consumers that share them. The commands are in commands.go and cmd_*.go.
 //
 // Entries are packed into blocks of up to maxBlock bytes. The last block lies in the head, which is in the record of
-// the key, so that most additions write only that record. The other blocks have a part each, and so have groups.
+// the key, so that most additions write only that record. Each other block is a subkey, and so is each group.
 //
 // # Concurrency
 //

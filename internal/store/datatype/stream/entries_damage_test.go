@@ -67,7 +67,7 @@ func FuzzDamage(f *testing.F) {
 		return true
 	})
 	if n < 5 {
-		f.Fatalf("only %d parts", n)
+		f.Fatalf("only %d subkeys", n)
 	}
 	f.Fuzz(func(t *testing.T, part int, data []byte, at uint64) {
 		store := whole.Clone()

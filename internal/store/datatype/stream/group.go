@@ -12,7 +12,7 @@ import (
 
 // Group is a consumer group. [Stream.Save] writes its changes.
 //
-// Each group has a part of its own:
+// Each group has a subkey of its own:
 //
 //	name   +-----+----------------------------+
 //	       | 'g' | the group's name; see      |
@@ -25,10 +25,10 @@ import (
 //	       |       |              |               | known        | .go       | pending |
 //	       +-------+--------------+---------------+--------------+-----------+---------+
 //
-// A few consumers and a few pending entries are packed into this part, so that to deliver and to acknowledge an entry
-// writes only one part. More of them have parts of their own. The names of these parts begin with the byte 'h' and the
-// number of the group, so that one deletion of a range deletes all of them. No other group of the stream ever has that
-// number: the part "m" holds how many groups were made.
+// A few consumers and a few pending entries are packed into this subkey, so that delivering or acknowledging an entry
+// writes only one subkey. More of them get subkeys of their own. Their names begin with the byte 'h' and the number of
+// the group, so that one range deletion removes them all. Numbers are never reused: the subkey "m" counts the groups
+// that were ever created.
 type Group struct {
 	Name []byte
 	// LastID is the id of the last entry that was delivered.
@@ -41,13 +41,13 @@ type Group struct {
 	consumers consumers
 	pending   pending
 	claims    claims
-	stored    []byte // the value of the group's part
+	stored    []byte // the value of the group's subkey
 	journaled groupPosition
 }
 
 const (
 	groupPrefix   = 'g'
-	membersPrefix = 'h' // of the parts of a group's consumers and pending entries
+	membersPrefix = 'h' // of the subkeys of a group's consumers and pending entries
 	// These bytes follow the number of the group.
 	consumersPrefix      = 'c'
 	consumerNamesPrefix  = 'n'
@@ -59,16 +59,16 @@ const (
 	flagPendingInParts   = 1 << 1
 	flagClaims           = 1 << 2 // the value ends with two uvarints: released entries, and releases
 
-	// maxShortName is the longest name that is part of a part's name in full: engines keep those names in their
+	// maxShortName is the longest name that appears in full in a subkey's name: engines keep those names in their
 	// indexes. A longer one is shortened to its first bytes and its SHA-256.
 	maxShortName   = 64
 	longNamePrefix = maxShortName + 1 - sha256.Size
 )
 
-// madePart holds how many groups the stream has ever had, and sourcePart what [Stream.SetSource] has set.
+// groupCounterSubkey holds how many groups the stream has ever had, and sourceSubkey what [Stream.SetSource] has set.
 var madePart, sourcePart = []byte{'m'}, []byte{'s'}
 
-// appendName appends a name of any length to the name of a part.
+// appendName appends a name of any length to the name of a subkey.
 func appendName(part, name []byte) []byte {
 	if len(name) <= maxShortName {
 		return append(part, name...)
@@ -77,8 +77,8 @@ func appendName(part, name []byte) []byte {
 	return append(append(part, name[:longNamePrefix]...), digest[:]...)
 }
 
-// appendNumber appends a number to the name of a part, so that parts are ordered by it and none begins with the number
-// of another.
+// appendNumber appends a number to a subkey name. The encoding, a length and big-endian bytes, sorts like the numbers,
+// and none is a prefix of another.
 func appendNumber(part []byte, n uint64) []byte {
 	length := (bits.Len64(n) + 7) / 8
 	part = append(part, byte(length))
@@ -92,7 +92,7 @@ func groupPart(name []byte) []byte {
 	return appendName(append(make([]byte, 0, 1+maxShortName+1), groupPrefix), name)
 }
 
-// part returns the beginning of the names of some parts of the group.
+// subkeyPrefix returns the common prefix of the group's subkeys of one kind, such as consumersPrefix.
 func (g *Group) part(prefix byte) []byte {
 	return append(appendNumber(append(make([]byte, 0, 48), membersPrefix), g.number), prefix)
 }
@@ -182,7 +182,7 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	return true
 }
 
-// readGroup decodes a group's part, and returns nil if it is damaged.
+// readGroup decodes a group's subkey, and returns nil if it is damaged.
 func (s *Stream) readGroup(value []byte) *Group {
 	r := &codec.Decoder{Data: value}
 	flags := r.Byte()
@@ -196,13 +196,13 @@ func (s *Stream) readGroup(value []byte) *Group {
 		g.claims = claims{enabled: true, released: readCount(r), releases: r.Uint64()}
 	}
 	if r.Failed || len(r.Data) > 0 {
-		s.damaged("a consumer group does not decode")
+		s.damaged("corrupt consumer group: malformed record")
 		return nil
 	}
 	return g
 }
 
-// save writes the group's part, and those of its consumers, if they have changed.
+// save writes the group's subkey, and those of its consumers, if they have changed.
 func (g *Group) save() {
 	if g.journaled != (groupPosition{g.LastID, g.EntriesRead}) {
 		g.stream.journal.positioned("SETID", g)

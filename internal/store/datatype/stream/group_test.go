@@ -210,7 +210,7 @@ func TestGroups(t *testing.T) {
 			most = max(most, m.store.Parts())
 		}
 		if most < 1000 {
-			t.Errorf("there were never more than %d parts", most)
+			t.Errorf("there were never more than %d subkeys", most)
 		}
 	}
 }
@@ -255,7 +255,7 @@ func TestGroupCosts(t *testing.T) {
 	}
 }
 
-// The parts of consumers are found by their numbers, some of which end with the highest byte.
+// The subkeys of consumers are found by their numbers, some of which end with the highest byte.
 func TestPendingEntriesOfManyConsumers(t *testing.T) {
 	store := newStore()
 	s := stream.Open(store)

@@ -12,7 +12,7 @@ import (
 // Idempotency holds the ids by which a stream recognizes messages that producers send again. Each producer has a queue
 // of at most MaxSize ids. An id expires Duration after the time in its entry's id. [Stream.Save] writes the changes.
 //
-//	part                                               value (uvarints, and texts after their length)
+//	subkey                                             value (uvarints, and texts after their length)
 //	'i'                                                the fields below
 //	'j' generation 'p' producer's name                 name, number, first and next position of its queue
 //	'j' generation 'q' producer's number, position     idempotency id, entry id
@@ -30,7 +30,7 @@ type Idempotency struct {
 	generation, made uint64
 	// producers and ids count what is stored, including what has expired.
 	producers, ids uint64
-	sweepFrom      []byte // the end of the part name at which the next sweep starts
+	sweepFrom      []byte // the end of the subkey name at which the next sweep starts
 	stored         []byte
 }
 
@@ -203,7 +203,7 @@ func (d *Idempotency) sweep() {
 	}
 }
 
-// list returns up to most producers, in the order of their parts.
+// list returns up to most producers, in the order of their subkeys.
 func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 	if d.producers == 0 {
 		return nil
@@ -259,10 +259,10 @@ func (d *Idempotency) readQueued(value []byte) (iid []byte, entry ID, ok bool) {
 	return iid, entry, d.check(r)
 }
 
-// check reports whether a part was decoded completely, and marks the stream as damaged otherwise.
+// check reports whether a subkey was decoded completely, and marks the stream as damaged otherwise.
 func (d *Idempotency) check(r *codec.Decoder) (ok bool) {
 	if ok = !r.Failed && len(r.Data) == 0; !ok {
-		d.stream.damaged("its idempotency ids do not decode")
+		d.stream.damaged("corrupt idempotency ids: malformed record")
 	}
 	return ok
 }

@@ -73,6 +73,6 @@ func TestProducersThatNeverReturnAreSwept(t *testing.T) {
 	parts := 0
 	store.Names([]byte{0}, nil, func([]byte) bool { parts++; return true })
 	if parts > 3*200 {
-		t.Errorf("%d parts are stored for 100 live producers", parts)
+		t.Errorf("%d subkeys are stored for 100 live producers", parts)
 	}
 }

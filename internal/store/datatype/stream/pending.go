@@ -36,13 +36,13 @@ func (p *Pending) Owner() []byte {
 	return slices.Clone(p.Consumer.Name)
 }
 
-// pending are the pending entries of one group. The group's part holds how many there are, and up to maxPackedPending
-// of them, as appendOwned writes them. More are in lists, whose parts have these prefixes:
+// pending are the pending entries of one group. The group's subkey holds how many there are, and up to maxPackedPending
+// of them, as appendOwned writes them. More are in lists, whose subkeys have these prefixes:
 //
 //	group's prefix  'p'                          all entries
 //	group's prefix  'q'  number of the consumer  those of the consumer
 //
-// They go back into the group's part when none is left.
+// They go back into the group's subkey when none is left.
 type pending struct {
 	count   int
 	inParts bool
@@ -102,7 +102,7 @@ func (g *Group) listedOf(owner uint64) *pendingList {
 	return p.of
 }
 
-// saveLists writes the lists, as far as they are in parts and have changed.
+// saveLists writes the unsaved changes of the open pending lists.
 func (p *pending) saveLists() {
 	if p.all != nil {
 		p.all.save()
@@ -183,8 +183,8 @@ func (g *Group) setOwned(next owned) {
 	}
 }
 
-// unpackPending moves the pending entries out of the group's own part, which they make too large, into two lists of
-// parts: of the group and of each consumer.
+// unpackPending moves the pending entries out of the group's subkey, which has become too large. Each entry goes into
+// two lists: the group's and its consumer's.
 func (g *Group) unpackPending() {
 	packed := g.pending.packed
 	g.pending.packed, g.pending.inParts = nil, true
@@ -201,7 +201,7 @@ func (g *Group) unpackPending() {
 func (g *Group) release(o *owned) {
 	count := g.countOf(o.owner)
 	if *count--; *count < 0 {
-		g.stream.damaged("a consumer has more pending entries than it says")
+		g.stream.damaged("corrupt consumer: pending count too low")
 	}
 	if g.pending.inParts {
 		g.listedOf(o.owner).delete(o.id)
@@ -227,7 +227,7 @@ func (g *Group) DeletePending(id ID) bool {
 	return true
 }
 
-// packPending notes that no entry is left in lists.
+// packPending switches the group back to packed pending entries if its lists have become empty.
 func (g *Group) packPending() {
 	if g.pending.count <= 0 {
 		g.pending.saveLists()

@@ -7,23 +7,25 @@ import (
 	"github.com/katakv/katakv/internal/base/codec"
 )
 
-// pendingList holds pending entries in the order of their ids, several to a part: to deliver many entries then writes
-// few parts, and to acknowledge them leaves few deletions behind, which a search for the first entry has to pass. A
-// part's name is its prefix and an id. Its entries are not below that id, and below the id of the next part.
+// pendingList holds pending entries in the order of their ids, several to a subkey. Delivering many entries then writes
+// few subkeys, and acknowledging them leaves few tombstones for later scans to skip. A subkey's name is the prefix and
+// an id. It holds the entries from that id up to, but not including, the id of the next subkey.
 type pendingList struct {
 	stream *Stream
 	prefix []byte
-	// index is the prefix of the list's index in claim order, or nil; indexed is the open part's name there.
+	// index is the prefix of the list's index in claim order, or nil. indexed is the name of the open subkey's entry in
+	// that index.
 	index, indexed []byte
 
-	// entries are those of the part that was used last, if opened is set. from is the id in its name, and all ids up to
-	// upTo are known to belong there.
+	// entries are those of the subkey that was used last, if opened is set. from is the id in its name, and all ids up
+	// to upTo are known to belong there.
 	opened, changed bool
 	from, upTo      ID
 	entries         []owned
 }
 
-// maxListed bounds the entries of a part, each of which takes about 8 bytes. Changes write half of a part on average.
+// maxListed bounds the entries of a subkey, each of which takes about 8 bytes. Changes write half of a subkey on
+// average.
 const maxListed = 32
 
 // owned is a pending entry as it is stored.
@@ -77,7 +79,7 @@ func findOwned(entries []owned, id ID) (at int, found bool) {
 
 func (l *pendingList) part(id ID) []byte { return id.Append(slices.Clone(l.prefix)) }
 
-// read decodes a part.
+// read decodes a subkey.
 func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 	from, ok := ReadID(name[len(l.prefix):])
 	r := &codec.Decoder{Data: value}
@@ -87,13 +89,13 @@ func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 		entries, last = append(entries, o), o.id
 	}
 	if !ok || r.Failed || len(r.Data) > 0 || len(entries) == 0 || entries[0].id.Less(from) {
-		l.stream.damaged("a part with pending entries does not decode")
+		l.stream.damaged("corrupt pending list: malformed record")
 		return from, nil
 	}
 	return from, entries
 }
 
-// openPart reads the part to which an id belongs, unless it is open already. It saves the one that was open.
+// openSubkey reads the subkey to which an id belongs, unless it is open already. It saves the one that was open.
 func (l *pendingList) openPart(id ID) {
 	if l.opened && !id.Less(l.from) {
 		if l.upTo.Less(id) {
@@ -115,7 +117,7 @@ func (l *pendingList) openPart(id ID) {
 	}
 }
 
-// last returns the last id that belongs to the open part: the one before the next part.
+// last returns the last id that belongs to the open subkey: the one before the next subkey.
 func (l *pendingList) last() ID {
 	last := MaxID
 	l.stream.store.Ascend(append(l.part(l.upTo), 0), after(l.prefix), func(name, _ []byte) bool {
@@ -127,7 +129,7 @@ func (l *pendingList) last() ID {
 	return last
 }
 
-// save writes the open part if it has changed.
+// save writes the open subkey if it has changed.
 func (l *pendingList) save() {
 	if !l.changed {
 		return
@@ -162,7 +164,8 @@ func (l *pendingList) set(o owned) {
 		l.entries, l.changed = slices.Insert(l.entries, at, o), true
 		return
 	}
-	// The part is divided, after its last entry if the new one follows that.
+	// The subkey is full, so split it in the middle. If the new entry is the last, it starts the next subkey alone: ids
+	// mostly ascend, and this keeps the subkeys full.
 	rest := slices.Insert(slices.Clone(l.entries), at, o)
 	middle := len(rest) / 2
 	if at == len(l.entries) {

@@ -86,7 +86,7 @@ func (s *Stream) Descend(from, to ID, visit func(Entry) bool) {
 		return
 	}
 	end := []byte(entriesEnd)
-	if to.Less(s.last) { // entries up to this id may lie in the first part behind it
+	if to.Less(s.last) { // entries up to this id may lie in the first block after it
 		end = partName(to)
 		s.store.Ascend(end, []byte(entriesEnd), func(_, block []byte) bool {
 			reverse(block)
@@ -117,7 +117,7 @@ func (s *Stream) tailID() ID {
 func (s *Stream) each(block []byte, visit func(Entry) bool) bool {
 	ok := eachEntry(block, visit)
 	if !ok {
-		s.damaged("a block of entries does not decode")
+		s.damaged("corrupt entry block: malformed entry")
 	}
 	return ok
 }

@@ -1,13 +1,14 @@
 package stream
 
 const (
-	// maxSamples and maxSampledBytes bound what Bytes reads, and maxCountedParts the parts of groups that it counts.
+	// maxSamples and maxSampledBytes bound what Bytes reads, and maxCountedSubkeys the subkeys of groups that it
+	// counts.
 	maxSamples      = 10_000
 	maxSampledBytes = 1 << 20
 	maxCountedParts = 10_000
 )
 
-// Bytes returns about how many bytes the stream takes. It reads up to samples blocks and as many parts of groups, and
+// Bytes returns about how many bytes the stream takes. It reads up to samples blocks and as many subkeys of groups, and
 // assumes that the others are like them. If samples is 0, it reads as many as maxSamples allows.
 func (s *Stream) Bytes(samples int) int {
 	if samples <= 0 || samples > maxSamples {
@@ -27,7 +28,7 @@ func (s *Stream) Bytes(samples int) int {
 	return len(s.store.Head()) + blocks + s.groupBytes(samples)
 }
 
-// groupBytes returns about how many bytes the parts of groups and idempotency ids take.
+// groupBytes returns about how many bytes the subkeys of groups and idempotency ids take.
 func (s *Stream) groupBytes(samples int) int {
 	if s.groups == 0 && !s.extended {
 		return 0

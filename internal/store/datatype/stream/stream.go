@@ -17,15 +17,15 @@ import (
 //	|        | uvarint seq   | as the last id   |                | added         | groups         | nothing   |
 //	+--------+---------------+------------------+----------------+---------------+----------------+-----------+
 //
-// Every other block is a part. Its name ends with the number of entries, so that a trimming need not read them all:
+// Every other block is a subkey. Its name ends with the number of entries, so that a trimming need not read them all:
 //
 //	+-----+---------------------------------------------------+---------+
 //	| 'e' | an id: no entry of the block is higher, and each  | uvarint |
 //	|     | entry of later blocks is                          | entries |
 //	+-----+---------------------------------------------------+---------+
 //
-// So the first part from an id on has the entry with that id. Entries below the first id are deleted, even if their
-// block still has them: to trim a stream by one entry only changes the head.
+// So the first block whose name is not below an id holds the entry with that id. Entries below the first id are
+// deleted, even if their block still has them: to trim a stream by one entry only changes the head.
 type Stream struct {
 	store   collection.Store
 	journal journal
@@ -46,7 +46,7 @@ type Stream struct {
 
 const (
 	headFormat = 0
-	// extendedFormat has the same fields. It marks a stream with parts that older releases cannot read.
+	// extendedFormat has the same fields. It marks a stream with subkeys that older releases cannot read.
 	extendedFormat = 1
 	// maxHeadNumbers is the longest that the head can be without the last block.
 	maxHeadNumbers = 1 + 8*binary.MaxVarintLen64
@@ -56,9 +56,9 @@ const (
 	entriesEnd    = "f"
 
 	// maxBlock is the size up to which entries are added to a block. An addition logs and writes half of it on average,
-	// and each part takes some 50 bytes besides its entries. With 512, 1024, 2048 and 4096 bytes, the addition of an
+	// and each subkey takes some 50 bytes besides its entries. With 512, 1024, 2048 and 4096 bytes, the addition of an
 	// entry of 20 bytes logs 300, 520, 960 and 1620 bytes, and all of them take 21.6, 20.7, 20.5 and 20.3 bytes each
-	// (BenchmarkStreamAdd in package kv). A larger entry gets a part of its own.
+	// (BenchmarkStreamAdd in package kv). A larger entry gets a subkey of its own.
 	maxBlock = 512
 )
 
@@ -68,7 +68,7 @@ func Open(store collection.Store) *Stream {
 	head := store.Head()
 	if len(head) == 0 {
 		if s.size > 0 {
-			s.damaged("its head is missing")
+			s.damaged("corrupt record: missing head")
 		}
 		return s
 	}
@@ -79,7 +79,7 @@ func Open(store collection.Store) *Stream {
 	s.added, s.groups = r.Uint64(), r.Uint64()
 	s.tail = r.Data
 	if head[0] > extendedFormat || r.Failed || s.last.Less(s.first) {
-		s.damaged("its head is not that of a stream")
+		s.damaged("corrupt head: unknown format or invalid fields")
 	}
 	return s
 }
@@ -96,7 +96,7 @@ func LastIDOf(head []byte) ID {
 	return ID{r.Uint64(), r.Uint64()}
 }
 
-// damaged reports stored data that this package cannot have written. The command is refused then.
+// damaged reports corrupt stored data, which refuses the command, and makes the stream appear empty.
 func (s *Stream) damaged(what string) {
 	s.store.Damaged(what)
 	s.size, s.tail, s.ownsTail = 0, nil, false
@@ -155,8 +155,8 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	s.added++
 }
 
-// makeRoom moves the last block into a part, unless there is enough room for so many bytes without the entries that
-// were removed from its beginning.
+// ensureTailCapacity prepares the last block for an entry of this size. If dropping the block's trimmed entries frees
+// enough, the block stays in the head. Otherwise it moves to a subkey, and a new block begins.
 func (s *Stream) makeRoom(bytes int) {
 	rest, n, _ := s.without(s.tail, ID{})
 	if len(rest)+bytes <= maxBlock*3/4 {
@@ -188,12 +188,12 @@ func (s *Stream) Save() {
 	s.store.Set(s.size, append(head, s.tail...))
 }
 
-// partName returns the lowest name that the part of a block with an id may have.
+// blockLowerBound returns the subkey name at which to start a scan for the block that holds an id.
 func partName(id ID) []byte {
 	return id.Append(append(make([]byte, 0, 1+idBytes+binary.MaxVarintLen16), entriesPrefix))
 }
 
-// blockName returns the name of the part for a block of n entries up to an id.
+// blockName returns the subkey name of a block of n entries whose ids are at most upTo.
 func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(partName(upTo), uint64(n)) }
 
 // readBlockName reads what blockName wrote. n is 0 if the name is damaged.

@@ -165,7 +165,7 @@ func TestCostOfAdditions(t *testing.T) {
 		s.Save()
 		return store.Bytes - before
 	}
-	const most = 1200 // a full block, which becomes a part, and the head
+	const most = 1200 // a full block, which becomes a subkey, and the head
 	for i := range uint64(20_000) {
 		if got := written(2*i+1, "value"); got > most {
 			t.Fatalf("addition %d writes %d bytes", i, got)

@@ -21,8 +21,8 @@ const (
 	nodeEntries = 100
 	nodeBytes   = 4096
 
-	// rangeBlocks is the number of blocks from which on they are deleted as one range. The engine then keeps a note of
-	// the range for some time, which all reads near it must look at.
+	// rangeBlocks is the most blocks that are deleted one by one. More are deleted as a range, which leaves a range
+	// tombstone that slows down nearby reads for some time.
 	rangeBlocks = 1024
 )
 
@@ -84,7 +84,8 @@ func (s *Stream) entriesPerNode() int {
 type cut struct {
 	removed int
 	first   ID // 0-0 if no entry is left
-	// blocks counts the parts of which nothing is left: those with names below end. dead has the first names of them.
+	// blocks counts the blocks that are removed entirely: those with names below end. dead has the names of the first
+	// rangeBlocks of them.
 	blocks int
 	end    []byte
 	dead   [][]byte
@@ -149,7 +150,7 @@ func (s *Stream) applyCut(c cut) int {
 	case c.removed == 0:
 		return 0
 	case c.removed > s.size || c.first.IsZero() != (c.removed == s.size):
-		s.damaged("it has not as many entries as its head says")
+		s.damaged("corrupt head: entry count does not match the blocks")
 		return 0
 	}
 	if c.blocks > rangeBlocks {

@@ -234,10 +234,11 @@ type elementsReply struct {
 	array  []command.Reply
 }
 
-// maxExpectedMembers is for how many members a reply has room before they are read: the command may yet be refused.
+// maxExpectedMembers bounds the capacity that a reply allocates before the members are read: the command may yet be
+// refused.
 const maxExpectedMembers = 1024
 
-// expect makes room for n members.
+// expect allocates capacity for n members.
 func (r *elementsReply) expect(n int) {
 	if n = min(n, maxExpectedMembers); r.scores {
 		n *= 2

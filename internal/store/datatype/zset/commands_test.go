@@ -60,7 +60,7 @@ func TestSortedSetsAsInRedis(t *testing.T) {
 				call = append(call, word)
 			}
 		}
-		// Redis promises ranges by member only where all scores are the same, as in one of the keys.
+		// Redis guarantees ranges by member only where all scores are the same, as in one of the keys.
 		line, onlyZero := strings.Join(call, " "), strings.HasPrefix(template, "zadd {z}lex")
 		if strings.Contains(line, "bylex") && call[1] != "{z}lex" || isGiven(call, "{z}lex") && !onlyZero {
 			continue
@@ -142,7 +142,7 @@ func TestSortedSets(t *testing.T) {
 		{"ZADD n 1e400 a", "ERR value is not a valid float"},
 		{"ZADD n 1e-400 a", "ERR value is not a valid float"},
 		{"ZRANDMEMBER z -1048577", "ERR more than 1048576 random elements at a time: ask for fewer"},
-		// Redis promises nothing where scores differ, but applications take it that members which rise with their scores are found.
+		// Redis guarantees nothing where scores differ, but applications take it that members which rise with their scores are found.
 		{"ZADD l 1 a 2 b 3 c 4 d", "4"},
 		{"ZRANGE l [b (d BYLEX", `["b" "c"]`},
 		{"ZRANGE l [c - BYLEX REV LIMIT 1 5", `["b" "a"]`},

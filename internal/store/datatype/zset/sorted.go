@@ -11,19 +11,19 @@ import (
 // SortedSet is a set of members with scores, ordered by score, and by member where scores are equal. Changes are stored
 // by Save.
 //
-// A small set is packed into the head. When it grows it gets parts (see sorted_parts.go), which it keeps until it is
-// empty. The key of an element determines its place in the order:
+// A small set is packed into the head. A larger one is stored in subkeys (see sorted_subkeys.go), and stays so until it
+// is empty or a large removal rewrites it. The key of an element determines its place in the order:
 //
 //	key      score(u64, so that it sorts)  member
 //	head     flags(1 B)  { length of the key, times two, plus one if the score is -0 (uvarint)  key }
-//	head     flags(1 B)  state of the sequence, if there are parts
-//	head     flags(1 B)  next(u32)  left(u32)  state of the sequence, if there may be stale members (sorted_stale.go)
+//	head     flags(1 B)  root of the tree, if there are subkeys
+//	head     flags(1 B)  next(u32)  left(u32)  root of the tree, if there may be stale members (sorted_stale.go)
 type SortedSet struct {
 	store collection.Store
 	// packed has the elements of a packed set.
 	packed []sortKey
-	// unpacked has the scores of a set that has just become too large to be packed. writeParts turns it into parts when
-	// the order is needed, or in Save.
+	// unpacked has the scores of a set that has just become too large to be packed. writeSubkeys turns it into subkeys
+	// when the order is needed, or in Save.
 	unpacked map[string]float64
 	parts    *collection.Counted
 	stale    staleMembers
@@ -51,11 +51,11 @@ const (
 	flagStale      = 4
 
 	scoreBytes = 8
-	// usualHeadBytes is enough for the head of a set with parts.
+	// usualHeadBytes is enough for the head of a set with subkeys.
 	usualHeadBytes = 16
 
 	// maxPackedScores and maxPackedScoreBytes bound a packed set: each change logs all of it. A change of a set with
-	// parts logs some hundred bytes, but takes five times as many reads and writes of the engine.
+	// subkeys logs some hundred bytes, but takes five times as many reads and writes of the engine.
 	maxPackedScores     = 128
 	maxPackedScoreBytes = 1 << 10
 
@@ -77,7 +77,7 @@ func Open(store collection.Store) *SortedSet {
 		if flags&flagStale != 0 {
 			var ok bool
 			if head, ok = s.stale.read(head); !ok {
-				store.Damaged("its head has an invalid sweep position")
+				store.Damaged("corrupt head: invalid sweep position")
 			}
 		}
 		s.parts = collection.NewCounted(store, collection.OrderFirst, head)
@@ -94,7 +94,7 @@ func Open(store collection.Store) *SortedSet {
 		head = head[end:]
 	}
 	if len(head) > 0 || len(s.packed) != s.size {
-		store.Damaged("its head does not hold its elements")
+		store.Damaged("corrupt head: malformed packed elements or wrong count")
 		s.packed, s.size = nil, 0
 	}
 	return s
@@ -273,7 +273,7 @@ func cutSortKey(buffer, member []byte, score float64) (p sortKey, longer []byte)
 
 // scored decodes the key. The returned member shares its memory.
 func (p sortKey) scored() Scored {
-	if len(p.key) < scoreBytes { // the name of a part is damaged
+	if len(p.key) < scoreBytes { // the name of a subkey is damaged
 		return Scored{}
 	}
 	n := binary.BigEndian.Uint64(p.key)

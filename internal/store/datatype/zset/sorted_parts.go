@@ -10,11 +10,12 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// A large sorted set has two parts for each element, besides the nodes of the sequence:
+// A large sorted set has two subkeys for each element: one in the member index, and one in the tree, a
+// [collection.Counted] in score order:
 //
 //	name                                     value
 //	as in a Map, from the member             score(f64)  member, if it is too long for the name
-//	orderFirst  key                          1 if the score is -0, else nothing
+//	OrderFirst  key                          1 if the score is -0, else nothing
 //
 // So no scan is needed to find a member's score, or the element with a given rank or score.
 
@@ -37,7 +38,8 @@ func (s *SortedSet) unpack() {
 	s.packed = nil
 }
 
-// writeParts writes the parts of an unpacked set. Methods that need the order of the elements call it first.
+// writeSubkeys moves the elements from unpacked, if there are any, to the member index and the tree. Methods that need
+// the order of the elements call it first.
 func (s *SortedSet) writeParts() {
 	if s.unpacked == nil {
 		return
@@ -73,7 +75,7 @@ func (s *SortedSet) Fill(elements []Scored) {
 	s.fillParts(keys)
 }
 
-// fillParts writes the parts of all elements. There must be none yet.
+// fillSubkeys builds the member index and the tree from all elements. The set must have no subkeys yet.
 func (s *SortedSet) fillParts(keys []sortKey) {
 	slices.SortFunc(keys, func(a, b sortKey) int { return bytes.Compare(a.key, b.key) })
 	name, values := []byte(nil), make([]byte, 0, scoreBytes*len(keys))
@@ -98,7 +100,7 @@ func (s *SortedSet) setScore(member []byte, score float64) {
 	s.store.SetPart(collection.PartName(member), appendScoreValue(nil, member, score))
 }
 
-// appendScoreValue appends the value of a member's part.
+// appendScoreValue appends the value of a member's subkey.
 func appendScoreValue(dst, member []byte, score float64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, math.Float64bits(score))
 	if len(member) > collection.MaxShortName {
@@ -124,10 +126,10 @@ func (s *SortedSet) partScore(member []byte) (score float64, found bool) {
 	return score, true
 }
 
-// readScore reads the score at the start of the value of a member's part.
+// readScore reads the score at the start of the value of a member's subkey.
 func (s *SortedSet) readScore(value []byte) (score float64, ok bool) {
 	if len(value) < scoreBytes {
-		s.store.Damaged("the score of a member is cut short")
+		s.store.Damaged("corrupt member index: truncated score")
 		return 0, false
 	}
 	return math.Float64frombits(binary.BigEndian.Uint64(value)), true
@@ -165,7 +167,7 @@ func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uin
 	return next
 }
 
-// ascendMembers visits the parts of the members whose hashes lie in [from, to), including stale ones.
+// ascendMembers visits the entries of the member index whose hashes lie in [from, to), including stale ones.
 func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash uint32, e Scored) bool) {
 	s.store.Ascend(collection.HashBound(from), collection.HashBound(to), func(name, value []byte) bool {
 		score, ok := s.readScore(value)
@@ -180,15 +182,15 @@ func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash 
 	})
 }
 
-// elementParts reads the parts of a sorted set.
+// elementSubkeys decodes the subkeys of a sorted set for CDC.
 type elementParts struct{}
 
-// HasParts implements [collection.ElementParts].
+// HasSubkeys implements [collection.ElementSubkeys].
 func (elementParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagSortedPart != 0 }
 
-// ChangedBy implements [collection.ElementParts].
+// ChangedBy implements [collection.ElementSubkeys].
 func (elementParts) ChangedBy(part, value []byte) (e collection.Changed, counts, ok bool) {
-	e, counts, ok = collection.MapParts{}.ChangedBy(part, nil) // parts are named as in a map, but have other values
+	e, counts, ok = collection.MapParts{}.ChangedBy(part, nil) // subkeys are named as in a map, but have other values
 	if !counts || value == nil {
 		return e, counts, ok
 	}

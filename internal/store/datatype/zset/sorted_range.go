@@ -170,7 +170,7 @@ func (s *SortedSet) At(rank int) (e Scored, found bool) {
 	return e, found
 }
 
-// walkedRanks is the distance up to which walking to the next rank reads fewer parts than searching for it.
+// walkedRanks is the distance up to which walking to the next rank reads fewer subkeys than searching for it.
 const walkedRanks = 128
 
 // AtRanks returns the elements with some ranks, in the same order. Elements that cannot be read stay empty.

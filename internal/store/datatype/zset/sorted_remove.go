@@ -45,10 +45,10 @@ func (s *SortedSet) Pop(highest bool, n int) []Scored {
 	return scoredOf(&popped)
 }
 
-// affordable returns the cost of the largest batch that may be written. Each element has two parts.
+// affordable returns the cost of the largest batch that may be written. Each element has two subkeys.
 func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
 
-// removeRanks removes n elements from a rank on, from a set with parts. If the budget allows, it writes the remaining
+// removeRanks removes n elements from a rank on, from a set with subkeys. If the budget allows, it writes the remaining
 // elements again or deletes the removed ones, whichever are fewer. Otherwise it leaves stale members.
 func (s *SortedSet) removeRanks(first, n int) {
 	left, limit := s.size-n, s.affordable()
@@ -97,7 +97,7 @@ func (s *SortedSet) removeAll(b *collection.Batch, down bool) {
 	s.size, s.changed = s.size-b.Len(), true
 }
 
-// replaceParts deletes all parts, and makes elements the whole set.
+// replaceAll deletes all subkeys, and makes elements the whole set.
 func (s *SortedSet) replaceParts(elements []Scored) {
 	s.store.ClearParts()
 	*s = SortedSet{store: s.store, skiplist: s.skiplist, changed: true}

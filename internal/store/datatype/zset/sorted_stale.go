@@ -7,15 +7,15 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// A large removal deletes its elements from the sequence as one range. The parts of their members are ordered by hash,
-// so they stay behind as stale members. While a set may have any, a member counts only if the sequence has its element,
-// and each change of the set sweeps a few members' parts.
+// A large removal deletes its elements from the tree as one range. The member index is ordered by hash, so their
+// entries there are scattered, and stay behind as stale members. While a set may have any, a member counts only if the
+// tree has its element, and each change of the set sweeps a few entries of the member index.
 
 const (
-	// sweptPerChange is how many parts are checked for each member that is added or removed. If a set is refilled and
-	// trimmed in turn, about a quarter of the members' parts are then stale.
+	// sweptPerChange is how many entries of the member index are checked for each member that is added or removed. If a
+	// set is alternately refilled and trimmed, about a quarter of the entries are then stale.
 	sweptPerChange = 4
-	// maxExtraSwept bounds what one command checks beyond one part for each change: some tens of milliseconds.
+	// maxExtraSwept bounds what one command checks beyond one entry for each change: some tens of milliseconds.
 	maxExtraSwept = 1 << 13
 	// maxScannedStale is how many stale members end a page of a scan.
 	maxScannedStale = 1024
@@ -49,7 +49,8 @@ func (m *staleMembers) read(data []byte) (rest []byte, ok bool) {
 	return data[2*collection.HashBytes:], m.next < collection.Hashes && m.left <= collection.Hashes
 }
 
-// isStale reports whether the part of a member belongs to an element that was removed.
+// isStale reports whether an entry of the member index was left behind by a range deletion: the tree has no such
+// element.
 func (s *SortedSet) isStale(e Scored) bool {
 	if !s.stale.any() {
 		return false
@@ -67,7 +68,8 @@ func (s *SortedSet) sweep() {
 	}
 }
 
-// sweepSteps is apart from sweep because its variables escape to the heap, also if it returns at once.
+// sweepSteps checks about steps entries of the member index, deletes the stale ones, and advances the sweep position.
+// It is separate from sweep because its variables escape to the heap, even if it returns at once.
 func (s *SortedSet) sweepSteps(steps int) {
 	m := &s.stale
 	var stale [][]byte

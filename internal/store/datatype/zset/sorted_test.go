@@ -60,7 +60,7 @@ func TestSortedSetIsASortedMap(t *testing.T) {
 		}
 		s.Save()
 		if store.Size() != 0 || store.Parts() != 0 {
-			t.Fatalf("%d elements and %d parts are left of nothing", store.Size(), store.Parts())
+			t.Fatalf("%d elements and %d subkeys are left of nothing", store.Size(), store.Parts())
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestStaleMembersAreHiddenAndSwept(t *testing.T) {
 			continue
 		}
 		if zset.HasStaleMembers(store.Head()) && round == 29 || store.Parts() > 2*len(want)+step {
-			t.Fatalf("round %d: %d parts for %d members, head %x", round, store.Parts(), len(want), store.Head())
+			t.Fatalf("round %d: %d subkeys for %d members, head %x", round, store.Parts(), len(want), store.Head())
 		}
 		s := zset.Open(store)
 		s.RemoveRange(zset.Range{Limit: step})

@@ -12,8 +12,8 @@ import (
 const (
 	// maxWork allows a command to visit about two million values, which takes about a second.
 	maxWork = 384 << 20
-	// partWork is how much work counts as one part for the store, which limits whole transactions and scripts, and
-	// moves long reads off the core.
+	// subkeyWork is how much work is charged to the store as the read of one subkey. The store's count limits whole
+	// transactions and scripts, and moves long reads off the core.
 	partWork = 512
 
 	nodeWork, entryWork, pageWork = 80, 16, 192
@@ -42,11 +42,11 @@ type Document struct {
 	pagedBytes int
 
 	changed bool
-	// clears is set if Commit must delete all old parts.
+	// clears is set if Commit must delete all old subkeys.
 	clears bool
 	// dropped has the references in values that were replaced or removed.
 	dropped []reference
-	// head and staged are what Commit writes. A nil part is deleted.
+	// head and staged are what Commit writes. A nil value in staged deletes its subkey.
 	head   []byte
 	staged map[partName][]byte
 }
@@ -59,7 +59,7 @@ func Open(store collection.Store) *Document {
 	if len(head) > 0 && head[0] == pagedHead {
 		id, n := binary.Uvarint(head[1:])
 		if n <= 0 || 1+n == len(head) {
-			d.damaged("its head is truncated")
+			d.damaged("corrupt head: truncated")
 			return d
 		}
 		d.paged, d.lastID, d.root.text = true, pageID(id), head[1+n:]
@@ -80,12 +80,12 @@ func Text(store collection.Store) []byte {
 	d := Open(store)
 	text := d.root.Text()
 	if d.err != nil || len(text) != store.Size() {
-		store.Damaged("its text is incomplete")
+		store.Damaged("corrupt document: incomplete text")
 	}
 	return text
 }
 
-// Inline returns the text of a document that has no parts.
+// Inline returns the text of a document that has no subkeys.
 func Inline(head []byte) (text []byte, ok bool) {
 	if len(head) == 0 || head[0] == pagedHead {
 		return nil, false
@@ -139,16 +139,16 @@ func (d *Document) Spend(work int) bool {
 	return d.err == nil
 }
 
-// read returns a part that must exist.
+// read returns a page or an index bucket, which must exist. A staged version takes precedence over the stored one.
 func (d *Document) read(name partName) []byte {
 	if data := d.staged[name]; data != nil || d.err != nil {
 		return data
 	}
 	var data []byte
-	// The parts of the largest document exceed the store's usual read limit. Spend bounds them instead.
+	// The subkeys of the largest document exceed the store's usual read limit. Spend bounds them instead.
 	d.store.Skim(func() { data, _ = d.store.Part(name.encode()) })
 	if len(data) == 0 {
-		d.damaged("a part is missing")
+		d.damaged("corrupt document: missing page or index bucket")
 	}
 	d.Spend(pageWork + len(data))
 	return data

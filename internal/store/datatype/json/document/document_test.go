@@ -113,17 +113,17 @@ func (g *generator) change(t *testing.T, n *Node, m *model) {
 	}
 }
 
-// checkParts requires that the store has exactly the parts that are reachable, and that none is too large.
+// checkSubkeys requires that the store has exactly the subkeys that are reachable, and that none is too large.
 func checkParts(t *testing.T, store *collectiontest.Store) {
 	d := Open(store)
 	d.drop(d.root.text)
 	if d.deleteDropped(); len(d.staged) != store.Parts() || d.pagedBytes != 0 {
-		t.Fatalf("%d of %d parts are reachable; %d bytes are unaccounted for", len(d.staged), store.Parts(), d.pagedBytes)
+		t.Fatalf("%d of %d subkeys are reachable; %d bytes are unaccounted for", len(d.staged), store.Parts(), d.pagedBytes)
 	}
 	for name := range d.staged {
 		data, found := store.Part(name.encode())
 		if !found || data[0] == 0 && len(data) > 1+sizes.leaf && value.EntryEnd(data, 1) != len(data)-1 {
-			t.Fatalf("part %v is %q", name, data)
+			t.Fatalf("subkey %v is %q", name, data)
 		}
 	}
 }
@@ -171,7 +171,7 @@ func TestSparsePagesAreMerged(t *testing.T) {
 		edit(store, func(root *Node) { root.Cut(i, i+99) })
 	}
 	if most := 2 + store.Size()/(sizes.leaf/8); store.Parts() > most {
-		t.Errorf("%d bytes take %d parts, want at most %d", store.Size(), store.Parts(), most)
+		t.Errorf("%d bytes take %d subkeys, want at most %d", store.Size(), store.Parts(), most)
 	}
 }
 

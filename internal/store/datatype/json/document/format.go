@@ -14,7 +14,7 @@ import (
 //	head         text, or:  0  last page ID  text with references
 //	reference    1  'a', 'o' or 's'  decimal ID of the root page
 //	page name    'p'  ID(8 B)
-//	leaf         0  { element or member  ',' }, or:  0  piece of an escaped string
+//	leaf         0  { element or member  ',' }, or:  0  chunk of an escaped string
 //	inner page   height(1 B)  { ID  count }
 //	bucket name  'x'  ID of the object's root page(8 B)  number(4 B)
 //	bucket       0xff  { hash of the quoted name(4 B)  position(4 B) }
@@ -33,7 +33,7 @@ const (
 // sizes determines how documents are divided. Readers do not depend on it. It is a variable so that tests can build
 // tall trees from small documents.
 var sizes = struct {
-	// head is the longest document without parts, and inline the longest value within a page, in bytes.
+	// head is the longest document without subkeys, and inline the longest value within a page, in bytes.
 	head, inline int
 	// leaf is the capacity of a leaf in bytes, and links that of an inner page.
 	leaf, links int
@@ -42,7 +42,8 @@ var sizes = struct {
 // pageID numbers the pages of a document from 1.
 type pageID uint64
 
-// partName names a page, or with a bucket from 1 on, a bucket of the index of the object with that root page.
+// subkeyName identifies a subkey of a document. If bucket is 0, that is the page with this ID. Otherwise it is bucket
+// number bucket-1 in the index of the object with this root page.
 type partName struct {
 	page   pageID
 	bucket int
@@ -108,7 +109,8 @@ func textBytes(text []byte) (n int) {
 	}
 }
 
-// partBytes is textBytes for any part.
+// subkeyTextBytes returns what a stored subkey adds to the length of the document. Only leaves, which begin with the
+// height 0, add anything.
 func partBytes(data []byte) int {
 	if len(data) == 0 || data[0] != 0 {
 		return 0

@@ -89,7 +89,7 @@ func (x *index) slots(b int) []byte {
 	if !known {
 		data := x.doc.read(partName{x.root, 1 + b})
 		if len(data)%slotBytes != 1 {
-			x.doc.damaged("a bucket is truncated")
+			x.doc.damaged("corrupt member index: truncated bucket")
 			return nil
 		}
 		slots, x.read[b] = data[1:], data[1:]
@@ -116,7 +116,7 @@ func (x *index) candidates(name []byte) iter.Seq[int] {
 			}
 			position := int(binary.BigEndian.Uint32(slots[4:]))
 			if position >= x.members {
-				x.doc.damaged("its index names a missing member")
+				x.doc.damaged("corrupt member index: position out of range")
 			}
 			if !x.doc.Spend(entryWork+len(name)) || !yield(position) {
 				return
@@ -171,7 +171,7 @@ func (x *index) unlink(name []byte, position int) {
 			return
 		}
 	}
-	x.doc.damaged("its index lacks a member")
+	x.doc.damaged("corrupt member index: missing entry")
 }
 
 // stage stages the changes of the index.

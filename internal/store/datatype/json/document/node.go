@@ -48,7 +48,7 @@ func (n *Node) open() *page {
 	}
 	d := n.doc
 	if n.depth > value.MaxDepth {
-		d.damaged("it is nested too deeply")
+		d.damaged("corrupt document: nesting too deep")
 	}
 	n.body = &body{}
 	if d.Spend(pageWork); isReference(n.text) {

@@ -19,7 +19,7 @@ type page struct {
 	// entries are valid once scanned is set.
 	scanned bool
 	count   int
-	stored  []byte // the part as it was read
+	stored  []byte // the encoded page as it was read
 
 	links   []link
 	text    []byte
@@ -61,7 +61,7 @@ func (d *Document) readPage(kind value.Kind, id pageID) *page {
 		p.count += int(count)
 	}
 	if len(data) > 0 || p.count == 0 || p.count > katakv.MaxValueBytes || p.height > maxHeight {
-		d.damaged("an inner page is malformed")
+		d.damaged("corrupt B-tree page: malformed inner page")
 		return &page{kind: kind}
 	}
 	return p
@@ -80,7 +80,7 @@ func (d *Document) child(p *page, i int) *page {
 	l := &p.links[i]
 	if l.page == nil {
 		if l.page = d.readPage(p.kind, l.id); l.page.height != p.height-1 {
-			d.damaged("a page has the wrong height")
+			d.damaged("corrupt B-tree page: height does not match its parent")
 			l.page = &page{kind: p.kind}
 		}
 	}
@@ -91,7 +91,7 @@ func (d *Document) child(p *page, i int) *page {
 func (d *Document) scannedChild(p *page, i int) *page {
 	child := d.scan(d.child(p, i))
 	if child.count != p.links[i].count {
-		d.damaged("a page has the wrong count")
+		d.damaged("corrupt B-tree page: entry count does not match its parent")
 	}
 	return child
 }

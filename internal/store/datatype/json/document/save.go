@@ -31,7 +31,7 @@ func (d *Document) Prepare() (size int) {
 		d.head = append(binary.AppendUvarint([]byte{pagedHead}, uint64(d.lastID)), text...)
 	}
 	if d.pagedBytes < 0 {
-		d.damaged("its size is wrong")
+		d.damaged("corrupt document: stored size does not match the pages")
 	}
 	return d.size()
 }
@@ -63,7 +63,8 @@ func (d *Document) writeStaged() {
 	}
 }
 
-// stage replaces a part, or deletes it if data is nil. old is only needed for pages.
+// stage buffers the write of a subkey for Commit, or its deletion if data is nil. old is the stored value. It is only
+// needed for pages: to skip unchanged ones, and to keep pagedBytes right.
 func (d *Document) stage(name partName, old, data []byte) {
 	if data != nil && bytes.Equal(old, data) {
 		return
@@ -128,7 +129,7 @@ func (p *page) appendStoredLeaf(dst []byte) []byte {
 	return p.appendLeaf(dst, func(dst, text []byte) []byte { return append(dst, text...) }, (*Node).appendStored)
 }
 
-// appendPacked appends a text, and moves its large values to new pages. It works from the inside out in one pass, so
+// appendSpilled appends a text, and moves its large values to new pages. It works from the inside out in one pass, so
 // the containers around a large value stay inline if the rest of them is small.
 func (d *Document) appendPacked(dst, text []byte) []byte {
 	if len(text) <= sizes.inline {

@@ -34,7 +34,7 @@ func (n *Node) AppendText(dst []byte) []byte {
 // references.
 func (d *Document) appendResolved(dst, text []byte, depth int) []byte {
 	if depth > value.MaxDepth+1 {
-		d.damaged("it is nested too deeply")
+		d.damaged("corrupt document: nesting too deep")
 	}
 	for d.Spend(len(text)); d.err == nil; {
 		before, r, after, found := cutReference(text)

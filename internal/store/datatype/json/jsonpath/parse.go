@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
 )
 
-// maxPathBytes bounds the memory of a parsed path. It leaves room for a filter with thousands of alternatives.
+// maxPathBytes bounds the memory of a parsed path. It is enough for a filter with thousands of alternatives.
 const maxPathBytes = 256 << 10
 
 // Path is a parsed path.
