@@ -10,6 +10,9 @@ import (
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
 	c.store.SetPart(c.briefName(0, key), value)
+	// Update the path from the leaf up. Every node gains an element. Weight counts only direct children, so above the
+	// leaf a node gains weight only if its child was split. split reads a node's children from the store, so the
+	// element and each lower level must be written before the next level is handled.
 	child, weight, divided := key, weightOf(key, value), false
 	for i := range c.path {
 		n := &c.path[i]
@@ -29,12 +32,13 @@ func (c *Counted) Insert(key, value []byte) {
 		c.addLevel(child)
 		divided = true
 	}
-	if divided {
+	if divided { // the key may now belong to a new node, so the cached path is invalid
 		c.path = c.path[:0]
 	}
 }
 
-// Replace changes the value of an existing element from old to value.
+// Replace changes the value of an existing element from old to value. It never splits: a leaf that becomes too heavy is
+// split by the next Insert into it.
 func (c *Counted) Replace(key, old, value []byte) {
 	c.store.SetPart(c.briefName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
@@ -86,6 +90,8 @@ func (c *Counted) findPath(key []byte) {
 
 // covers reports whether the last path is known to cover a key.
 func (c *Counted) covers(key []byte) bool {
+	// Only the leaf's range is checked. That of each ancestor includes it, because every key of a level is also a key
+	// on the level below.
 	if !c.repeated || bytes.Compare(key, c.path[0].from) < 0 {
 		return false
 	}
@@ -99,6 +105,8 @@ func (c *Counted) covers(key []byte) bool {
 	return c.end == nil || bytes.Compare(key, c.end) < 0
 }
 
+// searchPath reads the nodes that cover a key into path. On each level that is the last node whose key is not greater,
+// so one reverse seek finds it, without a descent from the root. There always is one: the first has the empty key.
 func (c *Counted) searchPath(key []byte) {
 	known := len(c.path) == c.levels
 	c.repeated, c.endKnown = false, false
@@ -129,15 +137,19 @@ func (c *Counted) setNode(level int, n *node) {
 	c.store.SetPart(c.briefName(level, n.from), c.keep(value))
 }
 
-// removeEmptyNodes removes the nodes of the path that have become empty, up to a level. The first child of a node has
-// the node's key and cannot be removed, so it takes over the contents of the next child, which is removed instead.
+// removeEmptyNodes removes the nodes of the path on levels 1 to level, which have all become empty, and lowers the
+// weight of their parent. The caller stores the parent.
 func (c *Counted) removeEmptyNodes(level int) {
+	// Each of these nodes is the only child of the one above it, so they all have the same key.
 	from, parent := c.path[0].from, &node{weight: c.weight}
 	if level < c.levels {
 		parent = &c.path[level]
 	}
 	parent.weight--
 	removed := from
+	// A first child shares its key with its parent. If it were deleted, the keys up to its next sibling would fall to a
+	// node under another parent, or to none. So the sibling and its first descendants move to this key, and their old
+	// subkeys are deleted instead. Their counts stay right, because no element lies between the two keys.
 	if bytes.Equal(from, parent.from) && parent.weight > 0 {
 		c.ascend(level, Successor(from), nil, func(name, _ []byte) bool {
 			removed = slices.Clone(name)

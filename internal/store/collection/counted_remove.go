@@ -21,6 +21,7 @@ func (l *leaf) subtract(weight, elements int) {
 // RemoveAll removes count existing elements. element returns the i-th one, whose key is valid until the next call. The
 // keys must ascend, or descend if down is set.
 func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, value []byte)) {
+	// The bulk path reads every leaf of the tree, which only pays off if there are more removals than leaves.
 	if !c.outnumbersLeaves(count) {
 		for i := range count {
 			c.Remove(element(i))
@@ -33,6 +34,7 @@ func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, valu
 		}
 		return element(i)
 	}
+	// Leaves and elements are both in key order, so one merge pass finds the leaf of each element.
 	leaves, at := c.readLeaves(), 0
 	if leaves == nil {
 		return
@@ -45,15 +47,18 @@ func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, valu
 		leaves[at].subtract(weightOf(key, value), 1)
 	}
 	c.writeLeaves(leaves)
+	// The elements are deleted last. A store indexes all earlier writes before it serves a read, and writeLeaves reads.
 	var name []byte
-	for i := range count { // last, since a store indexes all earlier writes for the next read
+	for i := range count {
 		key, _ := ascending(i)
 		name = append(append(name[:0], c.firstByte), key...)
 		c.store.DeletePart(name)
 	}
 }
 
-// outnumbersLeaves reports whether count elements fill a leaf, and are more than there can be leaves.
+// outnumbersLeaves reports whether count is more than one leaf can hold, and more than the number of leaves. That
+// number is not stored, so it uses an upper bound: the root's children, times maxWeight for each level above the
+// leaves.
 func (c *Counted) outnumbersLeaves(count int) bool {
 	leaves := c.weight
 	for level := c.levels; level > 1 && leaves < count; level-- {
@@ -62,8 +67,8 @@ func (c *Counted) outnumbersLeaves(count int) bool {
 	return count > max(leaves, c.maxWeight)
 }
 
-// RemoveRange removes the elements whose keys lie in [from, to), of which it reads at most two leaves. A nil to means
-// no upper bound.
+// RemoveRange removes the elements whose keys lie in [from, to) with one range deletion. It reads all leaves, but the
+// elements of at most two. A nil to means no upper bound.
 func (c *Counted) RemoveRange(from, to []byte) {
 	leaves := c.readLeaves()
 	if leaves == nil {
@@ -71,6 +76,8 @@ func (c *Counted) RemoveRange(from, to []byte) {
 	}
 	for i := range leaves {
 		l := &leaves[i]
+		// Intersect the leaf's range with [from, to). A leaf that lies wholly inside loses all that it counts. Only the
+		// two at the edges need a scan of their elements, which must happen before the range deletion hides them.
 		start, end, whole := l.from, []byte(nil), true
 		if i+1 < len(leaves) {
 			end = leaves[i+1].from
@@ -122,6 +129,8 @@ func (c *Counted) writeLeaves(leaves []leaf) {
 		c.weight = leaves[0].weight
 		return
 	}
+	// Leaves may disappear and the first one may change its key, which would leave upper nodes whose keys are not on
+	// the level below. Those levels are small, so they are deleted and rebuilt instead of repaired.
 	var upper [][]byte
 	c.store.Names(c.partName(2, nil), c.upperBound(c.levels, nil), func(name []byte) bool {
 		upper = append(upper, slices.Clone(name))
@@ -146,6 +155,8 @@ func (c *Counted) writeLeaves(leaves []leaf) {
 		}
 		nodes = append(nodes, node{from: l.from, weight: 1, elements: l.elements})
 	}
+	// Add levels until the top one fits under the root. shrink then drops level 1 too, if at most one light leaf is
+	// left.
 	for c.levels = 1; len(nodes) > c.maxWeight; {
 		c.levels++
 		nodes = c.buildLevel(nodes)

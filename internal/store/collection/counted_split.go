@@ -16,6 +16,7 @@ func (c *Counted) Fill(count int, element func(i int) (key, value []byte)) {
 		nodes[i] = node{from: key, weight: weightOf(key, value), elements: 1}
 		weight += nodes[i].weight
 	}
+	// Bulk load from the bottom up, until the top level fits under the root.
 	for weight > c.maxWeight {
 		c.levels++
 		nodes = c.buildLevel(nodes)
@@ -47,6 +48,8 @@ func (c *Counted) buildLevel(below []node) (nodes []node) {
 // addLevel adds a level between the root and its children. child is the one that the last change added.
 func (c *Counted) addLevel(child []byte) {
 	c.levels++
+	// The new level begins as one node with the empty key and all children of the root, and is then split like any
+	// other.
 	all, _ := c.children(c.levels, &node{weight: c.weight})
 	top := node{weight: c.weight}
 	for i := range all {
@@ -69,9 +72,9 @@ func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool)
 	at := 0
 	switch {
 	case last && bytes.Equal(all[len(all)-1].from, child):
-		at = len(all) - 1 // elements are being appended: keep the nodes before full
+		at = len(all) - 1 // appending: leave the old node full, since later appends will not reach it
 	case len(n.from) == 0 && (bytes.Equal(all[0].from, child) || bytes.Equal(all[1].from, child)):
-		at = 1
+		at = 1 // prepending: the same, mirrored
 	default:
 		at = splitPoint(level, all, n.weight)
 	}
@@ -93,6 +96,7 @@ func splitPoint(level int, all []node, weight int) int {
 	before := 0
 	for at := 1; at < len(all); at++ {
 		before += all[at-1].weight
+		// distance is zero for every split that leaves a quarter to three quarters of the weight on the left.
 		distance := max(0, max(2*before-weight, weight-2*before)-weight/2)
 		length := len(separator(level, all, at))
 		if best == 0 || distance < nearest || distance == nearest && length < shortest {
@@ -102,8 +106,9 @@ func splitPoint(level int, all []node, weight int) int {
 	return best
 }
 
-// separator returns the key of a node whose first child is at an index. For elements, the shortest prefix that is above
-// the previous element is enough.
+// separator returns the key for a new node on a level whose first child is all[at]. A leaf takes the shortest prefix of
+// its first element's key that sorts after the previous element. A higher node must take its first child's whole key,
+// because each key must also exist on the level below.
 func separator(level int, all []node, at int) []byte {
 	key := all[at].from
 	if level > 1 {
@@ -118,6 +123,8 @@ func separator(level int, all []node, at int) []byte {
 
 // children returns the children of a node, and whether the node is the last one of its level.
 func (c *Counted) children(level int, n *node) (all []node, last bool) {
+	// A node does not store where it ends. Its children are those from its key on whose weights add up to its own, so
+	// n.weight must match what is stored on the level below.
 	last = true
 	weight := 0
 	c.ascend(level-1, n.from, nil, func(name, value []byte) bool {

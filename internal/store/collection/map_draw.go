@@ -86,6 +86,8 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 // Pop removes n random members from a set, or all if there are fewer, and returns them. Within the budget it draws
 // the same members as DrawDistinct. Call Save afterwards.
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
+	// A range deletion makes later draws less uniform, so it is the last resort: for when both deleting the popped
+	// members and rewriting the others would exceed the budget.
 	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*PartCost > m.store.Budget().Available() {
 		return m.popRun(n, random)
 	}
@@ -113,6 +115,8 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	left, rewrite, keptBytes := m.size, m.size-n < n, 0
 	m.store.Skim(func() {
 		m.All(func(name, _ []byte) bool {
+			// Selection sampling: taking each member with probability (still wanted) / (still unseen) gives exactly n,
+			// and every subset is equally likely.
 			if popped.Len() < n && random()%uint64(left) < uint64(n-popped.Len()) {
 				popped.Add(nil, name)
 			} else if rewrite {
@@ -149,6 +153,8 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 func (m *Map) popRun(n int, random func() uint64) [][]byte {
 	var popped Batch
 	start := HashBound(uint32(random() % Hashes))
+	// The run goes from start to the highest hash, and wraps around if that is not enough. Each range deletion must end
+	// exactly at the first member that is not popped, or the set would lose members that its size still counts.
 	for _, span := range [][2][]byte{{start, HashBound(Hashes)}, {HashBound(0), start}} {
 		if popped.Len() == n {
 			break

@@ -26,6 +26,7 @@ func (m *Map) Scan(cursor uint64, count int, visit func(name, value []byte)) (ne
 	}
 	seen, size, last := 0, 0, uint32(0)
 	m.ascend(uint32(cursor), func(hash uint32, e element) bool {
+		// The cursor is only a hash, so a page must not end between two elements with the same hash.
 		if (seen >= count || size >= MaxScanBytes) && hash != last {
 			next = uint64(hash)
 			return false

@@ -10,14 +10,14 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// form is a way in which values of a type are written.
+// form is one RDB encoding of a collection type.
 type form struct {
 	of Type
 	// read takes all elements: those of a list or a set, each field of a hash and its value, each member of a sorted
 	// set and its score.
 	read func(d *decoder) [][]byte
-	// expires says that a time stands behind each value of a hash: when the field expires, in milliseconds since 1970,
-	// 0: never.
+	// expires means that read returns a third element after each field and value of a hash: the field's expiry time as
+	// decimal text, in milliseconds since 1970; 0 means never.
 	expires bool
 }
 
@@ -144,7 +144,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 	return v, nil
 }
 
-// texts reads a number, and so many times n strings.
+// texts returns the reader for a count followed by that many items of n strings each.
 func texts(n uint64) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(n); d.nextItem(); {
@@ -225,7 +225,9 @@ func nodes(marked bool) func(d *decoder) [][]byte {
 	}
 }
 
-// expiringFields reads fields with when they expire, as dumpHash writes them.
+// expiringFields reads a hash with expiring fields in Redis's plain encoding, and returns (field, value, expiry time)
+// triples. The earliest time comes first. Each field's time is then stored as its distance from that plus one, since 0
+// means never.
 func expiringFields(d *decoder) (elements [][]byte) {
 	if d.items.left == 0 {
 		d.items.firstExpiry = d.number(8, binary.LittleEndian)
@@ -244,13 +246,15 @@ func expiringFields(d *decoder) (elements [][]byte) {
 	return elements
 }
 
-// expiringListpack reads a listpack of fields, values and when they expire. Before it stands the first such moment.
+// expiringListpack reads a listpack of (field, value, expiry time) triples. It skips the earliest expiry time, which
+// precedes the listpack.
 func expiringListpack(d *decoder) [][]byte {
 	d.take(8)
 	return packed((*packedDecoder).listpack)(d)
 }
 
-// fieldsOfValkey reads fields and values, each with when it expires behind it, -1: never.
+// fieldsOfValkey reads Valkey's encoding of a hash with expiring fields, and returns (field, value, expiry time)
+// triples. Valkey writes -1 for never.
 func fieldsOfValkey(d *decoder) (elements [][]byte) {
 	for d.beginItems(2); d.nextItem(); {
 		field, value := d.text(), d.text()
@@ -262,7 +266,7 @@ func fieldsOfValkey(d *decoder) (elements [][]byte) {
 		case -1:
 			at = 0
 		case 0:
-			at = 1 // it is over
+			at = 1 // expired long ago, but 0 would mean never
 		}
 		elements = append(elements, field, value, strconv.AppendInt(nil, at, 10))
 	}

@@ -7,7 +7,7 @@ package rdb
 //	lllooooo oooooooo             l+2 bytes are those from o+1 bytes before on, which may overlap with what they make
 //	111ooooo llllllll oooooooo    the same of l+9 bytes
 func decompressLZF(data []byte, size int) ([]byte, bool) {
-	value := make([]byte, 0, min(size, len(data)*8)) // who lies about the size does not get the memory
+	value := make([]byte, 0, min(size, len(data)*8)) // size is untrusted, so bound the allocation by the input
 	for len(data) > 0 {
 		control := int(data[0])
 		data = data[1:]

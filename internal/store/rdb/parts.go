@@ -75,6 +75,8 @@ func (d *decoder) partIsFull() bool {
 // countBytes exceeds the size of the counts that precede the first item, so that every chunk has at least one item.
 const countBytes = 32
 
+// beginChunk sets the file offset at which the decoder ends the next chunk, and remembers the key for the chunks after
+// it. It does nothing for a reader of whole values.
 func (r *Reader) beginPart(form byte, record *Record) {
 	p, d := r.parts, &r.d
 	if p == nil {
@@ -87,6 +89,8 @@ func (r *Reader) beginPart(form byte, record *Record) {
 	}
 }
 
+// endChunk records whether more chunks of the value follow. If the decoder has dropped entries of a long stream to save
+// memory, it gives the record a [LongStream] that reads them all from the file again.
 func (r *Reader) endPart(record *Record, v *Value) {
 	record.More = r.d.items.left > 0
 	if dropped := r.d.items.dropped; dropped > 0 {

@@ -41,11 +41,14 @@ type Value struct {
 // MaxFieldExpiry is the latest expiry of a field, in milliseconds since 1970: Redis's limit, in the year 4199.
 const MaxFieldExpiry = 1<<46 - 1
 
-// extractFieldExpiries takes the times from behind the values. It reports false if one is none.
+// extractFieldExpiries converts the Elements of a hash with expiring fields from (field, value, expiry time) triples,
+// as the decoders return them, to (field, value) pairs, and puts the times in Times. It returns false if a triple is
+// incomplete or a time is not an integer from 0 to MaxFieldExpiry; v is then unusable.
 func (v *Value) takeTimes() bool {
 	if len(v.Elements)%3 != 0 {
 		return false
 	}
+	// Compact in place: each step reads three elements and writes two, so it never overwrites one that is still unread.
 	pairs := v.Elements[:0]
 	v.Times = make([]int64, 0, len(v.Elements)/3)
 	for i := 0; i < len(v.Elements); i += 3 {
@@ -59,7 +62,7 @@ func (v *Value) takeTimes() bool {
 	return true
 }
 
-// Expire drops the fields that have expired, and reports whether nothing is left.
+// Expire drops the fields of a hash that have expired by now, and reports whether none is left.
 func (v *Value) Expire(now int64) bool {
 	if v.Times == nil {
 		return false

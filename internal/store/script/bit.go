@@ -30,7 +30,7 @@ var bitFunctions = map[string]lua.Native{
 	"tohex":   toHex,
 }
 
-// toBits rounds a number to a whole one and returns its lowest 32 bits. The sum with 2^52 + 2^51 has no room for a
+// toBits rounds a number to a whole one and returns its lowest 32 bits. The sum with 2^52 + 2^51 has no bits for a
 // fraction, so that the lowest bits of its mantissa are those of the rounded number. Beyond 2^51 the sum loses other
 // bits, as in Lua BitOp.
 func toBits(s *lua.State, arguments []lua.Value, n int, function string) uint32 {

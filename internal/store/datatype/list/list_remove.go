@@ -31,6 +31,7 @@ func (l *List) trimParts(index, n int) {
 		l.replaceParts(nil)
 		return
 	}
+	// If fewer elements stay than go, it is cheaper to drop all subkeys and write the remaining elements again.
 	if n < index+right && n*collection.PartCost <= budget.Available() {
 		var kept collection.Batch
 		if l.parts.Collect(&kept, l.skimKeyAt(index), collection.Successor(l.skimKeyAt(index+n-1)),
@@ -57,6 +58,7 @@ func (l *List) trimEnd(at End, n int) {
 			return
 		}
 	}
+	// Deleting one by one would exceed the budget. A range deletion needs only the position of the new end.
 	next := n
 	if at == Right {
 		next = l.size - 1 - n
@@ -175,6 +177,8 @@ func (l *List) removeParts(from End, element []byte, n int) int {
 		key = m.positions[i].appendKey(key[:0])
 		return key, element
 	})
+	// The search began at one end, so it has seen the new outermost element there. It has seen the one at the other end
+	// only if it was complete; otherwise that end has not changed.
 	if l.size -= n; m.complete || from == Left {
 		l.first = m.first
 	}

@@ -9,6 +9,7 @@ import (
 
 // RemoveRange removes the elements of a range, which must ascend, and returns how many there were.
 func (s *SortedSet) RemoveRange(r Range) int {
+	// Most ranges are small, so first try to collect the whole range: that needs no ranks.
 	var few collection.Batch
 	s.visitKeys(r, func(p sortKey) bool {
 		few.Add(p.key, p.value())
@@ -60,6 +61,8 @@ func (s *SortedSet) removeRanks(first, n int) {
 	if first+n < s.size {
 		to = s.boundAt(first + n)
 	}
+	// In the first two cases, the number of elements gives a lower bound of the cost. Collect finds the real cost, and
+	// fails if it is over the limit. Nothing is written until a case has succeeded.
 	var kept, removed collection.Batch
 	switch {
 	case left < n && left*collection.PartCost <= limit && s.parts.Collect(&kept, nil, from, limit) &&
@@ -69,6 +72,8 @@ func (s *SortedSet) removeRanks(first, n int) {
 	case n*collection.PartCost <= limit && s.parts.Collect(&removed, from, to, limit):
 		s.removeAll(&removed, false)
 	default:
+		// The removed members stay in the member index, at any hash. Unless the sweep restarts, lookups would take them
+		// for live ones.
 		s.parts.RemoveRange(from, to)
 		s.size, s.changed = left, true
 		s.stale.restart()

@@ -21,7 +21,8 @@ const (
 	maxScannedStale = 1024
 )
 
-// staleMembers says which hashes are not swept yet: left of them from next on, wrapping around.
+// staleMembers is the state of the sweep. Stale members can exist only among the left hashes that begin at next,
+// wrapping around.
 type staleMembers struct {
 	next, left uint32
 	// changes counts the members that were added or removed since the last sweep. It is not stored.
@@ -33,7 +34,8 @@ func HasStaleMembers(head []byte) bool { return len(head) > 0 && head[0]&flagSta
 
 func (m *staleMembers) any() bool { return m.left > 0 }
 
-// restart keeps the position, or frequent removals would let the sweep see only the first hashes.
+// restart marks all hashes as unswept. It keeps the position, or frequent removals would let the sweep see only the
+// first hashes.
 func (m *staleMembers) restart() { m.left = collection.Hashes }
 
 func (m *staleMembers) append(dst []byte) []byte {
@@ -76,6 +78,7 @@ func (s *SortedSet) sweepSteps(steps int) {
 	end, last := min(m.next+m.left, collection.Hashes), uint32(0)
 	s.store.Skim(func() {
 		s.ascendMembers(m.next, end, func(name []byte, hash uint32, e Scored) bool {
+			// The sweep position is only a hash, so a sweep must not stop between two members with the same hash.
 			if steps <= 0 && hash != last {
 				end = hash
 				return false

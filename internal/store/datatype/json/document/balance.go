@@ -14,8 +14,9 @@ func (p *page) fill() (size, capacity int) {
 	return len(p.links), sizes.links
 }
 
-// settle stages everything below a page, and gives the page its final text or links. The page itself may then be empty,
-// or have any size. It reports whether the page has shrunk.
+// settle encodes the edits below a page, from the leaves up. It splits, merges or deletes the descendants that were
+// read, and stages them. The page itself gets its final text or links but is not staged: it may be empty or too large,
+// which is for the caller to resolve. settle reports whether the page has shrunk.
 func (d *Document) settle(p *page) (shrunk bool) {
 	before, _ := p.fill()
 	if p.height == 0 {
@@ -27,6 +28,7 @@ func (d *Document) settle(p *page) (shrunk bool) {
 	links := make([]link, 0, 64) // on the stack
 	var sparse *page             // a child that has become too small, and absorbs the next one
 	for i, l := range p.links {
+		// A child that was never read has not changed. It is read only to be merged into a sparse left sibling.
 		if l.page == nil && sparse == nil {
 			links = append(links, l)
 			continue
@@ -42,9 +44,13 @@ func (d *Document) settle(p *page) (shrunk bool) {
 		switch size, capacity := child.fill(); {
 		case size == 0:
 			d.deletePage(child)
+		// Merge only a page that this command has shrunk or already merged. Otherwise a write that merely passes
+		// through a small page would rewrite its sibling too.
 		case mayMerge && size < capacity/4 && i+1 < len(p.links):
 			sparse = child
 		default:
+			// The first page takes over the child's ID and stored bytes, so that stage can skip it if it has not
+			// changed.
 			pieces := child.split()
 			pieces[0].id, pieces[0].stored = child.id, child.stored
 			links = d.stagePages(links, pieces)
@@ -54,7 +60,8 @@ func (d *Document) settle(p *page) (shrunk bool) {
 	return len(links) < before
 }
 
-// shorten removes the levels of a settled tree that have a single page.
+// shorten lowers a settled tree while its root has a single child. The child's content moves up into the root, which
+// must keep its ID: the reference in the container names it.
 func (d *Document) shorten(root *page) {
 	for len(root.links) == 1 {
 		child := d.child(root, 0)
@@ -69,6 +76,8 @@ func (d *Document) shorten(root *page) {
 // stageRoot stages a settled root page. If that is too large, its content moves into new levels below it.
 func (d *Document) stageRoot(root *page) reference {
 	for pieces := root.split(); len(pieces) > 1; pieces = root.split() {
+		// The object is about to get several leaves, so it needs a stored index. Splitting does not change positions,
+		// so the index can be built from the one leaf.
 		if root.height == 0 && root.kind == value.Object {
 			d.buildIndex(d.scan(root)).stage()
 		}
@@ -96,6 +105,8 @@ func (p *page) split() (pieces []*page) {
 	if size <= capacity {
 		return []*page{p}
 	}
+	// Divide evenly, so that the last page is not left nearly empty. A page has either links or text, so only one of
+	// the two loops below runs.
 	target := 1 + size/(1+size/(capacity*2/3))
 	for links := range slices.Chunk(p.links, target) {
 		piece := &page{height: p.height, links: links}

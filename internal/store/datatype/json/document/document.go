@@ -127,6 +127,7 @@ func (d *Document) damaged(what string) {
 
 // Spend counts work, and reports whether the command may continue.
 func (d *Document) Spend(work int) bool {
+	// Charge the store one read for each multiple of subkeyWork that the total passes, so that small amounts add up.
 	parts := (d.work+work)/partWork - d.work/partWork
 	if d.work += work; d.work > maxWork {
 		d.Fail(errTooMuchWork)

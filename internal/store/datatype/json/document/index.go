@@ -69,9 +69,11 @@ func (d *Document) buildIndex(leaf *page) *index {
 	return x
 }
 
-// parentBucket returns the bucket from which another one is split off.
+// parentBucket returns the bucket from which bucket b is split off: b without its highest bit.
 func parentBucket(b int) int { return b &^ (1 << (bits.Len(uint(b)) - 1)) }
 
+// bucketOf returns the bucket for a hash: as many of its low bits as the last bucket's number has. If that bucket does
+// not exist yet, its slots are still in its parent. The result depends on x.members.
 func (x *index) bucketOf(hash uint32) int {
 	buckets := bucketsFor(x.members)
 	b := int(hash & (1<<bits.Len(uint(buckets-1)) - 1))
@@ -81,6 +83,7 @@ func (x *index) bucketOf(hash uint32) int {
 	return b
 }
 
+// slots returns the content of a bucket, a hash and a position for each member. The caller must not change it.
 func (x *index) slots(b int) []byte {
 	slots, known := x.changed[b]
 	if !known {
@@ -132,6 +135,7 @@ func (x *index) add(name []byte) {
 		return
 	}
 	last := bucketsFor(x.members) - 1
+	// The new count implies one more bucket. Only the slots of its parent can map to it, so only they are rehashed.
 	slots := x.slots(parentBucket(last))
 	x.changed[last], x.changed[parentBucket(last)] = nil, nil
 	for slot := range slices.Chunk(slots, slotBytes) {
@@ -140,12 +144,17 @@ func (x *index) add(name []byte) {
 	}
 }
 
-// remove forgets the member at a position, and gives that position to the last member.
+// remove updates the index for the removal of the member name at a position. The object fills the gap with its last
+// member, lastName, so that no other position changes.
 func (x *index) remove(name []byte, position int, lastName []byte) {
+	// bucketOf depends on x.members, so the slots must be edited before the count drops. If the removed member is the
+	// last one itself, nothing moves.
 	if x.unlink(name, position); position < x.members-1 {
 		x.unlink(lastName, x.members-1)
 		x.link(lastName, position)
 	}
+	// The lower count implies one bucket less. Undo the split that add made: bucketOf will look for the last bucket's
+	// slots in its parent. stage deletes the stored copy of the last bucket.
 	if x.members%bucketMembers == 0 {
 		last := bucketsFor(x.members) - 1
 		x.changed[parentBucket(last)] = append(x.edit(parentBucket(last)), x.slots(last)...)
@@ -154,12 +163,14 @@ func (x *index) remove(name []byte, position int, lastName []byte) {
 	x.members--
 }
 
+// link adds the slot that maps a name to a position.
 func (x *index) link(name []byte, position int) {
 	hash := hashOf(name)
 	b := x.bucketOf(hash)
 	x.changed[b] = appendSlot(x.edit(b), hash, position)
 }
 
+// unlink removes the slot that maps a name to a position. Names may share a hash, so the position must match too.
 func (x *index) unlink(name []byte, position int) {
 	hash := hashOf(name)
 	b := x.bucketOf(hash)

@@ -120,8 +120,9 @@ func (d *Document) scan(p *page) *page {
 	return p
 }
 
-// seek returns the leaf with a position, which may be the end, and the position within that leaf. It adds growth to the
-// counts on the way. The leaf is nil after an error.
+// seek descends from p to the leaf that holds the position at, which may be the end, and returns the position within
+// that leaf. It adds growth to every count on the way, so the caller must then add that many entries (bytes, for a
+// string) to the leaf, or remove them if growth is negative. The leaf is nil after an error.
 func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 	for d.err == nil {
 		if p.count += growth; p.height == 0 {
@@ -132,6 +133,7 @@ func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 			at -= p.links[i].count
 		}
 		d.Spend(i)
+		// scannedChild checks the child's count against the link's, so the link must change only afterwards.
 		child := d.scannedChild(p, i)
 		p.links[i].count += growth
 		p = child
@@ -139,7 +141,7 @@ func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 	return nil, 0
 }
 
-// cut removes the entries in [from, to) below a page.
+// cut removes the entries in [from, to) below a page. Pages that become empty stay in the tree until settle.
 func (d *Document) cut(p *page, from, to int) {
 	if !d.Spend(len(p.links) + len(p.entries)/4) {
 		return
@@ -189,6 +191,7 @@ func (p *page) appendLeaf(dst []byte, text func(dst, text []byte) []byte, node f
 	for rest := p.entries; len(rest) > 0; dst = append(dst, ',') {
 		e := rest[0]
 		if rest = rest[1:]; e.node == nil {
+			// Untouched entries that are adjacent in the stored text are copied as one run.
 			for ; len(rest) > 0 && rest[0].node == nil && rest[0].start == e.end+1; rest = rest[1:] {
 				e.end = rest[0].end
 			}

@@ -15,6 +15,8 @@ import (
 //
 // There are no dirty flags: it encodes every page that was read, and keeps those that differ.
 func (d *Document) Prepare() (size int) {
+	// A paged document is encoded from the root down, staging the pages that have changed. Any other document,
+	// including one whose root was just replaced, is entirely in memory: it is paged only if it has outgrown the head.
 	var text []byte
 	if d.paged {
 		d.deleteDropped()
@@ -25,6 +27,7 @@ func (d *Document) Prepare() (size int) {
 	if !d.paged && len(text) > sizes.head {
 		text = d.appendPacked(nil, text)
 	}
+	// A text without references needs no pages. It becomes the head as it is, and Commit deletes any old subkeys.
 	if d.root.text, d.head = text, text; bytes.IndexByte(text, referenceMark) < 0 {
 		d.clears, d.staged, d.pagedBytes = d.clears || d.paged, nil, 0
 	} else {
@@ -52,6 +55,7 @@ func (d *Document) Commit() {
 	d.store.Set(d.size(), d.head)
 }
 
+// writeStaged writes the staged subkeys in sorted order, so that the command's effects do not depend on map iteration.
 func (d *Document) writeStaged() {
 	byName := func(a, b partName) int { return cmp.Or(cmp.Compare(a.page, b.page), cmp.Compare(a.bucket, b.bucket)) }
 	for _, name := range slices.SortedFunc(maps.Keys(d.staged), byName) {
@@ -76,8 +80,10 @@ func (d *Document) stage(name partName, old, data []byte) {
 	d.pagedBytes += partBytes(data) - partBytes(old)
 }
 
-// deleteDropped deletes the pages of removed values. It follows the stored pages, so it must precede other writes.
+// deleteDropped stages the deletion of the pages and indexes of values that were removed or replaced. It must run
+// before any other write is staged, because it has to follow the references as they are stored.
 func (d *Document) deleteDropped() {
+	// dropped grows during the loop: deleteTree adds the references that it finds in leaves.
 	for i := 0; i < len(d.dropped) && d.err == nil; i++ {
 		r := d.dropped[i]
 		if _, deleted := d.staged[partName{page: r.root}]; deleted { // it lies within another dropped value
@@ -91,6 +97,8 @@ func (d *Document) deleteDropped() {
 	}
 }
 
+// deleteTree stages the deletion of a page and all pages below it, and adds the values that its leaves refer to to
+// dropped.
 func (d *Document) deleteTree(p *page) {
 	d.deletePage(p)
 	d.drop(p.text)
@@ -101,23 +109,33 @@ func (d *Document) deleteTree(p *page) {
 
 func (d *Document) deletePage(p *page) { d.stage(partName{page: p.id}, p.stored, nil) }
 
-// appendStored appends the value as its container stores it, and stages its pages.
+// appendStored appends the form in which the value's container stores it: its text if the value is small, or a
+// reference to its B-tree of pages. It stages the writes of that tree and of all values within it. It consumes the
+// in-memory pages, so it must be called at most once for a node.
 func (n *Node) appendStored(dst []byte) []byte {
 	d := n.doc
+	// The value was never opened, so nothing within it was edited, and references in its text are still valid. But the
+	// text may be new and large.
 	if n.body == nil || d.err != nil {
 		return d.appendPacked(dst, n.text)
 	}
 	root := n.body.root
+	// The value was inline. Encode it from its entries, and move it to pages if it has grown too large.
 	if root.id == 0 {
 		return d.spill(appendClosing(root.appendStoredLeaf(appendOpening(dst, root.kind)), root.kind), len(dst))
 	}
+	// The value has pages. Rebalance them first: the height of the tree decides the next two steps.
 	d.settle(root)
 	d.shorten(root)
+	// Invariant: an object has a stored index exactly if its root is an inner page; storedIndex relies on that. So a
+	// tree that has shrunk to one leaf loses its index. If stageRoot has to split that leaf, it builds a new one.
 	if x := n.body.index; x != nil && root.height > 0 {
 		x.stage()
 	} else if x != nil {
 		x.deleteFrom(0)
 	}
+	// A value moves to pages above sizes.inline, but back only at half of that, so that one near the limit does not
+	// move with every change.
 	if root.height == 0 && len(root.text) <= sizes.inline/2 {
 		d.deletePage(root)
 		return appendClosing(append(appendOpening(dst, root.kind), root.text...), root.kind)
@@ -141,6 +159,7 @@ func (d *Document) appendPacked(dst, text []byte) []byte {
 		switch b := text[i]; {
 		case b == '"':
 			start, end := len(dst), value.StringEnd(text, i)
+			// A string before a colon is a member name, which always stays inline.
 			if dst, i = append(dst, text[i:end]...), end-1; end == len(text) || text[end] != ':' {
 				dst = d.spill(dst, start)
 			}
@@ -162,9 +181,11 @@ func (d *Document) spill(dst []byte, start int) []byte {
 		return dst
 	}
 	root := &page{id: d.newID(), kind: value.KindOf(text), text: value.Inside(text)}
+	// In a leaf every entry ends with a comma, so the closing bracket becomes one.
 	if root.kind != value.String {
 		text[len(text)-1], root.text = ',', text[1:]
 	}
+	// root.text aliases dst. stageRoot copies it before the reference overwrites it.
 	return d.stageRoot(root).append(dst[:start])
 }
 
