@@ -53,7 +53,7 @@ type (
 		orEqual, swapped bool
 		line             int
 	}
-	// concatExpr has its parts in reverse order: the rightmost one first.
+	// concatExpr has its operands in reverse order: the rightmost one first.
 	concatExpr struct {
 		parts []expr
 		line  int

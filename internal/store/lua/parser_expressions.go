@@ -136,7 +136,7 @@ func (p *parser) suffixedExpression() expr {
 		inner := p.expression()
 		p.expectClosing(")", "(", t.line)
 		if _, ok := inner.(*concatExpr); ok {
-			inner = &parenExpr{inner} // so that a ".." on its left does not join its parts
+			inner = &parenExpr{inner} // so that a ".." on its left does not join its operands
 		}
 		if _, ok := inner.(multiExpr); ok {
 			inner = &parenExpr{inner}

@@ -85,7 +85,7 @@ type Reader struct {
 	// lost says what of the latest value is not kept, until it is returned as a record of its own.
 	lost string
 	err  error
-	// parts is nil unless the reader divides large values.
+	// chunks is nil unless the reader divides large values.
 	parts *partReader
 }
 

@@ -97,8 +97,7 @@ func (d *Document) deleteDropped() {
 	}
 }
 
-// deleteTree stages the deletion of a page and all pages below it, and adds the values that its leaves refer to to
-// dropped.
+// deleteTree stages the deletion of a page and all pages below it. It adds the references in its leaves to dropped.
 func (d *Document) deleteTree(p *page) {
 	d.deletePage(p)
 	d.drop(p.text)
@@ -114,13 +113,13 @@ func (d *Document) deletePage(p *page) { d.stage(partName{page: p.id}, p.stored,
 // in-memory pages, so it must be called at most once for a node.
 func (n *Node) appendStored(dst []byte) []byte {
 	d := n.doc
-	// The value was never opened, so nothing within it was edited, and references in its text are still valid. But the
-	// text may be new and large.
+	// If the value was never opened, nothing within it was edited, and the references in its text are still valid. But
+	// the text may be new and large.
 	if n.body == nil || d.err != nil {
 		return d.appendPacked(dst, n.text)
 	}
 	root := n.body.root
-	// The value was inline. Encode it from its entries, and move it to pages if it has grown too large.
+	// An inline value has no page ID. It is encoded from its entries, and moves to pages if it has grown too large.
 	if root.id == 0 {
 		return d.spill(appendClosing(root.appendStoredLeaf(appendOpening(dst, root.kind)), root.kind), len(dst))
 	}
