@@ -95,7 +95,7 @@ func Apply(r engine.Reader, b engine.Batch, s *Shard, index katakv.Index, data [
 		}
 	}
 	if len(data) != 0 {
-		return SystemOperations{}, fmt.Errorf("%d bytes behind the last of %d operations", len(data), h.count)
+		return SystemOperations{}, fmt.Errorf("corrupt entry: %d extra bytes after %d operations", len(data), h.count)
 	}
 	if x.systemOps.Split != nil && h.count != 1 {
 		return SystemOperations{}, fmt.Errorf("a split among %d operations", h.count)
@@ -112,7 +112,7 @@ type header struct {
 
 func takeHeader(data []byte) (h header, rest []byte, err error) {
 	if len(data) < 3 {
-		return h, nil, fmt.Errorf("entry of %d bytes", len(data))
+		return h, nil, fmt.Errorf("corrupt log entry: truncated header in %d bytes", len(data))
 	}
 	if !HoldsCommands(data) || data[1]&^entryReads != 0 {
 		return h, nil, fmt.Errorf("entry of version %d, flags %#x, holds no commands", data[0], data[1])

@@ -34,8 +34,8 @@ func (op *operation) fingerprint() uint64 {
 // HTTP had that of KATA SET or KATA DEL. It returns false for any other command, and for one that those releases
 // refused when they parsed it.
 //
-// A command on keys of several slots was divided first: args must be the part of one slot, with keys in the client's
-// order.
+// A command on keys of several slots was divided first: args must be the fragment for one slot, with keys in the
+// client's order.
 func Fingerprint(args [][]byte) (uint64, bool) {
 	op, ok := parse(args)
 	if !ok {

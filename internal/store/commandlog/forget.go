@@ -22,7 +22,7 @@ func (x *execution) forgetEarly(s katakv.Slot, id []byte, until int64) error {
 func (x *execution) forget(key, value []byte, s katakv.Slot, id []byte) error {
 	cost, size := binary.Uvarint(value)
 	if size <= 0 || size != len(value) || cost > maxRememberedBytes {
-		return fmt.Errorf("size of a remembered request: %x", value)
+		return fmt.Errorf("corrupt request record: invalid size %x", value)
 	}
 	request := requestKey(s, id)
 	x.batch.Delete(key)
@@ -74,7 +74,7 @@ func (x *execution) sweepFrom(steps *int) (done bool, err error) {
 	}
 	scan := func(key, value []byte) bool {
 		if len(key) <= forgetKeyBytes || len(key) > forgetKeyBytes+maxRequestIDBytes {
-			err = fmt.Errorf("key %x is not one of a request to forget", key)
+			err = fmt.Errorf("malformed request expiry key %x", key)
 			return false
 		}
 		at := katakv.Slot(binary.BigEndian.Uint16(key[1:]))

@@ -24,7 +24,7 @@ type history struct {
 	Steps  []step
 }
 
-// step is an entry. After is nil where the state was not noted.
+// step is an entry. After is nil where the state was not recorded.
 type step struct {
 	Entry  []byte
 	Orders commandlog.SystemOperations

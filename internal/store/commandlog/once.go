@@ -29,8 +29,8 @@ const (
 	forgetKeyBytes     = slotKeyBytes + 8 // without the id
 )
 
-// executeOnce executes an operation with a request id, unless a request with that id is stored. It stores the reply,
-// also if that is an error of the command.
+// executeIdempotent executes an operation with a request id, unless a request with that id is stored. It stores the
+// reply, also if that is an error of the command.
 func (x *execution) executeOnce(op *operation) error {
 	s := slot.Of(op.keys[0])
 	for _, key := range op.keys[1:] {

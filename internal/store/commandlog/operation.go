@@ -49,7 +49,7 @@ const (
 	conditions = flagNX | flagXX | flagRevision
 )
 
-// operation is one command of an entry, or the part of a command that concerns the shard. Its slices point into the
+// operation is one command of an entry, or the fragment of a command that concerns the shard. Its slices point into the
 // entry.
 type operation struct {
 	kind   kind

@@ -358,8 +358,8 @@ func (d *Dir) writeIdentity(id Identity) (Identity, error) {
 	return id, d.replaceFile(identityName, data)
 }
 
-// NextBoot records a start durably. It returns the number of the start, and for how long from now promises of earlier
-// starts may still be valid. promise is the longest promise that this start will give.
+// NextBoot records a start durably. It returns the number of the start, and for how long from now the lease grants of
+// earlier starts may still be valid. grant is the longest lease grant that this start will give.
 func (d *Dir) NextBoot(promise time.Duration) (boot katakv.BootID, earlierPromise time.Duration, err error) {
 	id := d.identity
 	earlierPromise = id.Promise

@@ -34,7 +34,7 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 	if err := d.SetIdentity(want); err != nil {
 		t.Fatal(err)
 	}
-	quiets := []time.Duration{0, 5, 5} // of the longest promise so far
+	quiets := []time.Duration{0, 5, 5} // of the longest lease grant so far
 	for boot := 1; boot <= 3; boot++ {
 		got, quiet, err := d.NextBoot([]time.Duration{5, 0, 9}[boot-1])
 		if err != nil || int(got) != boot || quiet != quiets[boot-1] {

@@ -63,7 +63,8 @@ type Identity struct {
 	Single bool `json:"single,omitempty"`
 	// Logs is set when the node has created its logs. From then on none may be missing.
 	Logs bool `json:"logs,omitempty"`
-	// Promise is the longest time for which any process that used the directory has promised not to vote.
+	// LeaseGrant is the longest lease that any process using the directory has granted. A node does not vote against a
+	// leader while its grant lasts.
 	Promise time.Duration `json:"promise,omitempty"`
 	// Marks are the random marks of the last starts, the newest first, each of eight hexadecimal digits. See [Start].
 	Marks string `json:"marks,omitempty"`

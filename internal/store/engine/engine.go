@@ -22,7 +22,7 @@ type Reader interface {
 	ScanDown(span Span, visit func(key, value []byte) bool) error
 }
 
-// Keeper is a Reader that keeps data which callers derive from its records, as long as it has room. The key of such
+// Keeper is a Reader that keeps data which callers derive from its records, as long as it has capacity. The key of such
 // data is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans;
 // after other changes the caller must notice that the data is out of date.
 type Keeper interface {
@@ -64,8 +64,8 @@ func Partition(key []byte) int {
 // copy what they are given.
 type Batch interface {
 	Set(key, value []byte)
-	// SetDeferred is Set without a copy: it returns room for a key and a value inside the batch, which the
-	// caller fills before its next use of the batch and does not keep.
+	// SetDeferred is Set without a copy: it returns buffers for a key and a value inside the batch, which the caller
+	// fills before its next use of the batch and does not keep.
 	SetDeferred(keyBytes, valueBytes int) (key, value []byte)
 	// SetShared is Set without a copy: record is a key and its value in a row, and remains with the engine. The caller
 	// may write behind it, to set a longer value later, but must not change it. Bytes does not count the value.

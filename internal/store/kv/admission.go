@@ -44,8 +44,8 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	return nil
 }
 
-// databaseFull reports whether the current command sees its database as full. The commands of a part do not: they were
-// checked before its trial, and must do the same when it is applied.
+// databaseFull reports whether the current command sees its database as full. A transaction participant's commands
+// never do: the limit was checked before their trial, and they must have the same results when they are applied.
 func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
@@ -81,15 +81,15 @@ func FeedStreams(m *placement.Map) []cdc.FeedStream {
 }
 
 // An entry is at most katakv.MaxEntryBytes long, or no follower could receive it. Commands may change much more than
-// their own size: COPY a large value, or a script one byte in each part of a long string. So a command whose changes do
-// not fit behind those of others is rolled back, and executed in a later entry. If they would not fit into any entry,
-// it is refused.
+// their own size: COPY a large value, or a script one byte in each chunk of a long string. So a command whose changes
+// do not fit behind those of others is rolled back, and executed in a later entry. If they would not fit into any
+// entry, it is refused.
 
 const (
 	// maxChangeBytes limits what the commands of an entry change together. The rest is for the last reply that is
 	// remembered under a request id, and the entry's head.
 	maxChangeBytes = katakv.MaxEntryBytes - 192<<10
-	// smallEntryBytes is the size up to which an entry has room for any command on one string.
+	// smallEntryBytes is the size up to which an entry can still hold any command on one string.
 	smallEntryBytes = 256 << 10
 	// largeEntryBytes is the size from which an entry takes no further command of a pipeline: larger ones would delay
 	// other clients.

@@ -24,7 +24,8 @@ func (w *writes) count() logical.EffectCount {
 	return n
 }
 
-// annotatePart calls apply, and notes that its effects are those of a part. Later writes do not replace its records.
+// annotateParticipant calls apply, and annotates its effects as those of a transaction participant. Later writes of the
+// entry are appended instead of replacing these records, so that CDC attributes each change to its transaction.
 func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
 	if p.Writers < 2 || !e.shard.meta.History.On() {
 		apply()
@@ -52,7 +53,7 @@ func (c *elements) Journal() *collection.Journal {
 	return c.journal
 }
 
-// annotateEdits notes the change that has written a key's record. A nil journal stands for an unknown change.
+// annotateEdits records the change that has written a key's record. A nil journal stands for an unknown change.
 func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, j *collection.Journal) {
 	if !e.wantsEdits(r) {
 		return
@@ -65,7 +66,7 @@ func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, 
 	a.Edits = append(a.Edits, edits)
 }
 
-// finalAnnotations returns the annotations of the draft, without edits if there is no room for them.
+// finalAnnotations returns the annotations of the pending entry, without edits if those would make it too large.
 func (e *Evaluator) finalAnnotations() logical.Annotations {
 	const overhead = 32
 	a, size := e.draft.annotations, 0

@@ -12,7 +12,7 @@ import (
 )
 
 // Answers executes reads one after the other, of any shards. The values of all replies together take at most
-// katakv.MaxReplyBytes, unless a single operation needs more. Operations for which there is no room are refused with
+// katakv.MaxReplyBytes, unless a single operation needs more. Operations that exceed this capacity are refused with
 // CodeNoRoom, and must be sent again.
 type Answers struct {
 	tx tx
@@ -54,8 +54,8 @@ type StateCheck interface {
 	StateIsCurrent() bool
 }
 
-// Guard makes reads of collections ask s before a command gets what was read: all parts of a collection must come from
-// one state.
+// Guard makes reads of collections ask s before a command gets what was read: all subkeys of a collection must come
+// from one state.
 func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 
 // StopLongReads limits how much of collections is read, so that other requests do not wait for long. If a command needs
@@ -116,11 +116,11 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 	return replies
 }
 
-// NoRoom is the reply to an operation that was not executed because the replies before it are large.
+// NoCapacity is the reply to an operation that was not executed because the replies before it are large.
 func NoRoom() command.Reply { return command.ErrorReply(errNoRoom) }
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
-// wanted. The elements of collections and the parts of long strings are not among them. It reuses the memory of keys
+// wanted. The elements of collections and the chunks of long strings are not among them. It reuses the memory of keys
 // between the length of the slice and its capacity.
 func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
 	if t := txn.Of(op); t != nil {

@@ -44,7 +44,7 @@ func (e *Evaluator) Changed() []Changed {
 }
 
 // MayHaveNewEntries reports whether readers who wait for entries of a changed key, named as by [WaitedKey], may find
-// something new. That is not so if the entry that is being made leaves the stream its last id, as XACK and XDEL do.
+// something new. They cannot if the pending entry does not change the stream's last id, as with XACK and XDEL.
 func (e *Evaluator) MayHaveNewEntries(key string) bool {
 	at, ok := e.draft.find([]byte(key))
 	if !ok || e.draft.list[at].Record == nil || e.draft.list[at].Record.DataType().Grew == nil {
@@ -67,14 +67,14 @@ func (e *Evaluator) PendingChange(key string) katakv.Index {
 	return last.index
 }
 
-// noteCleared records that everything in a span was deleted.
+// recordCleared records that everything in a span was deleted.
 func (w *writes) noteCleared(span engine.Span) {
 	if w.awaited != nil {
 		w.changed = append(w.changed, w.awaited.AwaitedIn(span)...)
 	}
 }
 
-// noteChanged records a write of a key if clients wait for it.
+// recordChanged records a write of a key if clients wait for it.
 func (w *writes) noteChanged(key []byte) {
 	if w.awaited == nil || !w.awaited.Awaits(key) {
 		return

@@ -9,10 +9,11 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// censuses has an index for each database whose keys were counted lately. Writes to other databases cost nothing.
+// keyCountIndexes has an index of cached key counts for each database whose keys were counted lately. Writes to other
+// databases cost nothing.
 type censuses [slot.Single + 1]*census.Index
 
-// note records an effect. c may be nil.
+// record invalidates the cached counts that an effect changes. c may be nil.
 func (c *censuses) note(kind layout.Effect, key []byte) {
 	switch {
 	case c == nil || !layout.IsRecordKey(key):
@@ -27,7 +28,7 @@ func (c *censuses) note(kind layout.Effect, key []byte) {
 	}
 }
 
-// ShareCensus lets the operations reuse earlier key counts when they read frozen, which must be a copy of m as it is
+// ShareKeyCounts lets the operations reuse cached key counts when they read frozen, which must be a copy of m as it is
 // now.
 func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
@@ -86,7 +87,7 @@ func censusRecord(name []byte, v command.KeyInfo) census.Record {
 	}
 }
 
-// scanForCensus is a [census.Scan] of the shard's records in the command's database.
+// scanForKeyCounts is a [census.Scan] of the shard's records in the command's database.
 func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {

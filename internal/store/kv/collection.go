@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// maxVisitedParts limits the parts that one command reads. Reading so many takes a second on Pebble, during which
-	// other commands may have to wait.
+	// maxVisitedSubkeys limits the subkeys that one command reads. Reading so many takes a second on Pebble, during
+	// which other commands may have to wait.
 	maxVisitedParts = 1 << 20
-	// maxBriefParts is how much of collections is read while other commands wait: about a millisecond's worth. A part
-	// counts once, and once more for each briefPartBytes.
+	// maxBriefSubkeys is how much of collections is read while other commands wait: about a millisecond's worth. A
+	// subkey counts once, and once more for each briefSubkeyBytes.
 	maxBriefParts, briefPartBytes = 4096, 512
-	// visitedAtOnce is how many parts are read before the command checks again whether its reply is still wanted.
+	// visitedAtOnce is how many subkeys are read before the command checks again whether its reply is still wanted.
 	visitedAtOnce = 1024
 )
 
@@ -49,8 +49,8 @@ type elements struct {
 	key  []byte
 	kind byte
 	slot katakv.Slot
-	// record caches the record of the key, with the parts that were written since it was read. It is up to date if
-	// changes equals tx.changes, or while changing is set: then the command has written parts, and will call Set.
+	// record caches the record of the key, with the subkeys that were written since it was read. It is up to date if
+	// changes equals tx.changes, or while changing is set: then the command has written subkeys, and will call Set.
 	record   layout.Record
 	changes  int
 	changing bool
@@ -134,7 +134,7 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
+	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has subkeys of a new collection
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
 			value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
@@ -239,7 +239,7 @@ func (c *elements) DeleteParts(from, to []byte) {
 	}
 }
 
-// ClearParts implements [collection.Store]. Further parts get another creation revision, like those of a new value.
+// ClearParts implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
 func (c *elements) ClearParts() {
 	if r := c.load(); c.tx.refusal == nil {
 		c.tx.writer.deleteParts(c.slot, r)
@@ -247,12 +247,12 @@ func (c *elements) ClearParts() {
 	}
 }
 
-// draftKey returns the engine key of a part. It is valid until the entry is made.
+// engineKey returns the engine key of a subkey. It is valid until the pending entry is cleared.
 func (c *elements) draftKey(name []byte) []byte {
 	return c.tx.writer.draft.partKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
-// creation returns a revision for a new collection or long string, which no other one has: the keys of its parts
+// creation returns a revision for a new collection or long string, which no other one has: the keys of its subkeys
 // contain it. If the entry has none left, the command is refused.
 func (t *tx) creation() katakv.Revision {
 	t.writer.records.mayCreate()
@@ -285,12 +285,13 @@ func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
 	return collection.LastByDescend(c, from, to)
 }
 
-// mayScan must be called before the parts of a record are scanned. It returns false if there is nothing to visit.
+// mayScan must be called before the subkeys of a record are scanned. It returns false if there is nothing to visit.
 func (c *elements) mayScan(r *layout.Record) bool {
 	if r.Written == 0 || c.tx.refusal != nil {
 		return false
 	}
-	// After any look-up the draft merges the writes of each part, so an entry has each node of a tree only once.
+	// This look-up starts the index of pending subkeys. From then on a write replaces the earlier one of the same
+	// subkey, so the entry holds each tree node only once.
 	c.tx.view.drafted([]byte{layout.PrefixPart})
 	return true
 }
@@ -302,7 +303,7 @@ func (c *elements) counted(visit func(name, value []byte) bool) func(name, value
 	}
 }
 
-// walk visits the parts between two names, including writes that are not applied yet.
+// walk visits the subkeys between two names, including writes that are not applied yet.
 func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byte) bool) {
 	t, r := c.tx, c.load()
 	if !c.mayScan(r) {
@@ -313,7 +314,7 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")
 }
 
-// cache returns the evaluator's cache for the types whose writes scan short parts, and nil otherwise.
+// cache returns the evaluator's cache for the types whose writes scan short subkeys, and nil otherwise.
 func (c *elements) cache() *partcache.Cache {
 	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
 		return nil
@@ -331,8 +332,8 @@ func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
 	return c.tx.view.merge(span, r.Down, c.record.Creation.Index(), take)
 }
 
-// spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede
-// the names.
+// spanOf returns the span of the engine's keys of the subkeys between two names, and how many bytes of these keys
+// precede the names.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
 	prefix := layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation)
 	span = engine.Span{

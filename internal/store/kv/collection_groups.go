@@ -9,9 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// The engine keeps a group of parts in memory, as derived data under the key at which its parts begin:
+// The engine keeps a group of subkeys in memory, as derived data under the key at which its subkeys begin:
 //
-//	revision of the collection(u64)  how often it was asked for(1 B)  the packed parts, once that was often enough
+//	revision of the collection(u64)  how often it was asked for(1 B)  the packed subkeys, once that was often enough
 //
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
 const groupReadsAt, groupPartsAt = 8, 9
@@ -42,8 +42,8 @@ func (c *elements) Kept(g collection.Group) []byte {
 	return packed
 }
 
-// pack reads the parts of a group and returns them packed, or nil. They count as one part: the state is checked once,
-// after all were read.
+// pack reads the subkeys of a group and returns them packed, or nil. They count as one subkey: the state is checked
+// once, after all were read.
 func (c *elements) pack(g collection.Group) []byte {
 	span, prefixBytes := c.spanOf(g.Bounds())
 	if string(span.Start) >= string(span.End) {

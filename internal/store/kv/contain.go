@@ -15,7 +15,7 @@ var ErrPanicked = katakv.Errorf(katakv.CodeInternal,
 var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.Message}
 
 // call runs the function of a command. If that panics, the command is refused, together with the transaction or script
-// that contains it: its writes are only in the draft, from which they are rolled back.
+// that contains it: its writes are only in the pending entry, from which they are rolled back.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
 	if t.writer != nil {
@@ -35,11 +35,11 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	return reply
 }
 
-// mayAbandon reports whether refusing a half-executed command leaves no trace of it. changes is the draft's count of
-// writes when the command began.
+// mayAbandon reports whether a half-executed command can be refused without any lasting effect. changes is the pending
+// entry's count of writes when the command began.
 func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 	switch {
-	case e.draft.trial != nil: // its transaction is committed, and other shards apply their parts
+	case e.draft.trial != nil: // its transaction is committed, and the other participants apply it too
 		return false
 	case op.Spec.Group == "" && txn.Of(op) == nil: // commands between nodes also change locks and clocks
 		return false

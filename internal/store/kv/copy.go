@@ -12,15 +12,15 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
+// maxInlineCopyBytes limits the subkeys that one log entry copies to another slot. Evaluating and applying that much
 // delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a workspace.
 const maxInlineCopyBytes = 2 << 20
 
 // Copy implements [command.Tx].
 func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
 
-// Move implements [command.Tx]. Within a slot, parts stay where they are: their engine keys do not contain the client's
-// key.
+// Move implements [command.Tx]. Within a slot, subkeys stay where they are: their engine keys do not contain the
+// client's key.
 func (t *tx) Move(from, to []byte) {
 	if slot.In(t.database, from) != slot.In(t.database, to) {
 		t.Transfer(from, t.database, to, true)
@@ -65,7 +65,8 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	}
 }
 
-// copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
+// copyCollection copies a collection with all its subkeys. It is refused if there are more subkeys than a command may
+// read.
 func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
 	if t.refusal != nil || !t.needs(&r) {
 		return
@@ -94,7 +95,7 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	}
 }
 
-// copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
+// copySubkeys copies the subkeys of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
 func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
 	if !bounded && !r.DataType().SharesParts && !t.meter.canRead(r.Size) {
@@ -114,7 +115,7 @@ func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, b
 	return !bounded || size <= maxInlineCopyBytes
 }
 
-// detach deletes the record r of a key, but not its parts. The caller must attach it to a key of the same slot.
+// detach deletes the record r of a key, but not its subkeys. The caller must attach it to a key of the same slot.
 func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return

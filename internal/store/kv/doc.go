@@ -17,12 +17,12 @@
 // While something needs every change of a shard, such as an archive, the Writer also keeps the entries themselves, as
 // the shard's history of changes. [history.Read] reads it, and a [Replay] applies it to an older copy.
 //
-// The package promises:
+// The package guarantees:
 //   - The same entries in the same order leave the same bytes in the engine on every node, however the entries were
 //     divided into batches and however often the node crashed in between.
 //   - An entry takes effect exactly once: batches end at entry boundaries and hold the applied index.
 //   - An operation that fails changes nothing, and the other operations of its entry are still executed.
-//   - An operation with a request id is executed once while the request is remembered; a retry gets the same reply.
+//   - An operation with a request id is idempotent while the request is remembered: a retry gets the stored reply.
 //   - The shard's clock, which decides when requests are forgotten, never goes back; only stamps in entries move it.
 //
 // Keys are laid out by slot, so a split moves no bytes; see package layout, and docs/formats.md for every byte.

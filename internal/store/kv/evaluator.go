@@ -83,14 +83,16 @@ type Evaluator struct {
 	Busy func()
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
-	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.
+	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
+	// locks to be released.
 	RefuseParts bool
-	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No part may lock keys from there
-	// on.
+	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
+	// there on.
 	SplitAt katakv.Slot
 }
 
-// draft is the entry that is being made.
+// pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
+// Once proposed, it becomes a layer of the overlay.
 type draft struct {
 	writes
 	index katakv.Index
@@ -101,17 +103,18 @@ type draft struct {
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
 	clocked             bool // a reply depends on the entry's time, so the entry must be made even without effects
-	// expiring are the expiry notes among the writes. expired are the records that the entry deletes because they have
-	// expired.
+	// expiring are the expiry markers among the writes. expired are the records that the entry deletes because they
+	// have expired.
 	expiring []expiring
 	expired  layout.Expired
 	growth   *growth // of the databases with a limit; nil if there are none
-	// trial is set while a part of a transaction is applied: its writes get the revisions of its trial.
+	// trial is set while a committed transaction participant is applied: its writes get the revisions of its trial run.
 	trial *locks.Trial
 }
 
-// needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
-// not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
+// requireLevel raises the entry's feature level to that of a collection's record, and refuses the command if the
+// cluster has not reached that level. Servers look at commands only: not into scripts, nor into the payload of a
+// RESTORE.
 func (t *tx) needs(r *layout.Record) (ok bool) {
 	level := max(feature.Level4, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
@@ -146,7 +149,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	return e
 }
 
-// CacheParts makes the evaluator cache parts of collections in a pool; nil: it caches none.
+// CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
 func (e *Evaluator) CacheParts(pool *partcache.Pool) {
 	e.draft.cache = pool.NewCache()
 }
@@ -349,8 +352,9 @@ func (e *Evaluator) revision() katakv.Revision {
 	return revision
 }
 
-// nextRevision returns the revision for the next record, and one for its parts, which nobody else has had. They only
-// differ while a part of a transaction is applied: then the record gets the revision that was in the reply.
+// nextRevision returns the revision for the next record, and a unique creation revision for the engine keys of its
+// subkeys. They differ only while a transaction participant is applied: the record then gets the revision of the trial
+// run, which the client has seen in the reply.
 func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 	creation = katakv.NewRevision(e.draft.index, e.draft.position)
 	if e.draft.position < layout.MaxPosition {
@@ -368,8 +372,8 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 // others have written. Few entries have a thousand writes.
 const fullPosition = layout.MaxPosition / 16
 
-// deleteParts deletes the parts of a long string or a collection in the command's database. r is its record, which is
-// being deleted or replaced, so that nobody reads the parts any more. It does nothing for other records.
+// deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
+// is being deleted or replaced, so that nobody reads the subkeys any more. It does nothing for other records.
 func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	var parts [][]byte
 	size := 0
@@ -403,5 +407,6 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	}
 }
 
-// maxSingleDeleteBytes limits their keys, which contain the elements of a set: an entry has no room for large ones.
+// maxSingleDeleteBytes limits the engine keys of the subkeys that are deleted one by one. They contain the elements of
+// a set, which may be too large for an entry.
 const maxSingleDeleteBytes = 64 << 10

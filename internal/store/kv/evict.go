@@ -22,10 +22,10 @@ import (
 // all others were.
 
 const (
-	// groupKeys is how many keys make a group, and groupShare which part of it goes. A smaller part chooses better, and
-	// costs more: all keys of a group are read.
+	// groupKeys is how many keys make a group, and one in groupShare of them is evicted. A smaller fraction chooses
+	// better, and costs more: all keys of a group are read.
 	groupKeys, groupShare = 128, 8
-	// evictionSlack is the part of the limit that is freed beyond it, so that a group is not looked at for one key.
+	// evictionSlack is the fraction of the limit that is freed beyond it, so that a group is not looked at for one key.
 	evictionSlack = 128
 	// evictionSteps is how many keys one entry looks at: about half a millisecond's worth. It may look at more for what
 	// it has written: so eviction keeps up with writers, and costs them about as much as their writes.
@@ -56,8 +56,8 @@ type candidate struct {
 	rank     uint64
 }
 
-// DeletionDue reports whether the core should make an entry to delete keys that have expired, or for which there is no
-// room, when now is the shard's time. The entry may find none.
+// DeletionDue reports whether the core should make an entry to delete keys that have expired, or must be evicted, when
+// now is the shard's time. The entry may find none.
 func (e *Evaluator) DeletionDue(now int64) bool { return e.ExpiryDue(now) || e.evictionDue(now) }
 
 func (e *Evaluator) evictionDue(now int64) bool {
@@ -119,7 +119,7 @@ func (e *Evaluator) StopShedding() {
 	}
 }
 
-// evict adds to the entry the deletion of keys for which there is no room.
+// evict adds to the entry the deletion of keys from databases that exceed their limit.
 func (e *Evaluator) evict() {
 	l, d := e.limited, &e.draft
 	if e.countGrowth(); l.recount { // the entry frees more than was counted
@@ -179,7 +179,7 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	}
 }
 
-// evictKey deletes a key, unless the entry that is being made has written it.
+// evictKey deletes a key, unless the pending entry has written it.
 func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t := &e.tx
 	t.begin()
@@ -235,10 +235,10 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 	return group
 }
 
-// evictedPartBytes is how much of values is read in the time of one step.
+// readBytesPerStep is how much of values is read in the time of one step.
 const evictedPartBytes = 4096
 
-// candidate returns a key that may be evicted, from its engine key: that of the record, or of the expiry note.
+// candidate returns a key that may be evicted, from its engine key: that of the record, or of the expiry marker.
 func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) (c candidate, ok bool) {
 	expireAt := int64(0)
 	if expiring {

@@ -18,9 +18,10 @@ import (
 // leader adds some of these deletions to each entry that it makes, and makes entries for them alone if there are no
 // writes.
 //
-// The engine holds an expiry note for each record that expires. Notes are sorted by time within a place: a slot of
-// database 0, or another database. Writing a note is cheap, but looking into a place costs some 40 microseconds on
-// Pebble. So places take turns. If many keys expire, each place gathers some before its next turn.
+// The engine holds an expiry marker for each record that expires: a key in an index that is sorted by expiry time.
+// There is one such index for each place, which is a slot of database 0, or another database. Writing a marker is
+// cheap, but scanning a place costs some 40 microseconds on Pebble. So the leader visits the places round-robin, and if
+// many keys expire, it lets some accumulate in a place before it returns.
 
 const (
 	// expireSteps limits the work of one entry: about half a millisecond, during which requests wait.
@@ -38,38 +39,38 @@ const (
 	// own costs more than all its deletions.
 	expirePatience = 100 // ms
 	// placeRest is the longest time for which a place is left alone once nothing is due there. placeGathers is how many
-	// records should have expired by its next turn: with many slots, looking into one for each key would cost ten times
-	// as much as deleting the key.
+	// records should have expired by its next visit: with many slots, looking into one for each key would cost ten
+	// times as much as deleting the key.
 	placeRest, placeGathers = 15_000, 32 // ms
 
-	// besideNote is the value of an expiry note whose record may have parts, which must be deleted with it.
+	// subkeysMarker is the value of an expiry marker whose record may have subkeys, which must be deleted with it.
 	besideNote = 1
 
 	never = math.MaxInt64
 )
 
-// expiries is what a leader knows about the expiry notes in the engine, and when it deletes expired records next.
+// expiries is what a leader knows about the expiry markers in the engine, and when it deletes expired records next.
 type expiries struct {
 	// places are the slots of the shard, and then the databases from 1 on.
 	places []place
-	// unseen is the first slot whose notes the leader has not looked for yet, counted from the shard's first one.
+	// unseen is the first slot whose markers the leader has not looked for yet, counted from the shard's first one.
 	unseen int
-	// turn is the position of the next place to look into.
+	// nextPlace is the position of the next place to scan.
 	turn int
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
 	// records, and alone until when no entry is made for that purpose only. last is when the last portion was deleted.
 	next, rest, alone, last int64
 	// busy is set if there were requests since the last portion.
 	busy bool
-	// visited are the new states of the places that the entry being made has looked into. They count once the entry is
+	// visited are the new states of the places that the pending entry has looked into. They count once the entry is
 	// proposed.
 	visited []visited
-	// rebased is the progress after a clock step, and rebasing what it will be once the entry being made is proposed.
+	// rebased is the progress after a clock step, and rebasing what it will be once the pending entry is proposed.
 	rebased, rebasing rebaseProgress
 }
 
-// place is what a leader knows about the notes in one place: none is earlier than first, and there are none if first is
-// zero. The place is left alone until rest.
+// place is what a leader knows about the markers in one place: none is earlier than first, and there are none if first
+// is zero. The place is left alone until rest.
 type place struct{ first, rest int64 }
 
 // due returns when to look for expired records in the place.
@@ -85,13 +86,13 @@ type visited struct {
 	place
 }
 
-// expiring is an expiry note: something in the place expires at that time.
+// expiring is an expiry marker: something in the place expires at that time.
 type expiring struct {
 	place int
 	at    int64
 }
 
-// expiryPlace returns the place in which a key's expiry note lies.
+// expiryPlace returns the place in which a key's expiry marker lies.
 func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	if database == 0 {
 		return int(slot.Of(key) - m.meta.Slots.First)
@@ -99,7 +100,7 @@ func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	return m.meta.Slots.Len() + int(database) - 1
 }
 
-// expirySpan returns the span of the notes in a place whose time is at least from.
+// expirySpan returns the span of the markers in a place whose time is at least from.
 func (m *ShardState) expirySpan(place int, from int64) engine.Span {
 	database, s := uint8(0), m.meta.Slots.First+katakv.Slot(place)
 	if beyond := place - m.meta.Slots.Len(); beyond >= 0 {
@@ -119,7 +120,7 @@ func (x *expiries) prepare(m *ShardState) {
 	}
 }
 
-// note records that the engine holds an expiry note.
+// record registers that the engine holds an expiry marker.
 func (x *expiries) note(m *ShardState, n expiring) {
 	x.prepare(m)
 	p := &x.places[n.place]
@@ -173,8 +174,8 @@ func (e *Evaluator) expire() {
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 }
 
-// pause sets when the next portion may follow one that has left so many steps unused. seen is set once the notes of all
-// slots are known, and subscribed if clients subscribe to events of expired keys.
+// pause sets when the next portion may follow one that has left so many steps unused. seen is set once the markers of
+// all slots are known, and subscribed if clients subscribe to events of expired keys.
 func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	if left > 0 && seen {
 		x.rest = now + min(max((now-x.last)*expireSteps/2/int64(expireSteps-left+1), expireRest), expireInterval)
@@ -218,7 +219,7 @@ func (x *expiries) settle() {
 	}
 }
 
-// findExpiries looks for the first expiry note in each slot, since a new leader knows of none.
+// findExpiries looks for the first expiry marker in each slot, since a new leader knows of none.
 func (e *Evaluator) findExpiries(left *int) {
 	x, slots := &e.expiries, *e.shard.meta.Slots
 	if x.unseen == 0 {
@@ -297,8 +298,8 @@ func restOf(within int64, records int) int64 {
 	return min(within*placeGathers/int64(records-1), placeRest)
 }
 
-// expireRecord deletes an expired record and its expiry note. note and value are the engine key of that and its value.
-// The note always belongs to the present record: whoever replaces a record deletes its note. For a note of a hash's
+// expireRecord deletes an expired record and its expiry marker, whose engine key and value are marker and value. The
+// marker always belongs to the present record: whoever replaces a record deletes its marker. For the marker of a hash's
 // fields, it returns false if more fields have expired than steps are left.
 func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *int) bool {
 	if e.tx.refusal != nil { // an earlier record was damaged
@@ -310,7 +311,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 	}
 	if written {
 		if !p.present {
-			return true // an entry that is not applied yet deletes the note
+			return true // an entry that is not applied yet deletes the marker
 		}
 		value = p.value
 	}
@@ -329,8 +330,9 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 	return true
 }
 
-// fieldsNote is the value of an expiry note for fields of a hash; such notes lie among those of records. The note stays
-// when the hash is deleted or changed, so that writes need not look for it. It only says when to look at the key.
+// fieldsMarker is the value of an expiry marker for fields of a hash; such markers lie among those of records. The
+// marker stays when the hash is deleted or changed, so that writes need not look for it. It only says when to look at
+// the key.
 const fieldsNote = 2
 
 // maxLooked is the largest number of fields for which a hash becomes absent as soon as all of them have expired. A
@@ -351,7 +353,7 @@ func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool 
 // maxPurgedBytes limits the names of the fields that are deleted at a time, which may be large.
 const maxPurgedBytes = 1 << 20
 
-// expireFields deletes expired fields of a hash, as many as there are steps left, and the expiry note that led to the
+// expireFields deletes expired fields of a hash, as many as there are steps left, and the expiry marker that led to the
 // hash. It returns false if more fields have expired.
 func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bool {
 	t := &e.tx

@@ -18,24 +18,24 @@ import (
 //	reply:  an array of the encoded record and one string for each range: complete (1 B)  { name  value }
 //
 // With revision zero the query accepts any record; otherwise the reply leaves the record out. The reply is nil if the
-// key is absent or has another revision. It leaves out the last ranges if it is full, or has all parts already.
+// key is absent or has another revision. It leaves out the last ranges if it is full, or has all subkeys already.
 const (
 	FetchDown   = 1 // the range is read in descending order
-	FetchNeeded = 2 // its first part is returned even if it exceeds the budget
-	FetchFew    = 4 // it ends after fewParts parts
+	FetchNeeded = 2 // its first subkey is returned even if it exceeds the budget
+	FetchFew    = 4 // it ends after fewSubkeys subkeys
 
-	// fewParts is about how many elements a group of scripts takes from one end of a queue.
+	// fewSubkeys is about how many elements a group of scripts takes from one end of a queue.
 	fewParts = 8
 
 	// MaxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
 	MaxFetchBytes = katakv.MaxReplyBytes / 2
-	// FetchPartCost is what a part counts besides its bytes, because reading many small parts takes time.
+	// FetchSubkeyCost is what a subkey counts besides its bytes, because reading many small subkeys takes time.
 	FetchPartCost = 64
 )
 
 var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "malformed fetch request")
 
-// FetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
+// FetchRange asks for the subkeys with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
 type FetchRange struct {
 	Flags    uint64
 	Budget   int
@@ -52,7 +52,7 @@ func EncodeFetch(revision katakv.Revision, ranges []FetchRange) []byte {
 	return query
 }
 
-// Span returns the engine keys of the range within the span of all parts of a value.
+// Span returns the engine keys of the range within the span of all subkeys of a value.
 func (r *FetchRange) Span(all engine.Span) engine.Span {
 	prefix := all.Start[:len(all.Start):len(all.Start)]
 	if all.Start = append(prefix, r.From...); len(r.To) > 0 {
@@ -91,7 +91,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: replies}
 }
 
-// fetchParts returns the encoded parts of one range, and how much of the budget they take.
+// fetchSubkeys returns the encoded subkeys of one range, and how much of the budget they take.
 func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
@@ -110,11 +110,11 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 		}
 		page, cost = command.AppendBytes(command.AppendBytes(page, name), value), cost+size
 		return t.meter.mayReadMore(len(name) + len(value))
-	}), "fetch parts")
+	}), "fetch subkeys")
 	return page, cost
 }
 
-// DecodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
+// DecodeFetched visits the subkeys in the reply to one range, and reports whether the range has no others.
 func DecodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
 	d := codec.Decoder{Data: page}
 	complete = d.Uvarint(1) == 1

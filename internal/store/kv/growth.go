@@ -8,26 +8,26 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
-// counter finds out what the entry that is being made changes in the sizes of databases. It looks at each write once.
+// counter finds out what the pending entry changes in the sizes of databases. It looks at each write once.
 type counter struct {
-	counted int // writes of the draft that were looked at
+	counted int // writes of the pending entry that were looked at
 	ranges  int // how many of them are in [writes.ranges]
-	// parts has how much the entry changes the parts of each string or collection, and large those of them that are
-	// large.
+	// subkeys is the entry's change in the bytes of each value's subkeys. large marks the values whose subkeys are
+	// deleted as one range.
 	parts map[layout.ValueID]int64
 	large map[layout.ValueID]bool
 	// few are collections that are deleted as a range although they were not large before the entry.
 	few map[layout.ValueID]bool
 }
 
-// maxSummedParts limits how many parts are read to count what the deletion of some parts frees. After a larger one,
-// everything is counted anew outside the core.
+// maxSummedSubkeys limits how many subkeys are read to count what the deletion of some subkeys frees. After a larger
+// one, everything is counted anew outside the core.
 const maxSummedParts = 1 << 16
 
 // beginEntry must be called when an entry begins.
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
-// noteFew must be called before a collection that was not large before the entry is deleted as a range.
+// markSmall must be called before a collection that was not large before the entry is deleted as a range.
 func (l *limited) noteFew(of layout.ValueID) {
 	if l.counter.few == nil {
 		l.counter.few = map[layout.ValueID]bool{}
@@ -35,7 +35,7 @@ func (l *limited) noteFew(of layout.ValueID) {
 	l.counter.few[of] = true
 }
 
-// countGrowth looks at the writes that were added to the draft since the last call.
+// countGrowth looks at the writes that were added to the pending entry since the last call.
 func (e *Evaluator) countGrowth() {
 	l, d := e.limited, &e.draft
 	if l.counter.counted == 0 && d.deletedParts > maxSummedParts {
@@ -71,7 +71,8 @@ func (e *Evaluator) countGrowth() {
 	}
 }
 
-// countCleared counts deletions of whole databases. After one of a part of a database, everything is counted anew.
+// countCleared counts deletions of whole databases. If only some slots of a database are flushed, everything is counted
+// anew.
 func (e *Evaluator) countCleared() {
 	l := e.limited
 	for database := range uint8(layout.Databases) {
@@ -117,14 +118,14 @@ func (e *Evaluator) countRecord(w *layout.Write) {
 	}
 }
 
-// countPart counts a write or deletion of a part.
+// countSubkey counts a write or deletion of a subkey.
 func (e *Evaluator) countPart(w *layout.Write) {
 	of, _ := layout.SplitPartKey(w.Key)
 	change := int64(0)
 	if w.Effect == layout.EffectPut {
 		change = int64(len(w.Key) + len(w.Value))
 	}
-	if of.Creation.Index() != e.draft.index { // else nobody has written the part before
+	if of.Creation.Index() != e.draft.index { // else nobody has written the subkey before
 		if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.Get); present {
 			change -= int64(len(w.Key) + len(old))
 		}
@@ -140,7 +141,7 @@ func (l *limited) addParts(of layout.ValueID, change int64) {
 	l.counter.parts[of] += change
 }
 
-// countRange counts a deletion of all parts of a string or collection, or of some of them.
+// countRange counts a deletion of all subkeys of a string or collection, or of some of them.
 func (e *Evaluator) countRange(w *layout.Write) {
 	l := e.limited
 	of, name := layout.SplitPartKey(w.Key)
@@ -157,8 +158,8 @@ func (e *Evaluator) countRange(w *layout.Write) {
 	l.growth.large = append(l.growth.large, largeChange{of: of, gone: true})
 }
 
-// partsBefore returns the bytes of the parts of a collection before the entry that is being made, or those between two
-// engine keys that no earlier range of the entry has deleted.
+// subkeyBytesBefore returns the size of a collection's subkeys before the pending entry. If from is set, it counts only
+// those between two engine keys that no earlier range of the entry has deleted.
 func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	span := engine.Span{Start: from, End: to}
@@ -175,7 +176,7 @@ func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) 
 	}
 	proposed := parttree.NewCursor(e.overlay.ordered(), span, false)
 	err := e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed)
-	e.tx.fail(err, "count the parts of a collection")
+	e.tx.fail(err, "count the subkeys of a collection")
 	e.limited.recount = e.limited.recount || left == 0
 	return sum
 }

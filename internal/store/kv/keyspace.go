@@ -23,7 +23,7 @@ const (
 	walkedAtOnce = 1024
 	// keysPerSeek is what a seek counts toward maxBriefKeys: it usually reads another block.
 	keysPerSeek = 8
-	// maxSeekPrefixBytes bounds the part of a prefix that a walk uses, because each seek copies it.
+	// maxSeekPrefixBytes bounds how much of a prefix a walk uses, because each seek copies it.
 	maxSeekPrefixBytes = 256
 )
 
@@ -128,7 +128,7 @@ func (k *walker) stored(key, data []byte) bool {
 	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
 }
 
-// goesOn accounts for what was read, and reports whether the walk continues.
+// continues accounts for what was read, and reports whether the walk continues.
 func (k *walker) goesOn(size int) bool {
 	k.seen++
 	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {

@@ -70,7 +70,7 @@ func (w *Writer) changeMap(changes [][]byte) error {
 }
 
 // LegacyRestore returns what a restore writes to an empty shard at an index. Below feature level 11, that is how a host
-// obtains the record and parts of a key.
+// obtains the record and subkeys of a key.
 func (s *Sandbox) LegacyRestore(
 	index katakv.Index, restore *command.Operation,
 ) ([]patch.Patch, []logical.WrittenRecord, *katakv.Error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
-// SetLimits sets the limits on the cluster's databases, of which each shard has its part; nil: there are none. It costs
-// nothing if all is as the last time.
+// SetLimits sets the limits on the cluster's databases, of which each shard has its share; nil: there are none. It
+// costs nothing if all is as the last time.
 func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	if all == e.allLimits {
 		return
@@ -86,19 +86,19 @@ func (e *Evaluator) Sizes() (sizes []DatabaseSize, evicted uint64) {
 }
 
 // A leader counts the bytes of the databases with a limit: those of the engine's keys and values for records and their
-// parts. It is told the first count by somebody who reads everything from a snapshot of the engine (see [Measure]), and
-// adds what each of its own entries changes. For that it reads the old value of whatever it writes.
+// subkeys. It is told the first count by somebody who reads everything from a snapshot of the engine (see [Measure]),
+// and adds what each of its own entries changes. For that it reads the old value of whatever it writes.
 //
 // Nothing of this is stored. A new leader counts anew.
 
 // limited is what a leader knows of the databases with a limit. A nil one belongs to a shard without any.
 type limited struct {
 	limits placement.DatabaseLimits
-	// held is the state after all proposed entries, and growth what the entry being made changes.
+	// held is the state after all proposed entries, and growth what the pending entry changes.
 	held    held
 	growth  growth
 	counter counter
-	// recount is set if the entry being made changes the sizes in a way that is not counted.
+	// recount is set if the pending entry changes the sizes in a way that is not counted.
 	recount bool
 	// measuring is the count that is running, or nil. It is compared by identity: the result of a count that an earlier
 	// evaluator has begun may still arrive, and lacks the entries since.
@@ -113,7 +113,7 @@ type limited struct {
 // held has the sizes of databases.
 type held struct {
 	bytes, keys [layout.Databases]int64
-	// large has the bytes of the parts of long strings and collections whose parts are deleted as one range: nobody
+	// large has the bytes of the subkeys of long strings and collections whose subkeys are deleted as one range: nobody
 	// reads them then.
 	large map[layout.ValueID]int64
 	// gone are large ones that were deleted while somebody counts, and flushed such databases. The count has them.
@@ -131,7 +131,7 @@ type growth struct {
 	evicted     uint64 // keys
 }
 
-// largeChange changes the bytes of the parts of a large string or collection, or deletes it.
+// largeChange changes the bytes of the subkeys of a large string or collection, or deletes it.
 type largeChange struct {
 	of    layout.ValueID
 	bytes int64
@@ -188,7 +188,7 @@ func (l *limited) counts(database uint8) bool {
 	return int(database) < layout.Databases && l.limits[database].MaxBytes > 0
 }
 
-// size returns the size of a database, or of [placement.AllDatabases], after the entry that is being made.
+// size returns the size of a database, or of [placement.AllDatabases], after the pending entry.
 func (l *limited) size(database int) int64 {
 	if database == placement.AllDatabases {
 		var sum int64

@@ -12,9 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
-// Between the log entry of a transaction's part and its decision, other commands must neither read nor write the part's
-// keys: the client may have its reply already. On the leader such commands wait: see [Evaluator.Blocked]. Everybody
-// else refers reads to the leader. A shard without transactions over several slots looks for no locks.
+// From the log entry that prepares a transaction participant until the one that applies or drops it, other commands
+// must neither read nor write its keys: the client may have its reply already, while the engine still has the old
+// values. On the leader such commands wait: see [Evaluator.Blocked]. Other replicas refer reads to the leader. A shard
+// without prepared participants checks no locks.
 
 // errLocked refuses a command that uses a locked key. Nothing has happened then.
 var errLocked = &katakv.Error{
@@ -29,17 +30,17 @@ type lockGuard struct {
 	draft        *draft // nil outside an evaluator, like reservations
 	reservations *reservations
 
-	// inPart is set while the commands of a part are executed. The limits of databases were looked at before its trial,
-	// and must make no difference when it is applied.
+	// inParticipant is set while the commands of a transaction participant are executed, on trial or for good. Database
+	// limits were checked before the trial, and must make no difference when it is applied.
 	inPart bool
-	// taking collects the keys that a part uses, while it is executed on trial; nil at other times.
+	// acquiring collects the keys that a participant uses during its trial run; nil at other times.
 	taking *locks.Lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
 	passed txn.Reservation
-	// met is the lock because of which the last command was refused, and key the key that it wanted.
+	// blocker is the lock because of which the last command was refused, and key the key that it wanted.
 	met *locks.Lock
 	key UsedKey
-	// scheduledAt is the time for which the last command waits instead, if met is nil.
+	// scheduledAt is the time for which the last command waits instead, if blocker is nil.
 	scheduledAt int64
 }
 
@@ -49,7 +50,7 @@ func (g *lockGuard) held() locks.Table {
 	case g.draft == nil:
 		return g.recent.locks
 	case g.draft.trial != nil:
-		return nil // a part is being applied, and its keys are its own
+		return nil // a participant is being applied, and its keys are its own
 	}
 	return g.draft.locks
 }
@@ -60,7 +61,7 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	if !t.ownsSlot(s) {
 		return false
 	}
-	if slot.Internal(t.database) { // scripts, which parts only read
+	if slot.Internal(t.database) { // scripts, which participants only read
 		return true
 	}
 	if held := t.locks.held(); len(held) > 0 {
@@ -85,8 +86,9 @@ func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
 	g.refuse(errLocked)
 }
 
-// awaitsParts reports whether the command needs all keys of some slots and has to wait for transactions there. Reads
-// outside the log have waited before: only those of the replica know when they came.
+// awaitsTransactions reports whether a command that needs all keys of some slots has to wait for transactions there,
+// and refuses it if so. Reads outside an evaluator never wait here: the replica, which knows when they arrived, has
+// already held them back for the transactions that were prepared before.
 func (t *tx) awaitsParts(slots slot.Range) bool {
 	if t.sandbox != nil {
 		t.refuse(errOnlyCopies)
@@ -105,25 +107,25 @@ func (t *tx) awaitsParts(slots slot.Range) bool {
 	return false
 }
 
-// HasParts reports whether the shard has parts of transactions that were logged up to an index.
+// HasPrepared reports whether the shard still has participants that were prepared at or before an index.
 func (m *ShardState) HasParts(upTo katakv.Index) bool {
 	return slices.ContainsFunc(m.recent.locks, func(l *locks.Lock) bool { return l.Index <= upTo })
 }
 
 // LocksFrom reports whether transactions have locked keys in a slot or a higher one. Then the shard must not be split
-// there: a part is applied by one shard.
+// there: a participant is applied by one shard.
 func (m *ShardState) LocksFrom(s katakv.Slot) bool { return m.recent.locks.From(s) }
 
 // LocksFrom is [ShardState.LocksFrom] for the state after all proposed entries.
 func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From(s) }
 
-// Transaction names a transaction over several slots of which a shard has a part or the decision.
+// Transaction names a transaction over several slots of which a shard has a prepared participant or the decision.
 type Transaction struct {
 	ID     txn.ID
 	Anchor katakv.Slot // the slot that decides it
-	// Slots are those of the shard that have a part, an applied record or the decision.
+	// Slots are those of the shard that have a prepared participant, an applied record or the decision.
 	Slots []katakv.Slot
-	// Locks is set if it locks keys here. After the decision, the anchor's keys are free again.
+	// Locks is set if it locks keys here. After the decision, the primary participant's keys are free again.
 	Locks bool
 }
 

@@ -6,9 +6,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// A long string is stored in parts of [layout.PartBytes] each; the last one may be shorter.
+// A long string is stored in chunks of [layout.ChunkBytes] each; the last one may be shorter.
 
-// readLong returns the bytes of a long string between two positions. If a part is damaged, the command is refused.
+// readLong returns the bytes of a long string between two positions. If a chunk is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
 	value, err := layout.JoinParts(from, to, func(number int) []byte { return t.part(s, r.Creation, number) })
 	if err != nil && t.failure == nil {
@@ -17,14 +17,14 @@ func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int)
 	return value
 }
 
-// part returns a part of a long string, or nil if it does not exist.
+// chunk returns a chunk of a long string, or nil if it does not exist.
 func (t *tx) part(s katakv.Slot, creation katakv.Revision, number int) []byte {
 	t.key = layout.AppendPartKey(t.key[:0], t.database, s, creation, uint32(number))
 	value, _ := t.view.raw(t.key)
 	return value
 }
 
-// oldPart returns a part of a long string that is about to change; nil if the part is new. If it is too short, the
+// oldChunk returns a chunk of a long string that is about to change; nil if the chunk is new. If it is too short, the
 // command is refused.
 func (t *tx) oldPart(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
 	part := t.part(s, r.Creation, number)

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// maxSkimmedParts and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM. Other
-// writes wait meanwhile, and must not reach the request timeout.
+// maxSkimmedSubkeys and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM.
+// Other writes wait meanwhile, and must not reach the request timeout.
 const maxSkimmedParts, maxSkimmedBytes = 1 << 23, 1 << 30
 
 var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
@@ -21,15 +21,15 @@ type meter struct {
 	*verdict
 	replySize
 	work
-	// partsLeft is how much the commands of a request may still read of collections, in parts, before they would delay
-	// others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that the
-	// command is for; nil means that it always does.
+	// subkeysLeft is how much the commands of a request may still read of collections, in subkeys, before they would
+	// delay others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that
+	// the command is for; nil means that it always does.
 	partsLeft  int
 	stateCheck StateCheck
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	busy *func() // [Evaluator.Busy]; nil outside an evaluator
-	// turnSteps are the steps of all operations since [Evaluator.EndTurn].
+	// passSteps are the steps of all operations since [Evaluator.EndPass].
 	turnSteps int
 }
 
@@ -42,10 +42,10 @@ type replySize struct {
 
 // work counts the current operation's work on collections.
 type work struct {
-	steps          int // reads and writes of parts
+	steps          int // reads and writes of subkeys
 	parts, visited int // reads, and their bytes
 	budget         collection.Budget
-	// skimming is set during [elements.Skim]. Reads are then counted in skimmedParts and skimmedBytes instead.
+	// skimming is set during [elements.Skim]. Reads are then counted in skimmedSubkeys and skimmedBytes instead.
 	skimming                   bool
 	skimmedParts, skimmedBytes int
 }
@@ -62,16 +62,16 @@ func (m *meter) begin() {
 // busySteps is after how many steps an operation reports that it is large: 2 to 100 ms.
 const busySteps = 1 << 13
 
-// maxTurnSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
+// maxPassSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
 const maxTurnSteps = 4 * busySteps
 
 // Exhausted reports whether further operations should wait until the core has handled its other events.
 func (e *Evaluator) Exhausted() bool { return e.tx.meter.turnSteps >= maxTurnSteps }
 
-// EndTurn renews the budget of Exhausted.
+// EndPass renews the budget of Exhausted.
 func (e *Evaluator) EndTurn() { e.tx.meter.turnSteps = 0 }
 
-// step counts a read or write of a part.
+// step counts a read or write of a subkey.
 func (m *meter) step() {
 	m.turnSteps++
 	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
@@ -98,7 +98,7 @@ func (c *elements) CanReturn(values, bytes int) bool {
 }
 
 // Skim implements [collection.Meter]. Below feature level 12 the usual limits apply, because an older leader may have
-// to repeat the part of a transaction that this one has accepted.
+// to execute a transaction participant again that this one has prepared.
 func (c *elements) Skim(read func()) {
 	m := &c.tx.meter
 	before := m.skimming
@@ -115,7 +115,7 @@ func (c *elements) Budget() *collection.Budget {
 	return &c.tx.meter.budget
 }
 
-// addToReply adds n bytes to the size of the reply, and reports whether there is room for them.
+// addToReply adds n bytes to the size of the reply, and reports whether they fit.
 func (m *meter) addToReply(n int) bool {
 	m.own += n
 	switch {
@@ -140,7 +140,7 @@ func (m *meter) mayReadMore(n int) bool {
 	}
 	switch {
 	case m.refusal != nil:
-	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all parts must come from one state
+	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all subkeys must come from one state
 		m.refuse(errChanged)
 	case m.partsLeft == 1:
 		m.refuse(errTakesTooLong)

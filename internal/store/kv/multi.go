@@ -40,7 +40,7 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 }
 
 // abortedBy reports whether the reply to one of its commands aborts a transaction, and if so refuses the transaction. A
-// part that is being applied is committed already.
+// participant that is being applied is committed already.
 func (t *tx) abortedBy(reply *command.Reply) bool {
 	if !reply.HitsLimitation() || t.writer.draft.trial != nil {
 		return false
@@ -168,7 +168,7 @@ func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.Matc
 	case t.FeatureLevel() < feature.Level12 || t.writer.Subscribers == nil:
 		return 0
 	case t.locks.inPart:
-		// A part runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
+		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
 		// they get zero, so assume a subscriber.
 		return 1
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Operations with a request id are executed once. The entry with the effects of an operation also stores its reply,
-// which answers retries until the shard's clock reaches the end of the retention time. After that the request counts as
+// Operations with a request id are idempotent. The entry with the effects of an operation also stores its reply, which
+// answers retries until the shard's clock reaches the end of the retention time. After that the request counts as
 // forgotten. Its bytes are deleted later, a few with each entry: the leader goes through the slots in rounds, and each
 // entry continues where the one before has stopped.
 const (
@@ -37,19 +37,19 @@ var (
 			"more than is remembered with a request id: nothing was changed; "+
 			"take fewer elements, or write without asking for the old value",
 		katakv.MaxRememberedReplyBytes>>10)}
-	// errLostReply is remembered in place of a reply that takes too much room.
+	// errLostReply is remembered in place of a reply that is too large to store.
 	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "the write was applied, but its reply " +
 		"was lost and is too large to replay: read the key instead of retrying"}
 )
 
 const (
-	// vainBytes bounds what is remembered for a blocked client that has timed out.
+	// timeoutReplyBytes bounds what is remembered for a blocked client that has timed out.
 	vainBytes = 1 << 10
 	// smallReplyBytes is the size of the replies that are remembered even if the table is half full.
 	smallReplyBytes = 256
 )
 
-// once executes an operation with a request id, or returns the stored reply if it was executed before.
+// executeIdempotent executes an operation with a request id, or returns the stored reply if it was executed before.
 func (e *Evaluator) once(op *command.Operation) command.Reply {
 	t, d := &e.tx, &e.draft
 	e.recalled = false
@@ -104,7 +104,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if op.AnySlot && reply.LacksSlots() && !op.Once.FromNode() { // a workspace executes it under the same id
 		return reply
 	}
-	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.GivesUp
+	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.RememberTimeout
 		return reply
 	}
 	// An operation that has changed nothing may be executed again, unless a late retry could then change something
@@ -143,9 +143,9 @@ func tooManyReplies(replies []command.Reply) bool {
 	return size > katakv.MaxRememberedReplyBytes
 }
 
-// GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
-// The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
-// that comes later.
+// RememberTimeout must be called when the client of a waiting operation with a request id is told that it has timed
+// out. The operation must just have been executed. reply is then remembered, so that a late retry does not take an
+// element that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > e.requests.budget.forTimeouts() {
 		return
@@ -198,7 +198,8 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
 }
 
-// Remember implements [command.Tx]. The trial of a transaction's part only checks whether it is possible.
+// Remember implements [command.Tx]. The trial run of a transaction participant only checks that the reply can be
+// stored.
 func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if !t.mayWrite(key) {
 		return

@@ -13,16 +13,16 @@ import (
 type overlay struct {
 	layers []layer // by ascending index
 	bytes  int     // of their effects
-	// parts holds the effects on parts, and others all other effects.
+	// subkeys holds the effects on subkeys, and others all other effects.
 	parts, others pendings
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
-	// unapplied holds the parts that the first inOrder layers write, sorted.
+	// unapplied holds the subkeys that the first inOrder layers write, sorted.
 	unapplied *parttree.Tree
 	inOrder   int
 }
 
-// pendings maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
+// effectIndex maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
 // entries are applied before anybody looks for a key.
 type pendings struct {
 	byKey keytable.Table[pending]
@@ -38,18 +38,18 @@ type clearing struct {
 // layer is one proposed entry.
 type layer struct {
 	index katakv.Index
-	// effects are encoded. The deletions in draft.expired follow, as hidden bytes, unless databases have limits.
+	// effects are encoded. The deletions in pendingEntry.expired follow, as hidden bytes, unless databases have limits.
 	effects []byte
 	hidden  int
 	writes  int   // number of effects
 	state   state // after the entry
-	// expiring are the expiry notes that the entry writes.
+	// expiring are the expiry markers that the entry writes.
 	expiring []expiring
 	events   []keyevent.Event
 	growth   *growth // nil if it is not known
 }
 
-// pending is the effect of an entry on a key: a new value, or a deletion if present is false.
+// keyEffect is the effect of an entry on a key: a new value, or a deletion if present is false.
 type pending struct {
 	index   katakv.Index
 	present bool
@@ -113,7 +113,7 @@ func (o *overlay) find(key []byte) (pending, bool) {
 	return p, ok
 }
 
-// each visits the effects on single keys. It skips range deletions: they are in overlay.cleared, or delete parts that
+// each visits the effects on single keys. It skips range deletions: they are in overlay.cleared, or delete subkeys that
 // nobody looks for any more.
 func (l *layer) each(visit func(kind layout.Effect, key, value []byte)) {
 	for data := l.effects; len(data) > 0; {

@@ -12,16 +12,17 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
-// participant is a shard's side of the commit protocol: it logs and ends parts, and stores decisions.
+// participant is a shard's side of the commit protocol: it prepares, applies and drops the shard's share of cross-shard
+// transactions, and stores decisions.
 type participant struct {
 	*view
 	requests *requestTable
 	executor partExecutor
-	// releases counts the parts that have ended.
+	// releases counts how often a prepared participant has released its locks.
 	releases int
 }
 
-// partExecutor executes the commands of parts.
+// participantExecutor executes the commands of participants.
 type partExecutor interface {
 	// ownsSlot refuses the current operation if it returns false.
 	ownsSlot(s katakv.Slot) bool
@@ -37,7 +38,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
 		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
-		// An anchor that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
+		// A primary that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
 		anchorDecided := made.Anchor(s) != s && (step == txn.StepApply || step == txn.StepDrop)
 		if step == txn.StepForget || step == txn.StepForgetOld && old || anchorDecided {
 			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
@@ -53,7 +54,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	}
 	logged, err := locks.DecodePrepared(key, data)
 	if err != nil {
-		x.fail(err, fmt.Sprintf("read the part of transaction %v", id))
+		x.fail(err, fmt.Sprintf("read prepared transaction %v", id))
 		return txn.State{}
 	}
 	isAnchor := logged.Anchor == s
@@ -81,7 +82,8 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	return txn.State{Outcome: txn.Logged, Slots: x.slotsOf(&logged)}
 }
 
-// stepWithoutPart answers a step for a transaction of which the shard has neither a part nor the decision to commit.
+// stepUnprepared answers a step for a transaction of which the shard has neither a prepared participant nor the
+// decision to commit.
 func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
 	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.draft.state.Clock < r.Until {
@@ -94,7 +96,7 @@ func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) t
 	return aborted
 }
 
-// decide logs the decision at the anchor, which applies or drops its part in the same entry.
+// decide logs the decision at the primary participant, and applies or drops that participant in the same entry.
 func (x *participant) decide(
 	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
 ) txn.State {
@@ -108,14 +110,14 @@ func (x *participant) decide(
 	return txn.State{Outcome: txn.Committed, Slots: slots}
 }
 
-// recordCommit stores the anchor's decision, or the applied record of another shard.
+// recordCommit stores the primary participant's decision, or the applied record of another participant.
 func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot) {
 	made := locks.Decision{Clock: x.draft.state.Clock, Slots: slots}
 	x.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
 	x.draft.transactions++
 }
 
-// refusePart remembers that the transaction was aborted, or that its part is not accepted any more.
+// refusePrepare remembers that the transaction was aborted, so that the slot rejects a late request to prepare it.
 func (x *participant) refusePart(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
@@ -140,7 +142,8 @@ func (x *participant) decision(id txn.ID, s katakv.Slot) (d locks.Decision, foun
 	return d, true
 }
 
-// slotsOf returns the first slots of all shards of the transaction, if the part is the anchor's.
+// slotsOf returns the first slots of all shards of the transaction, if logged is the primary participant. For others it
+// returns none.
 func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 	_, p, err := logged.Part()
 	if err != nil {
@@ -150,7 +153,8 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 	return p.Slots
 }
 
-// logPart writes the part, which locks its keys. changed is about how much its commands change.
+// logPrepared adds the prepared participant to the pending entry, which locks its keys. changed is about how many bytes
+// its commands write.
 func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.Prepared, changed int) {
 	d := x.draft
 	if p.Once != nil {
@@ -158,7 +162,7 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
 	if p.Writers > 1 {
-		logged.Changes++ // change feeds count the part, even if it changes nothing
+		logged.Changes++ // change feeds count the participant, even if it changes nothing
 		d.level = max(d.level, byte(feature.Level11))
 	}
 	if changed+partsReserve > maxChangeBytes {
@@ -172,12 +176,13 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 	d.level = max(d.level, byte(feature.Level10))
 }
 
-// endPart executes a logged part for good, or drops it, and releases its keys.
+// endPrepared applies a prepared participant if commit is set, and drops it otherwise. Either way it releases the
+// locks.
 func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
 	if commit && logged.Changes > 0 {
 		op, p, err := logged.Part()
 		if err != nil {
-			x.fail(err, fmt.Sprintf("apply the part of transaction %v", id))
+			x.fail(err, fmt.Sprintf("apply prepared transaction %v", id))
 			return
 		}
 		replies := x.executor.replayPart(op, p, logged)
@@ -197,15 +202,15 @@ func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, 
 // If a transaction has a request id, each slot remembers the replies to its own commands. So a retry finds them also if
 // the shard was split meanwhile. The coordinator divides commands by slot for that.
 
-// slotShare is what one slot has of a part.
+// slotShare is one slot's share of a participant.
 type slotShare struct {
 	slot katakv.Slot
-	// commands are positions in the part's commands. There are none if the slot only has watched keys.
+	// commands are positions in the participant's commands. There are none if the slot only has watched keys.
 	commands    []int
 	fingerprint uint64
 }
 
-// sharesOf divides a part by slots.
+// sharesOf divides a participant by slots.
 func sharesOf(p *txn.Part) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
@@ -227,8 +232,8 @@ func sharesOf(p *txn.Part) []slotShare {
 	return shares
 }
 
-// recallPart returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
-// had all of them in one part, since shards are never merged.
+// recallReplies returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
+// had all of them in one participant, since shards are never merged.
 func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
 	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
@@ -265,8 +270,8 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 	return answer, known > 0 && x.refusal == nil
 }
 
-// rememberPart stores the replies to a part under the request id of its transaction. nil means that a watched key has
-// changed.
+// rememberReplies stores a participant's replies under the request id of its transaction. nil means that a watched key
+// has changed.
 func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
 	shares := sharesOf(p)
 	kept := make([]layout.SlotReply, 0, len(shares))

@@ -11,15 +11,16 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/locks"
 )
 
-// A shard's side of transactions over several slots: docs/decisions/0046-transactions-over-shards.md has the protocol.
-// The leader executes a part on trial, for the replies, and logs it with the locks of all keys that it has used. Once
-// the transaction is committed, the leader executes the part again, and logs what that changes.
+// A shard's side of cross-shard transactions: docs/decisions/0046-transactions-over-shards.md has the protocol. To
+// prepare a participant, the leader executes its commands on trial, for the replies, and rolls them back. It logs the
+// commands with the locks of all keys that they have used. Once the transaction is committed, the leader executes the
+// commands again, and logs their effects.
 
 const (
-	// partsReserve is how much room an entry with the changes of a part needs besides: for the decision with all slots,
-	// and the remembered replies.
+	// commitReserve is the capacity that the entry which applies a participant needs besides its changes: for the
+	// decision with all slots, and the remembered replies.
 	partsReserve = 2*katakv.SlotCount + 2*katakv.MaxRememberedReplyBytes
-	// slotReserve is the room that each command needs in addition, if its slot remembers a request id.
+	// slotReserve is the capacity that each command needs in addition, if its slot remembers a request id.
 	slotReserve = 2*katakv.MaxRequestIDBytes + 128
 )
 
@@ -113,7 +114,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: replies}
 }
 
-// executePart executes the commands of a part. It returns false if a watched key has another revision.
+// executeParticipant executes the commands of a participant. It returns false if a watched key has another revision.
 func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) {
 	t.locks.inPart = true
 	defer func() { t.locks.inPart = false }()
@@ -127,7 +128,7 @@ func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) 
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		t.database = c.DB
-		reply, ok := t.next(nil, c) // preparePart has asked whether it may be executed
+		reply, ok := t.next(nil, c) // prepare has asked whether it may be executed
 		if !ok || t.abortedBy(&reply) {
 			return nil, true
 		}
@@ -150,7 +151,8 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 	return revision
 }
 
-// replayPart executes the part again as at its trial. Since then nobody has changed its keys.
+// replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
+// unchanged since, so it writes what the client was told, also on another leader.
 func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply {
 	e := t.writer
 	d := &e.draft
@@ -178,15 +180,15 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 	return state.Reply()
 }
 
-// A part is scheduled if [txn.Watched.From] of all its watched keys lies in the near future. An executor computes
-// such a part for the time of its commit, because keys expire faster than it can validate them. The part waits without
-// locks, and the leader then evaluates it in an entry with exactly that time.
+// A participant is scheduled if [txn.Watched.From] of all its watched keys lies in the near future. An executor
+// computes such a participant for the time of its commit, because keys expire faster than it can validate them. The
+// participant waits without locks, and the leader then evaluates it in an entry with exactly that time.
 
-// maxScheduleWait is how many milliseconds early a scheduled part may arrive. An earlier one fails validation: it would
-// miss the deadline for proposing a write.
+// maxScheduleWait is how many milliseconds early a scheduled participant may arrive. An earlier one fails validation:
+// it would miss the deadline for proposing a write.
 const maxScheduleWait = 1400
 
-// awaitsSchedule reports whether a part has arrived before its time, and blocks it if so.
+// awaitsSchedule reports whether a participant has arrived before its time, and blocks it if so.
 func (t *tx) awaitsSchedule(p *txn.Part) bool {
 	at := int64(math.MaxInt64)
 	for i := range p.Watched {
@@ -200,8 +202,8 @@ func (t *tx) awaitsSchedule(p *txn.Part) bool {
 	return true
 }
 
-// BlockedUntil returns the shard time of the scheduled part that is the reason for [Evaluator.Blocked], or zero. The
-// caller should execute the part again at exactly that time, before any entry gets a later one.
+// BlockedUntil returns the shard time of the scheduled participant that is the reason for [Evaluator.Blocked], or zero.
+// The caller should execute the participant again at exactly that time, before any entry gets a later one.
 func (e *Evaluator) BlockedUntil() int64 {
 	if !e.blocked || e.tx.locks.met != nil {
 		return 0

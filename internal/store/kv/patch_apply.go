@@ -55,7 +55,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	if !old.present && lacksNewEvent(p.Events) {
 		t.Event(keyevent.New, "new", p.Key)
 	}
-	was := layout.Record{} // the record whose expiry notes remain valid
+	was := layout.Record{} // the record whose expiry markers remain valid
 	if p.Kind == patch.KindUpdate {
 		if !old.stored || old.record.Kind != r.Kind {
 			t.refuse(patch.ErrMismatch)
@@ -116,7 +116,7 @@ func recordOfPatch(p *patch.Patch) layout.Record {
 	return r
 }
 
-// applyChanges applies a patch's changes to the parts.
+// applyChanges applies a patch's changes to the subkeys.
 func (c *elements) applyChanges(changes []patch.PartChange) {
 	for i := range changes {
 		switch change := &changes[i]; change.Kind {

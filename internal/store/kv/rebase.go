@@ -10,16 +10,16 @@ import (
 )
 
 // After a clock step that shifts expiry times (see [layout.ClockStep]), commands see converted records, while the
-// engine still holds the old ones with their old expiry notes. The leader stores the converted record before a command
-// writes its key, and goes through all expiry notes for the other records. That takes the place of the expiry sweep,
-// which trusts the times in the notes.
+// engine still holds the old ones with their old expiry markers. The leader stores the converted record before a
+// command writes its key, and goes through all expiry markers for the other records. That takes the place of the expiry
+// sweep, which trusts the times in the markers.
 
-// rebaseSteps is how many expiry notes one entry visits. Each costs a read and three writes: some 2 ms in all.
+// rebaseSteps is how many expiry markers one entry visits. Each costs a read and three writes: some 2 ms in all.
 const rebaseSteps = 200
 
-// rebaseProgress says how far a leader has gone through the expiry notes. A new leader starts from the beginning.
+// rebaseProgress says how far a leader has gone through the expiry markers. A new leader starts from the beginning.
 type rebaseProgress struct {
-	// next is the engine key of the first note that is left.
+	// next is the engine key of the first marker that is left.
 	next []byte
 	done bool
 }
@@ -65,7 +65,7 @@ func (e *Evaluator) rebase() rebaseProgress {
 	return progress
 }
 
-// rebaseKey stores the converted record of a key and moves its expiry notes, unless that is done or not needed. It
+// rebaseKey stores the converted record of a key and moves its expiry markers, unless that is done or not needed. It
 // changes nothing that a command can see.
 func (e *Evaluator) rebaseKey(database uint8, key []byte) {
 	if e.draft.hasRecord(database, key) {
@@ -86,8 +86,8 @@ func (e *Evaluator) rebaseKey(database uint8, key []byte) {
 	e.draft.level = max(e.draft.level, byte(feature.ClockSteps))
 }
 
-// dropObsoleteNote deletes a note for the fields of a hash if nothing expires at its time. Commands leave such notes to
-// the expiry sweep, which after a step back might not reach them for years.
+// dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such
+// markers to the expiry sweep, which after a step back might not reach them for years.
 func (e *Evaluator) dropObsoleteNote(database uint8, key []byte, at int64) {
 	t := &e.tx
 	t.database, t.last = database, found{key: key}

@@ -40,7 +40,7 @@ func (m *ShardState) Recent() Recent { return m.recent }
 // HasLocks reports whether transactions have locked keys.
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
-// note records an effect of the entry at index.
+// record updates r with an effect of the entry at index.
 func (r *Recent) note(index katakv.Index, kind layout.Effect, key, value []byte) error {
 	isRecord := layout.IsRecordKey(key)
 	if isRecord && kind != layout.EffectDeleteRange {
@@ -118,7 +118,7 @@ func (d *dating) settled() command.Version {
 	} else {
 		v, open = command.Version{Index: d.draft.index - 1, Time: d.draft.before.Time}, d.draft.before.locks
 	}
-	for _, l := range open { // the writes of a part will have the revisions of its trial
+	for _, l := range open { // the writes of a participant will have the revisions of its trial
 		v.Index = min(v.Index, l.Index-1)
 	}
 	return v

@@ -9,12 +9,12 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// recordWriter adds records to the draft, together with their parts and expiry notes.
+// recordWriter adds records to the pending entry, together with their subkeys and expiry markers.
 type recordWriter struct {
 	*view
 	shard *ShardState
-	// extraKeys caches for each slot whether there may be parts or expiry notes, which have to be deleted with their
-	// records. In other slots, a record is replaced without reading the old one.
+	// extraKeys caches for each slot whether there may be subkeys or expiry markers, which have to be deleted with
+	// their records. In other slots, a record is replaced without reading the old one.
 	extraKeys []uint8
 }
 
@@ -29,7 +29,7 @@ const (
 // many writes. A larger block would pass too many deleted keys in one step.
 const extraKeysBlock = 64
 
-// mayHaveExtraKeys reports whether there may be parts or expiry notes in a slot.
+// mayHaveExtraKeys reports whether there may be subkeys or expiry markers in a slot.
 func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	at := w.extraKeysAt(s)
 	if *at == extraKeysUnknown {
@@ -59,7 +59,7 @@ func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 	}
 }
 
-// addsExtraKeys must be called when a part or expiry note is written in a slot.
+// addsExtraKeys must be called when a subkey or expiry marker is written in a slot.
 func (w *recordWriter) addsExtraKeys(s katakv.Slot) { *w.extraKeysAt(s) = extraKeysSome }
 
 func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
@@ -69,7 +69,7 @@ func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
 	return &w.extraKeys[s-w.meta.Slots.First]
 }
 
-// put writes a record and its expiry notes.
+// put writes a record and its expiry markers.
 func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
 	if w.draft.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
 		return
@@ -81,33 +81,33 @@ func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
 	w.noteFields(database, key, &r)
 }
 
-// noteFields writes an expiry note for the next field that expires, unless the whole record expires before.
+// putFieldsMarker writes an expiry marker for the next field that expires, unless the whole record expires before.
 func (w *recordWriter) noteFields(database uint8, key []byte, r *layout.Record) {
 	at := layout.NextFieldExpiry(r)
-	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its parts may be incomplete
+	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its subkeys may be incomplete
 		return
 	}
 	w.draft.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsNote})
 	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), at})
 }
 
-// forgetExpiry deletes the expiry note of a record. expireAt is zero if there is none.
+// deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
 func (w *recordWriter) forgetExpiry(database uint8, key []byte, expireAt int64) {
 	if expireAt != 0 {
 		w.draft.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
 	}
 }
 
-// forgetFields deletes the expiry note for the next field of a hash. Commands leave such notes to the expiry sweep, but
-// a standby has no sweep.
+// deleteFieldsMarker deletes the expiry marker for the next field of a hash. Commands leave such markers to the expiry
+// sweep, but a standby has no sweep.
 func (w *recordWriter) forgetFields(database uint8, key []byte, r *layout.Record) {
 	if at := layout.NextFieldExpiry(r); r.ExpireAt == 0 || at < r.ExpireAt {
 		w.forgetExpiry(database, key, at)
 	}
 }
 
-// writeParts writes whole parts of a long string. value begins at the position at, the start of a part. The entry keeps
-// value, which must not change.
+// writeChunks writes whole chunks of a long string. value begins at the position at, the start of a chunk. The entry
+// keeps value, which must not change.
 func (w *recordWriter) writeParts(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
 	w.addsExtraKeys(s)
 	for len(value) > 0 {
@@ -118,8 +118,8 @@ func (w *recordWriter) writeParts(database uint8, s katakv.Slot, creation katakv
 }
 
 // clearDamaged deletes what belongs to a damaged record that is being replaced or deleted. It has to search for the
-// expiry note, which would otherwise delete the next record of the key. Parts stay until the database is flushed: only
-// the record says which they are, and following a damaged one might delete the parts of another key.
+// expiry marker, which would otherwise delete the next record of the key. Subkeys stay until the database is flushed:
+// only the record says which they are, and following a damaged one might delete the subkeys of another key.
 func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 	span := w.shard.expirySpan(w.shard.expiryPlace(database, key), 0)
 	w.fail(w.reader.Scan(span, func(note, value []byte) bool {
@@ -132,7 +132,7 @@ func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 	}), "look for when a damaged record expires")
 }
 
-// expires writes the expiry note of a record.
+// putExpiryMarker writes the expiry marker of a record.
 func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
 	if r.MayHaveParts() {

@@ -151,9 +151,9 @@ func (r *Replay) Drop(shard katakv.ShardID) error {
 // Commit makes everything that was applied visible in the engine, for a look at it before the end.
 func (r *Replay) Commit() error { return r.writer.Commit() }
 
-// FinishTransactions decides the transactions over several slots that were under way. It applies those of which all
-// parts are there, since their clients may have had a reply, and drops the others. Call it when all shards are at the
-// wanted moment: no later change can be applied after it.
+// FinishTransactions decides the transactions over several slots that were under way. It applies those whose
+// participants are all prepared, since their clients may have had a reply, and drops the others. Call it when all
+// shards are at the wanted moment: no later change can be applied after it.
 func (r *Replay) FinishTransactions() error {
 	if err := r.Commit(); err != nil {
 		return err
@@ -180,7 +180,8 @@ func (r *Replay) FinishTransactions() error {
 	return nil
 }
 
-// finish applies or drops all parts of a transaction. t.Slots are the slots that have one, or its applied record.
+// finish applies or drops all participants of a transaction. t.Slots are the slots that have one, or its applied
+// record.
 func (r *Replay) finish(t Transaction) error {
 	state, err := r.step(t.ID, t.Anchor, txn.StepAsk)
 	if err != nil {

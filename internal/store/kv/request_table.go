@@ -68,15 +68,15 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 	return true
 }
 
-// hasRoomFor reports whether the shard may remember a reply to a client that did not ask for it. A command is not
-// refused for want of room, since its client knows of no id, or has waited for elements.
+// hasCapacityFor reports whether the table can store a reply for a client that did not ask for that: the client gave no
+// id, or has waited for elements. Such a command is not refused if its reply does not fit.
 func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
 		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < q.budget.forOwnReplies()
 }
 
-// sweepDue reports whether the entry that is being made should delete forgotten requests.
+// sweepDue reports whether the pending entry should delete forgotten requests.
 func (q *requestTable) sweepDue() bool {
 	s := &q.draft.state
 	return s.Remembered > 0 && q.meta.Slots != nil && s.Clock >= s.SweepAt

@@ -15,7 +15,7 @@ import (
 //
 //	reads                   pass
 //	writes                  wait, as for a locked key
-//	parts of transactions   never wait, because they hold locks elsewhere for which the holder may be waiting: they
+//	participants            never wait, because they hold locks elsewhere for which the holder may be waiting: they
 //	                        conflict until they have been repeated more often than the reservation's priority
 //	other reservations      take the key if they have precedence, and wait otherwise
 //	eviction                prefers other keys
@@ -128,7 +128,7 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 // Unreserve implements [command.Tx].
 func (t *tx) Unreserve(key []byte, holder txn.ID) {
 	e, id := t.writer, UsedKey{t.database, string(key)}
-	if !t.ownsSlot(slot.In(t.database, key)) || e.draft.trial != nil { // the trial of the part has released the key
+	if !t.ownsSlot(slot.In(t.database, key)) || e.draft.trial != nil { // the participant's trial has released the key
 		return
 	}
 	if r, found := e.reservations.byKey[id]; found && r.Holder == holder {

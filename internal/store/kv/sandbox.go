@@ -131,7 +131,7 @@ func (s *Sandbox) Written(database uint8, key []byte) bool { return s.e.draft.ha
 // Bytes returns the approximate size of the changes.
 func (s *Sandbox) Bytes() int { return s.e.Bytes() }
 
-// Patches returns the changes as [logical.DraftPatches] does, and their key events.
+// Patches returns the changes as [logical.PendingPatches] does, and their key events.
 func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.Event, error) {
 	patches, records, err := logical.DraftPatches(s.e.draft.index, s.e.draft.list, s.e.finalAnnotations())
 	return patches, records, s.e.draft.events, err

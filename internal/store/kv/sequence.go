@@ -83,7 +83,7 @@ func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found
 func (q *requestTable) store(s *sequence, once *command.Once, replies ...layout.SlotReply) {
 	switch {
 	case s.released():
-		// The client got the reply to a committed transaction, and its next request has overtaken this part.
+		// The client got the reply to a committed transaction, and its next request has overtaken this participant.
 	case s.accepts(replies):
 		q.advance(s, once.Retention, replies)
 	default:

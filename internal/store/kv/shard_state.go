@@ -31,7 +31,7 @@ type ShardState struct {
 
 	// history is the end of the history of changes, which the Writer continues.
 	history history.Log
-	notes   notes.Log // of changed keys, for search indexes
+	notes   notes.Log // for search indexes
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -39,17 +39,17 @@ type ShardState struct {
 	// random seeds the generators of those who execute commands on this state.
 	random random
 
-	// traces are those that commands leave on their keys; nil: they leave none.
+	// accessStats records the uses of keys, for eviction; nil: they are not recorded.
 	traces *Traces
 	// lastUses is a leader's table of the most recently used keys, for OBJECT IDLETIME in databases without a limit.
 	// It keeps its minimum size of 32 KiB, because every command writes to it.
 	lastUses *traces.Table
 
-	// censuses caches key counts; nil: there were none. Only a frozen copy has censusViews, by database.
+	// keyCounts caches key counts; nil: no keys were counted. Only a frozen copy has keyCountViews, by database.
 	censuses    *censuses
 	censusViews map[uint8]*census.View
 
-	// TellsMisses is set if clients subscribe to events about keys that strong reads do not find.
+	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
 	TellsMisses bool
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.

@@ -50,7 +50,7 @@ func (e *Evaluator) usage(size func(int) int64, pinned func(*hand) bool) quota.U
 
 func (l *limited) shared() *placement.DatabaseLimit { return &l.limits[placement.AllDatabases] }
 
-// heldSize is like size, before the entry that is being made.
+// heldSize is like size, before the pending entry.
 func (l *limited) heldSize(database int) (size int64) {
 	if database != placement.AllDatabases {
 		return l.held.bytes[database]
@@ -89,7 +89,7 @@ func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
 	return quota.Excess(own, e.elsewhere.usages, over+limit.MaxBytes/evictionSlack)
 }
 
-// largeGroupShare replaces groupShare if the average key has more than evictedPartBytes. Reading the groups is then
+// largeGroupShare replaces groupShare if the average key has more than readBytesPerStep. Reading the groups is then
 // most of the cost of a write, because a cache that is sized by its limit has little memory for blocks.
 const largeGroupShare = 4
 
@@ -124,7 +124,7 @@ func (e *Evaluator) evictShared(steps *int) {
 		}
 		group := e.nextMixedGroup(databases, steps)
 		if len(e.evictableDatabases()) < len(databases) {
-			// The excess may be that of a database without evictable keys. Then other shards must take their part.
+			// The excess may be that of a database without evictable keys. Then other shards must evict their share.
 			goal = l.size(placement.AllDatabases) - e.sharedExcess(l.size, d.state.Time)
 		}
 		e.evictWorst(placement.AllDatabases, e.spareReserved(group), goal)

@@ -48,7 +48,7 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	s.position = internode.StandbyPosition{Batch: r.Uvarint(most), Step: r.Uvarint(most)}
 	s.stale = katakv.Index(r.Uvarint(most))
 	if s.sweep = bytes.Clone(r.Data); r.Failed {
-		v.fail(fmt.Errorf("record of %d bytes", len(data)), "read the replication position")
+		v.fail(fmt.Errorf("corrupt standby record of %d bytes", len(data)), "read the replication position")
 	}
 	return s
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
-// Traces says which databases of a shard keep traces of how their keys are used, and has the traces. A leader and those
-// who read with its tickets share it.
+// AccessStats holds a shard's LRU and LFU statistics, and says which databases record them. A leader shares it with the
+// goroutines that read under its read lease.
 type Traces struct {
 	*traces.Table
 	of placement.DatabaseLimits
 }
 
-// Traces returns the traces that commands on this state leave; nil: they leave none. A copy of the state keeps them
-// until it is replaced.
+// AccessStats returns the statistics that commands on this state update, or nil. A copy of the state keeps them until
+// it is replaced.
 func (m *ShardState) Traces() *Traces { return m.traces }
 
 // RecordLastUses makes a leader record the latest uses of keys from now on. It reports whether that is a change.
@@ -27,7 +27,7 @@ func (m *ShardState) RecordLastUses(now int64) bool {
 	return true
 }
 
-// trace records that a command has used its keys.
+// recordAccess records that a command has used its keys.
 func (t *tx) trace(op *command.Operation) {
 	limited, lastUses := t.shard.traces.covers(t.database), t.shard.lastUses
 	if !limited && lastUses == nil || !op.Spec.LeavesTraces() || t.op.Untraced && op.Spec.Name != "touch" {
@@ -44,7 +44,7 @@ func (t *tx) trace(op *command.Operation) {
 	}
 }
 
-// covers reports whether a database has a limit, and so has traces. s may be nil.
+// covers reports whether a database has a limit, and so has access statistics. s may be nil.
 func (s *Traces) covers(database uint8) bool {
 	return s != nil && int(database) < layout.Databases && s.of[database].MaxBytes != 0
 }
@@ -62,10 +62,11 @@ func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 	return use.Idle, use.Frequency, true
 }
 
-// ForgetTraces must be called when a leadership ends.
+// ForgetAccessStats must be called when a leadership ends.
 func (m *ShardState) ForgetTraces() { m.traces, m.lastUses = nil, nil }
 
-// GrowTraces makes room for the traces of all keys. Afterwards [ShardState.Traces] may return other ones.
+// GrowAccessStats enlarges the table of access statistics to hold all keys. Afterwards [ShardState.AccessStats] may
+// return another table.
 func (e *Evaluator) GrowTraces() {
 	l := e.limited
 	if l == nil || !l.held.known {

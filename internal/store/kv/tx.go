@@ -50,8 +50,8 @@ type tx struct {
 }
 
 // found is the result of looking up a client's key. stored is set if there is a record, and present if it has not
-// expired either. borrowed is set if the payload belongs to a write of the entry that is being made, and must be copied
-// for a reply.
+// expired either. borrowed is set if the payload belongs to a write of the pending entry, and must be copied for a
+// reply.
 type found struct {
 	key             []byte
 	record          layout.Record
@@ -111,7 +111,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	}
 	t.database, t.op = op.DB, op
 	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
-	// more than the largest value, for which a small entry has room.
+	// more than the largest value, which always fits into a small entry.
 	if e := t.writer; e != nil &&
 		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
@@ -204,7 +204,7 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.readStored(s, key, t.key)
 }
 
-// readStored fills in t.last with the record under an engine key before the entry that is being made.
+// readStored fills in t.last with the record under an engine key before the pending entry.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	data, present := t.view.readBeforeDraft(engineKey, engine.Reader.GetShared)
 	if !present {
@@ -375,8 +375,8 @@ func (t *tx) Delete(key []byte) {
 	t.writer.draft.deleteRecord(t.database, key)
 }
 
-// clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
-// replaces the record.
+// clear deletes what belongs to the old record of a key, such as subkeys and the expiry marker. The caller then deletes
+// or replaces the record.
 func (t *tx) clear(key []byte, old *found) {
 	if t.sandbox != nil { // the shard that applies the patch does it
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
-// ordered returns the parts that the entry being made has written or deleted, sorted.
+// ordered returns the subkeys that the pending entry has written or deleted, sorted.
 func (w *writes) ordered() *parttree.Tree {
 	if w.unapplied == nil {
 		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, parttree.Gaps{}
@@ -22,7 +22,7 @@ func (w *writes) ordered() *parttree.Tree {
 	return w.unapplied
 }
 
-// ordered returns the parts that proposed entries have written or deleted, sorted.
+// ordered returns the subkeys that proposed entries have written or deleted, sorted.
 func (o *overlay) ordered() *parttree.Tree {
 	if o.unapplied == nil {
 		o.unapplied = parttree.New()
@@ -40,7 +40,7 @@ func (o *overlay) ordered() *parttree.Tree {
 	return o.unapplied
 }
 
-// forget removes the parts of an entry that is applied.
+// forget removes the subkeys of an entry that is applied.
 func (o *overlay) forget(l *layer) {
 	l.each(func(_ layout.Effect, key, _ []byte) {
 		if layout.IsPart(key) {
@@ -51,9 +51,9 @@ func (o *overlay) forget(l *layer) {
 	})
 }
 
-// merge visits the parts in a span as they are after all writes, including those that are not applied yet. The span
-// must lie within one collection, which was created at the index created. The deletion of a whole collection needs
-// no attention: nobody reads its parts again.
+// merge visits the subkeys in a span as they are after all writes, including those that are not applied yet. The span
+// must lie within one collection, which was created at the index created. The deletion of a whole collection needs no
+// attention: nobody reads its subkeys again.
 func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
 	if v.draft == nil {
 		if down {
@@ -67,7 +67,7 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		return nil
 	}
 	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
-		if !found && known.Passed-passed >= parttree.MinGapParts && v.refusal == nil { // else parts may be missing
+		if !found && known.Passed-passed >= parttree.MinGapParts && v.refusal == nil { // else subkeys may be missing
 			known.Add(span, down, key)
 		}
 		found = true
@@ -75,7 +75,8 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 	}, parttree.NewCursor(drafted, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
-// mergeAhead is merge with the given deleted ranges of the draft, and cursors over unapplied parts, the newest first.
+// mergeAhead is merge with the given deleted ranges of the pending entry, and cursors over unapplied subkeys, the
+// newest first.
 func (v *view) mergeAhead(
 	span engine.Span, down bool, created katakv.Index, drafted []engine.Span,
 	visit func(key, value []byte) bool, ahead ...*parttree.Cursor,
@@ -89,26 +90,26 @@ func (v *view) mergeAhead(
 			p.Present = p.Present && !deleted.hide(&p)
 			return p
 		}
-		// The draft replaces writes in place, so its tree only has their positions.
+		// The pending entry replaces writes in place, so its tree only has their positions.
 		w := &v.draft.list[p.At]
 		if p.Present, p.Value = w.Effect == layout.EffectPut, w.Value; !p.Present {
 			v.draft.gaps.Passed++
 		}
 		return p
 	}
-	if created > v.meta.Applied { // the engine holds no part of the collection yet
+	if created > v.meta.Applied { // the engine holds no subkey of the collection yet
 		pieces = nil
 	}
 	m := parttree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
 	return m.Run(v.reader, pieces...)
 }
 
-// An entry may delete a range of a collection's parts, and later commands may read and write there again.
+// An entry may delete a range of a collection's subkeys, and later commands may read and write there again.
 //
-// Invariant: the last write of a part in an entry is its state after the entry. So the entry's ranges hide only what
+// Invariant: the last write of a subkey in an entry is its state after the entry. So the entry's ranges hide only what
 // older entries and the engine hold.
 
-// noteRange must be called before the deletion of a range of parts is appended to the list.
+// recordRange must be called before the deletion of a range of subkeys is appended to the list.
 func (w *writes) noteRange(span engine.Span) {
 	if _, name := layout.SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
@@ -129,7 +130,7 @@ func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || withi
 // deletedRanges are ranges that unapplied entries delete.
 type deletedRanges []clearing
 
-// deletedIn returns the ranges of proposed entries, and those among drafted, that overlap a span.
+// deletedIn returns the ranges of proposed entries, and those among pendingRanges, that overlap a span.
 func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {
@@ -149,7 +150,7 @@ func overlap(a, b engine.Span) bool {
 	return bytes.Compare(a.Start, b.End) < 0 && bytes.Compare(b.Start, a.End) < 0
 }
 
-// hide reports whether a later entry deletes a part that a proposed one has written.
+// hide reports whether a later entry deletes a subkey that a proposed one has written.
 func (all deletedRanges) hide(p *parttree.Part) bool {
 	for _, c := range all {
 		if c.index > p.Index && within(c.spans, p.Key) {
@@ -159,7 +160,7 @@ func (all deletedRanges) hide(p *parttree.Part) bool {
 	return false
 }
 
-// remainder returns the pieces of a span that are not deleted, in the order of an iteration.
+// remainder returns what is left of a span without the deleted ranges, in the order of an iteration.
 func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine.Span) {
 	var deleted []engine.Span
 	for _, c := range all {

@@ -39,7 +39,7 @@ func (v *verdict) fail(err error, doing string) {
 	}
 }
 
-// view reads engine keys through three layers: the draft, the proposed entries, and the engine.
+// view reads engine keys through three layers: the pending entry, the proposed entries, and the engine.
 type view struct {
 	*verdict
 	draft   *draft // nil outside an evaluator, like overlay
@@ -62,7 +62,7 @@ func (v *view) raw(key []byte) (value []byte, present bool) {
 	return v.readBeforeDraft(key, engine.Reader.Get)
 }
 
-// readBeforeDraft is raw without the writes of the entry that is being made. get is the method that reads the engine.
+// readBeforePending is raw without the writes of the pending entry. get is the method that reads the engine.
 func (v *view) readBeforeDraft(
 	key []byte, get func(engine.Reader, []byte) ([]byte, error),
 ) (value []byte, present bool) {
@@ -79,8 +79,8 @@ func (v *view) readBeforeDraft(
 	return value, err == nil
 }
 
-// drafted returns what the entry that is being made writes under an engine key, which must not be a record's. It
-// returns false if the entry does not write the key.
+// pendingWrite returns what the pending entry writes under an engine key, which must not be a record's. It returns
+// false if the entry does not write the key.
 func (v *view) drafted(key []byte) (pending, bool) {
 	if v.draft == nil {
 		return pending{}, false
@@ -92,8 +92,8 @@ func (v *view) drafted(key []byte) (pending, bool) {
 	return pending{}, d.hides(key)
 }
 
-// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the entry that is
-// being made deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
+// proposed returns what proposed entries, which are not applied yet, write under an engine key. If the pending entry
+// deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
 func (v *view) proposed(key []byte) (pending, bool) {
 	if v.draft == nil {
 		return pending{}, false
@@ -104,7 +104,7 @@ func (v *view) proposed(key []byte) (pending, bool) {
 	return v.overlay.find(key)
 }
 
-// partGetter returns the method that reads parts from the engine. What a command only reads may well be read again;
+// subkeyGetter returns the method that reads subkeys from the engine. What a command only reads may well be read again;
 // what it changes has another value then.
 func (v *view) partGetter() func(engine.Reader, []byte) ([]byte, error) {
 	if v.draft == nil {

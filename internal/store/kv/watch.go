@@ -84,7 +84,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 	if d.hasRecord(t.database, key) {
 		return d.index
 	}
-	return d.index - 1 // the draft may never become an entry, and then another one gets its index
+	return d.index - 1 // the pending entry may never be proposed, and then another one gets its index
 }
 
 // WrittenAfter implements [command.Tx].

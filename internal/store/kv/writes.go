@@ -15,26 +15,27 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
-// writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
-// one in the list once any key has been looked up, so that many increments of a counter become one effect.
+// writes collects the effects of the pending entry, in order. A later write of a key replaces the earlier one in the
+// list once any key has been looked up, so that many increments of a counter become one effect.
 type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []layout.Write
-	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
-	// last of them. See [writes.noteRange].
+	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position behind the
+	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
 	afterRanges int
-	// deletedParts counts the deletions of single parts.
+	// deletedSubkeys counts the deletions of single subkeys.
 	deletedParts int
-	// parts finds writes of parts, and others all other writes. They are separate because a large collection is often
-	// written before anybody looks for one of its parts.
+	// subkeys finds writes of subkeys, and others all other writes. They are separate because a large collection is
+	// often written before anybody looks for one of its subkeys.
 	parts, others index
 	// kept is the length of list at the current savepoint. replaced holds the earlier values of writes below kept that
 	// were replaced since, to roll them back.
 	kept     int
 	replaced []replaced
-	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
+	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
+	// collection.
 	unapplied *parttree.Tree
 	inOrder   int
 	gaps      parttree.Gaps // valid as long as unapplied is
@@ -51,7 +52,7 @@ type writes struct {
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks.Table
-	// sealed is the length of list after the last annotated part. Records below it are not replaced.
+	// sealed is the length of list after the last annotated transaction participant. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
 	footprint   footprint
@@ -211,7 +212,7 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// partKey returns the engine key for a part of a collection, valid until the next clear.
+// subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
 func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
 	w.makeRoom(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
@@ -219,14 +220,14 @@ func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// makeRoom makes sure that the buffer has room for a key of that size. Earlier keys stay valid.
+// reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
 func (w *writes) makeRoom(size int) {
 	if cap(w.keys)-len(w.keys) < size {
 		w.keys = make([]byte, 0, max(2*cap(w.keys), size))
 	}
 }
 
-// setRecord writes the record of a client's key, without expiry notes.
+// setRecord writes the record of a client's key, without expiry markers.
 func (w *writes) setRecord(database uint8, key []byte, r layout.Record) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
 		w.records = make([]layout.Record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))

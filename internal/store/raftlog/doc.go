@@ -4,10 +4,10 @@
 // Use: [Open] a directory and pass the [Recovered] replicas to the core. Then call Append with the updates of each pass
 // of the core, [Log.Release] when the state engine has flushed entries, and [Log.Tidy] when there is nothing to append.
 //
-// # What it promises
+// # Guarantees
 //
 //   - Append is atomic: per call if the call fits into MaxRecordBytes, else per [Update]. After a crash an atomic
-//     part is there whole or not at all. So a HardState and its entries are never separated.
+//     unit is there whole or not at all. So a HardState and its entries are never separated.
 //   - A crash loses nothing that Append acknowledged.
 //   - Open cuts a torn tail, which is a batch that was never acknowledged, but only beyond the last offset that is
 //     known to be synced. Every batch contains its own offset, and everything before that offset was synced before the
@@ -21,9 +21,10 @@
 // # How space is reclaimed
 //
 // Whole segments are removed, the oldest first. A record is live if it is a replica's latest HardState or snapshot
-// mark, or an entry that was neither truncated nor released. The entry at the released index stays live, as the anchor
-// of those after it. When little is live in the oldest segment, its live records are appended again, marked as moved.
-// The segment is removed after they are synced and a synced batch has named its successor as the oldest segment needed.
+// mark, or an entry that was neither truncated nor released. The entry at the released index stays live, so that its
+// term can be compared with the state engine's after a restart. When little is live in the oldest segment, its live
+// records are appended again, marked as moved. The segment is removed after they are synced and a synced batch has
+// named its successor as the oldest segment needed.
 //
 // During recovery a moved record only fills a gap; it never truncates or replaces anything. That is enough because
 // segments are removed oldest first: when the original of a moved record is gone, everything that the original had

@@ -22,7 +22,7 @@ var (
 
 // These errors say what is wrong with a segment header or a batch.
 var (
-	errShort     = errors.New("cut short")
+	errShort     = errors.New("truncated")
 	errMagic     = errors.New("missing batch header")
 	errSegment   = errors.New("batch belongs to another segment")
 	errOffset    = errors.New("batch belongs to another offset")

@@ -106,7 +106,7 @@ type batch struct {
 	records []byte
 }
 
-// beginBatch returns b emptied, with room for a batch header.
+// beginBatch returns b emptied, with a zeroed batch header.
 func beginBatch(b []byte) []byte {
 	var head [batchHeaderBytes]byte
 	return append(b[:0], head[:]...)

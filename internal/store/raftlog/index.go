@@ -116,8 +116,8 @@ func (l *Log) pushEntry(r *replicaState, p location) {
 	l.addLive(p)
 }
 
-// releaseTo drops the entries before upTo, but never the last one. The entry at upTo stays as the anchor of those after
-// it: with its term the core checks that the log continues the engine's state.
+// releaseTo drops the entries before upTo, but never the last one. The entry at upTo stays: with its term the core
+// checks that the log continues the engine's state.
 func (l *Log) releaseTo(r *replicaState, upTo katakv.Index) {
 	if len(r.entries) == 0 || upTo <= r.first {
 		return
@@ -133,7 +133,7 @@ func (l *Log) releaseTo(r *replicaState, upTo katakv.Index) {
 	r.first += katakv.Index(n)
 }
 
-// removeReplica drops a destroyed replica and notes that its tombstone is in the active segment.
+// removeReplica drops a destroyed replica and records that its tombstone is in the active segment.
 func (l *Log) removeReplica(key ReplicaKey) {
 	if r := l.replicas[key]; r != nil {
 		for _, e := range r.entries {

@@ -25,7 +25,7 @@ const (
 	// lengths and offsets could hold.
 	DefaultMaxRecordBytes = 1 << 30
 
-	// MinSegmentBytes leaves room for the header, the seal and a few small batches. Tests use it.
+	// MinSegmentBytes leaves space for the header, the seal and a few small batches. Tests use it.
 	MinSegmentBytes = 512
 
 	// maxIdleBufferBytes is the largest encode buffer that is kept between appends, so that one large value does not
@@ -226,7 +226,8 @@ func (l *Log) appendAll(batches []*Batch, total int64) error {
 	return nil
 }
 
-// begin starts a batch with up to size bytes of records. It creates a new segment if the active one has no room.
+// begin starts a batch with up to size bytes of records. It creates a new segment if the active one has no space for
+// it.
 func (l *Log) begin(size int64) error {
 	need := int64(batchHeaderBytes+batchAlign+sealBytes) + size
 	if a := l.active(); a.end+need > a.size {

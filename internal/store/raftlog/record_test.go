@@ -216,7 +216,7 @@ func TestReplayOrder(t *testing.T) {
 			0, 0,
 		},
 		{"a copy is truncated later", [][]byte{put(1, 4, 1, kindMoved), put(2, 2, 5, 0)}, 1, 2, []uint64{1, 5}, 0, 0},
-		{"copies in pieces", [][]byte{put(7, 7, 3, 0), put(3, 4, 1, kindMoved), put(5, 6, 2, kindMoved)}, 3, 7, []uint64{1, 1, 2, 2, 3}, 0, 0},
+		{"copies in chunks", [][]byte{put(7, 7, 3, 0), put(3, 4, 1, kindMoved), put(5, 6, 2, kindMoved)}, 3, 7, []uint64{1, 1, 2, 2, 3}, 0, 0},
 		{"copies out of order", [][]byte{put(5, 6, 2, kindMoved), put(3, 4, 1, kindMoved), put(7, 7, 3, 0)}, 3, 7, []uint64{1, 1, 2, 2, 3}, 0, 0},
 		{"only the run at the end counts", [][]byte{put(1, 2, 1, kindMoved), put(8, 9, 2, 0)}, 8, 9, []uint64{2, 2}, 0, 0},
 		{"a moved hard state fills", [][]byte{hs(3, kindMoved)}, 0, 0, nil, 3, 0},

@@ -321,7 +321,7 @@ func (l *Log) openActive(found scan) error {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	l.file = f
-	// A truncated file has no room for its seal.
+	// A truncated file has no space for its seal.
 	minSize := max(l.opts.SegmentBytes, a.end+sealBytes)
 	tooSmall := a.size < minSize
 	a.size = max(a.size, minSize)

@@ -161,7 +161,7 @@ func writeZeroes(f vfs.File, start, end int64) error {
 	return nil
 }
 
-// rollOver creates a new active segment with room for need bytes. The order matters: first the new segment is made
+// rollOver creates a new active segment with space for need bytes. The order matters: first the new segment is made
 // durable, then the seal is written to the old one, then batches may go to the new one. So a sealed segment without a
 // successor is damage, and so is a segment that has batches although the one before it is not sealed.
 func (l *Log) rollOver(need int64) error {

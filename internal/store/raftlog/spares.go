@@ -11,8 +11,8 @@ const (
 	// between two flushes of the state engine.
 	busySpares = 8
 
-	// restingSpares are kept once Tidy was called restingTidies times without a new segment: by an idle node, for half
-	// a minute.
+	// idleSpares are kept once Tidy was called idleTidies times without a new segment: by an idle node, for half a
+	// minute.
 	restingSpares, restingTidies = 2, 150
 
 	// zeroingSteps is in how many steps a new spare is zeroed at most. All at once would delay an append by some 20 ms.
@@ -92,8 +92,8 @@ func (l *Log) maxSpares() int {
 	return busySpares
 }
 
-// trimSpares is called by Tidy, and removes the spares that are too many, or one if the log is at rest. If a crash
-// brings a file back, it is a spare again.
+// trimSpares is called by Tidy, and removes the spares that are too many, or one if the log is idle. If a crash brings
+// a file back, it is a spare again.
 func (l *Log) trimSpares() error {
 	keep := l.maxSpares()
 	if l.tidies++; l.tidies > restingTidies {

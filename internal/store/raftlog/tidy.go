@@ -24,7 +24,7 @@ const (
 
 // Tidy reclaims space. The log writer calls it when there is nothing to append. It empties the oldest segment if that
 // is worthwhile, only one in each call, so that the next Append waits little. It removes segments without live records
-// and spares that a log at rest does not need, and writes an empty batch if the last batch is not known to be synced.
+// and spares that an idle log does not need, and writes an empty batch if the last batch is not known to be synced.
 // When nothing is left to do, a call costs nothing. Any error is final.
 func (l *Log) Tidy() error {
 	if l.err != nil {
@@ -135,7 +135,7 @@ type mover struct {
 	source  uint64
 	records []byte // of the source's batch that is being read
 	rec     record
-	// started says that a batch was begun at the end of the log; room is how many bytes still fit into it.
+	// started says that a batch was begun at the end of the log; capacity is how many bytes still fit into it.
 	started bool
 	room    int
 }
@@ -250,7 +250,7 @@ func (m *mover) moveRun(r *replicaState, base, i, end int) error {
 	return nil
 }
 
-// reserve makes room for a record with size bytes besides its head, in a new batch if necessary.
+// reserve reserves space for a record with size bytes besides its head, in a new batch if necessary.
 func (m *mover) reserve(size int) error {
 	size += maxRecordHeadBytes
 	if m.started && size > m.room {

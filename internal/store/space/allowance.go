@@ -4,7 +4,7 @@ import "cmp"
 
 const (
 	// spendSeconds is the time in which all shards together may log as many bytes as the reserve has. An entry is
-	// stored up to four times (log, tables, change history, search notes), and leaders learn of the remaining reserve
+	// stored up to four times (log, tables, change history, dirty keys), and leaders learn of the remaining reserve
 	// within a second. The rate falls with the reserve, so the reserve does not run out.
 	spendSeconds = 8
 	// minBytesPerSecond lets FLUSHALL and a few DELs through when nothing is left.
@@ -33,7 +33,7 @@ func Allow(reserves []Reserve, shardsPerNode int) (a Allowance) {
 		if bytes := cmp.Or(r.Bytes, assumedReserveBytes); i == 0 || bytes < least {
 			least = bytes
 		}
-		// A replica that is still compacting may be about to have room, so eviction waits for all of them.
+		// A replica that is still compacting may be about to have space, so eviction waits for all of them.
 		if i == 0 || r.EvictPercent < a.EvictPercent {
 			a.EvictPercent = r.EvictPercent
 		}

@@ -24,8 +24,8 @@ func MarksOf(totalBytes, dataBytes int64) Marks {
 	return Marks{Low: min(max(lowWaterBytes, dataBytes/dataShare), totalBytes/diskShare)}
 }
 
-// Resume is the free space at which a nearly full disk has room again. It is above Low because flushes and compactions
-// move the free space up and down.
+// Resume is the free space at which a nearly full disk has enough space again. It is above Low because flushes and
+// compactions move the free space up and down.
 func (m Marks) Resume() int64 { return m.Low + m.Low/4 }
 
 // Stop is the free space below which the node shuts down, before a write fails halfway.

@@ -9,7 +9,7 @@ const (
 	minEvictPercent = 2
 )
 
-// Status is the condition of a node's disk. The zero value is a disk with room.
+// Status is the condition of a node's disk. The zero value is a disk with enough space.
 type Status struct {
 	NearlyFull bool
 	// Reserve is zero unless the disk is nearly full. It is also zero for nodes below feature level 13.

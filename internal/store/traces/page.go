@@ -13,7 +13,7 @@ const (
 	MaxPageBytes = pageHeaderBytes + pageCells*pageEntryBytes
 )
 
-// Page encodes the traces from a cursor on, which starts at zero. next is zero after the last page.
+// Page encodes the statistics from a cursor on, which starts at zero. next is zero after the last page.
 func (t *Table) Page(cursor uint64) (page []byte, next uint64) {
 	page = binary.BigEndian.AppendUint32(nil, t.began.Load())
 	for at := cursor; at < uint64(len(t.cells)); at++ {
@@ -33,14 +33,15 @@ func (t *Table) Merge(page []byte) {
 		return
 	}
 	if began := binary.BigEndian.Uint32(page); before(began, t.began.Load()) {
-		t.began.Store(began) // keys without a trace must rank as older than the merged ones
+		t.began.Store(began) // keys without statistics must rank as older than the merged ones
 	}
 	for page = page[pageHeaderBytes:]; len(page) >= pageEntryBytes; page = page[pageEntryBytes:] {
 		t.mergeCell(page[0], binary.BigEndian.Uint64(page[1:]))
 	}
 }
 
-// mergeCell keeps the later use and the higher frequency of a key. In a full set it replaces only an older trace.
+// mergeCell keeps the later use and the higher frequency of a key. In a full set it replaces only a key that was used
+// earlier.
 func (t *Table) mergeCell(low byte, merged uint64) {
 	tag, tick := merged>>tagShift, uint32(merged)
 	set := t.set(uint32(tag)<<tagFrom | uint32(low))

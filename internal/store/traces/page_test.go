@@ -25,7 +25,7 @@ func TestMergePages(t *testing.T) {
 			next.Merge(page[:len(page)-1])
 			next.Merge(page)
 		}
-		for i := range keys + 1 { // the last key has no trace
+		for i := range keys + 1 { // the last key has no statistics
 			want, _ := old.Of(hash(i), moved)
 			if i == 0 {
 				want.Idle = 0

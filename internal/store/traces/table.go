@@ -14,7 +14,7 @@ const (
 	setCells = 8
 )
 
-// A cell holds the trace of one key; zero: of none.
+// A cell holds the access statistics of one key, or is zero.
 //
 //	+------------+-----------+-----------+
 //	| tag        | frequency | last used |
@@ -33,7 +33,7 @@ const (
 	tagFrom = 8
 )
 
-// Table has the traces of keys.
+// Table has the access statistics of keys.
 type Table struct {
 	cells []atomic.Uint64
 	began atomic.Uint32 // the tick since which uses are recorded
@@ -41,7 +41,7 @@ type Table struct {
 
 // Use is how a key was used.
 type Use struct {
-	// Idle is for how many milliseconds the key was not used; of a key without a trace it is the age of the table.
+	// Idle is for how many milliseconds the key was not used; of a key without statistics it is the age of the table.
 	Idle int64
 	// Frequency is the logarithmic counter of Redis's LFU policies, which falls by one each minute.
 	Frequency uint8
@@ -59,7 +59,7 @@ func Hash(database uint8, key []byte) uint32 {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// New returns a table with room for so many keys. now is the time in milliseconds.
+// New returns a table with capacity for so many keys. now is the time in milliseconds.
 func New(keys int, now int64) *Table {
 	t := &Table{cells: make([]atomic.Uint64, cellsFor(keys))}
 	t.began.Store(tickOf(now))
@@ -76,8 +76,8 @@ func cellsFor(keys int) int {
 	return cells
 }
 
-// Grown returns a table with the same traces and room for so many keys: t itself if it is large enough. A key that is
-// used meanwhile may lose that trace.
+// Grown returns a table with the same statistics and capacity for so many keys: t itself if it is large enough. A key
+// that is used meanwhile may lose that update.
 func (t *Table) Grown(keys int) *Table {
 	wanted := cellsFor(keys)
 	if wanted <= len(t.cells) {
@@ -141,7 +141,7 @@ func cellOf(tag uint64, frequency uint8, tick uint32) uint64 {
 	return tag<<tagShift | uint64(frequency)<<frequencyShift | uint64(tick)
 }
 
-// Of returns how a key was used until a time, in milliseconds, and false if it has no trace.
+// Of returns how a key was used until a time, in milliseconds, and false if it has no statistics.
 func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 	set, tag, tick := t.set(hash), uint64(hash>>tagFrom), tickOf(now)
 	for i := range set {
@@ -153,8 +153,8 @@ func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 	return Use{Idle: millis(began, tick), Frequency: fallen(firstFrequency, began, tick)}, false
 }
 
-// LeastIdle returns for how many milliseconds a key has certainly not been used. A full set drops its oldest trace, so
-// a key without a trace was last used before all keys of its set.
+// LeastIdle returns for how many milliseconds a key has certainly not been used. A full set drops its least recently
+// used key, so a key without statistics was last used before all keys of its set.
 func (t *Table) LeastIdle(hash uint32, now int64) int64 {
 	use, known := t.Of(hash, now)
 	if known {

@@ -15,7 +15,7 @@ func hash(i int) uint32 { return traces.Hash(0, fmt.Appendf(nil, "user:%d", i)) 
 func TestUse(t *testing.T) {
 	table := traces.New(10, noon)
 	if use, known := table.Of(hash(1), noon+90_000); known || use.Idle < 89_000 || use.Frequency != 4 {
-		t.Errorf("of a key without a trace: %+v, %v", use, known)
+		t.Errorf("of a key without statistics: %+v, %v", use, known)
 	}
 	table.Use(hash(1), noon+1000, 0)
 	table.Use(hash(1), noon+2000, 0)
@@ -50,7 +50,7 @@ func TestFrequencyIsLogarithmic(t *testing.T) {
 	}
 }
 
-// Nearly all keys keep their traces while the table grows with them, and the newest ones when it is full.
+// Nearly all keys keep their statistics while the table grows with them, and the newest ones when it is full.
 func TestTracesStay(t *testing.T) {
 	table := traces.New(0, noon)
 	const keys = 20_000
@@ -67,13 +67,13 @@ func TestTracesStay(t *testing.T) {
 		return count
 	}
 	if got := known(0, keys); got < keys*98/100 {
-		t.Errorf("%d of %d keys have traces", got, keys)
+		t.Errorf("%d of %d keys have statistics", got, keys)
 	}
 	for i := range 10 * keys {
 		table.Use(hash(keys+i), noon+int64(keys+i)*16, 0)
 	}
 	if got := known(10*keys, 11*keys); got < keys*95/100 {
-		t.Errorf("%d of the %d newest keys have traces", got, keys)
+		t.Errorf("%d of the %d newest keys have statistics", got, keys)
 	}
 }
 

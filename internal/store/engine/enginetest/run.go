@@ -208,7 +208,7 @@ func testSetDeferred(t *testing.T, e engine.Engine) {
 	for _, pair := range [][2]string{{"a", "12345"}, {"bbbb", ""}, {"c", "x"}} {
 		key, value := b.SetDeferred(len(pair[0]), len(pair[1]))
 		if len(key) != len(pair[0]) || len(value) != len(pair[1]) {
-			t.Fatalf("room for %d and %d bytes, want %d and %d", len(key), len(value), len(pair[0]), len(pair[1]))
+			t.Fatalf("buffers of %d and %d bytes, want %d and %d", len(key), len(value), len(pair[0]), len(pair[1]))
 		}
 		copy(key, pair[0])
 		copy(value, pair[1])

@@ -17,8 +17,8 @@
 // The deletion of a range removes the table's own records there and hides the range in older tables and in the
 // underlying engine.
 //
-// In queues, and where scores change, deletions pile up and every scan would walk through them. So a [Cursor] notes the
-// deleted keys that it skips. [Cursor.Prune] then removes deletions that delete nothing from the newest table, and
+// In queues, and where scores change, deletions pile up and every scan would walk through them. So a [Cursor] records
+// the deleted keys that it skips. [Cursor.Prune] then removes deletions that delete nothing from the newest table, and
 // hides the longest gap between live keys as one range, which later scans jump over. Neither changes what a reader
 // sees.
 //

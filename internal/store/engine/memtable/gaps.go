@@ -14,13 +14,13 @@ const (
 	// maxGaps bounds the hidden ranges that a table gets from gaps: each read of a key checks all of its ranges.
 	maxGaps = 16
 
-	// maxNotedDeletions bounds the deletions that one cursor notes for Prune, which blocks commits for up to a third of
-	// a millisecond.
+	// maxRecordedDeletions bounds the deletions that one cursor records for Prune, which blocks commits for up to a
+	// third of a millisecond.
 	maxNotedDeletions = 512
 )
 
-// scanNotes records the deleted keys that a cursor skips. A run is a sequence of deleted keys without a live key
-// between them.
+// skipLog records the deleted keys that a cursor skips. A run is a sequence of deleted keys without a live key between
+// them.
 type scanNotes struct {
 	lastLive   []byte      // the last live key, which begins the current run
 	hasLive    bool        // false until the scan has found a live key
@@ -87,7 +87,7 @@ func (c *Cursor) Prune() {
 	defer t.commits.RUnlock()
 	newest := (*t.all.Load())[0]
 	if newest != c.view.newest || t.runningChanges > 0 || t.underlyingChanges != c.view.underlyingChanges {
-		return // tables or underlying engine changed since the view: the notes may be wrong
+		return // tables or underlying engine changed since the view: what the cursor has recorded may be wrong
 	}
 	if notes.longestRun > 0 {
 		newest.hideGap(notes.longestGap)

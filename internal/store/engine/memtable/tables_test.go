@@ -252,7 +252,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// deletions notes which keys are deleted in an engine.
+// deletions records which keys are deleted in an engine.
 type deletions struct {
 	beneath
 	keys []string

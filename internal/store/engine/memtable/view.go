@@ -123,7 +123,7 @@ func (v *View) Hides(key []byte) (hidden engine.Span, ok bool) {
 	return engine.Span{}, false
 }
 
-// Cursor walks through the records of a view in key order, and notes deleted keys for Prune.
+// Cursor walks through the records of a view in key order, and records deleted keys for Prune.
 type Cursor struct {
 	view   *View
 	span   engine.Span

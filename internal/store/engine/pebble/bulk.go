@@ -55,7 +55,7 @@ type sizes struct {
 	freeBytes   int64
 }
 
-// noteRoom decides whether level 0 may grow.
+// updateMayGrow decides whether level 0 may grow.
 func (b *bulk) noteRoom(s sizes) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +90,7 @@ func (s *keySample) add(key, value []byte) {
 	s.bytes = 0
 }
 
-// noteSample takes the sample of a memtable that Pebble has got.
+// addSample takes the sample of a memtable that Pebble has got.
 func (b *bulk) noteSample(s *keySample) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

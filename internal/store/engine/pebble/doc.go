@@ -3,7 +3,7 @@
 // Commits go to memtables of our own (package memtable). Pebble gets them in order: a small one as a batch, a large one
 // as finished tables, once all earlier batches are flushed. Pebble flushes its memtables in the order in which they
 // were filled, and each flush or addition of tables is one atomic change of its manifest. So without a log, a crash
-// leaves the commits of the oldest memtables and nothing else: the prefix that engine.Engine promises.
+// leaves the commits of the oldest memtables and nothing else: the prefix that engine.Engine guarantees.
 // [Engine.Durable] reads exactly that, with IterOptions.OnlyReadGuaranteedDurable.
 //
 // GetShared asks the cache of values (package valuecache), our memtables, the map of tables (package tablemap) and
@@ -11,7 +11,7 @@
 //
 // An ingestion writes sorted tables to a staging directory as records arrive, so its size is not limited by memory.
 // Each table lies within one span and deletes its part of the span with a range deletion. One call of Ingest adds all
-// tables in one change of the manifest, which is durable on return. Two details are needed for that promise:
+// tables in one change of the manifest, which is durable on return. Two details are needed for that guarantee:
 //   - Flushable ingests are disabled. With them, an ingest that overlaps the memtable waits in memory for the flush and
 //     returns before it is durable.
 //   - Commit flushes before it ingests. Otherwise Pebble waits for that flush itself, inside its commit pipeline, and

@@ -147,8 +147,8 @@ func TestCacheIsForBlocks(t *testing.T) {
 	})
 }
 
-// TestCrashLeavesPrefix crashes at random moments while memtables fill and flush by themselves, and checks
-// that what is left is a prefix of the commits, no shorter than what Durable or Flush had promised.
+// TestCrashLeavesPrefix crashes at random moments while memtables fill and flush by themselves, and checks that what is
+// left is a prefix of the commits, no shorter than what Durable or Flush had guaranteed.
 func TestCrashLeavesPrefix(t *testing.T) {
 	for _, seed := range []uint64{1, 2, 3, 4} {
 		for _, large := range []bool{false, true} {
@@ -211,7 +211,7 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 		fs, e = left, open(t, left, small)
 		n := lastCommit(t, e)
 		if n < promised || n > commits {
-			t.Fatalf("crash %d: %d commits left, promised %d of %d", crash, n, promised, commits)
+			t.Fatalf("crash %d: %d commits left, guaranteed %d of %d", crash, n, promised, commits)
 		}
 		if got := enginetest.Contents(t, e); !maps.Equal(got, states[n]) {
 			t.Fatalf("crash %d: what is left is not what %d commits leave", crash, n)

@@ -79,8 +79,9 @@ func TestFailedDirectorySyncIsFatal(t *testing.T) {
 	}
 }
 
-// TestFullDiskIsNoBrokenOne fills the disk under a table and under the manifest, of which Pebble tells in two ways. What was
-// there before is there when the disk has room again, unless a sync of it found out: Open would believe the manifest.
+// TestFullDiskIsNoBrokenOne fills the disk under a table and under the manifest, of which Pebble tells in two ways.
+// What was there before is there when the disk has space again, unless a sync of it found out: Open would believe the
+// manifest.
 func TestFullDiskIsNoBrokenOne(t *testing.T) {
 	for _, file := range []string{".sst", "MANIFEST"} {
 		fs := vfs.NewCrashableMem()

@@ -10,7 +10,7 @@ import (
 
 // A compaction needs free space for its output until it can delete its inputs. Keys are ordered by hash, so a flushed
 // table may overlap the whole level below, and compacting it would need as much space as all data. While space is
-// tight, new tables therefore end at fences: keys that divide the bottom level into pieces of about one step.
+// tight, new tables therefore end at fences: keys that divide the bottom level into ranges of about one step.
 
 // tightBytes is more than the largest compaction that Pebble usually picks. With more free space, there are no fences.
 const tightBytes = bulkFreeBytes

@@ -91,7 +91,7 @@ func (r *runner) restart(disk *crashfs.FS, promised *promise) error {
 	return r.recover(promised)
 }
 
-// recover opens the engine on the disk, checks that it is a prefix no shorter than promised, and makes the changes
+// recover opens the engine on the disk, checks that it is a prefix no shorter than guaranteed, and makes the changes
 // that are missing again.
 func (r *runner) recover(promised *promise) error {
 	r.later.Lock()
@@ -124,8 +124,8 @@ func (r *runner) recover(promised *promise) error {
 	return r.checkAll()
 }
 
-// prefix checks that state is what some first commits leave, no fewer than promised. The only ingestion beyond what
-// was promised is the last change, and whether it is there may be open: before it ends, everything is flushed.
+// prefix checks that state is what some first commits leave, no fewer than guaranteed. The only ingestion beyond what
+// was guaranteed is the last change, and whether it is there may be open: before it ends, everything is flushed.
 func (r *runner) prefix(promised *promise, state map[string]string) (*promise, error) {
 	n := 0
 	if value, ok := state[counter]; ok {
@@ -135,13 +135,13 @@ func (r *runner) prefix(promised *promise, state map[string]string) (*promise, e
 		}
 	}
 	if n < promised.commits || n > r.commits {
-		return nil, fmt.Errorf("%d commits are left, promised were %d of %d", n, promised.commits, r.commits)
+		return nil, fmt.Errorf("%d commits are left, guaranteed were %d of %d", n, promised.commits, r.commits)
 	}
 	left := &promise{maps.Clone(promised.state), promised.commits, promised.changes}
 	for left.commits < n {
 		c := &r.changes[left.changes]
 		if c.ingestion {
-			return nil, fmt.Errorf("change %d is an ingestion that was never promised, with a commit behind it", left.changes)
+			return nil, fmt.Errorf("change %d is an ingestion that was never guaranteed, with a commit behind it", left.changes)
 		}
 		c.apply(left.state)
 		left.commits++

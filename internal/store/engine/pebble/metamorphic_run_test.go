@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 )
 
-// promise is what the engine has said is durable: the first commits changes' commits, in a state.
+// guarantee is what the engine has said is durable: the first commits changes' commits, in a state.
 type promise struct {
 	state   map[string]string
 	commits int
@@ -34,7 +34,7 @@ type runner struct {
 	state   map[string]string
 	changes []change
 	commits int
-	// promised is read by crashes on Pebble's goroutines.
+	// guaranteed is read by crashes on Pebble's goroutines.
 	promised atomic.Pointer[promise]
 
 	snapshots []heldSnapshot
@@ -254,7 +254,7 @@ func (r *runner) readSnapshots(rng *rand.Rand) error {
 	return nil
 }
 
-// durable checks that the durable view is a prefix, no shorter than what was promised. Its answers differ between
+// durable checks that the durable view is a prefix, no shorter than what was guaranteed. Its answers differ between
 // option sets.
 func (r *runner) durable() error {
 	view, err := r.engine.Durable()

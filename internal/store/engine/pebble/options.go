@@ -79,7 +79,7 @@ const (
 	// one compaction takes only a part of level 0.
 	l0TableBytes, flushSplitBytes = 8 << 20, 2 << 20
 
-	// tablesPerStep is how many tables of level 0 make up Options.StepBytes, so that a piece between two fences
+	// tablesPerStep is how many tables of level 0 make up Options.StepBytes, so that a range between two fences
 	// consists of several tables of the next level.
 	tablesPerStep = 4
 

@@ -39,14 +39,14 @@ func (c *pageCache) worthAsking(now time.Duration) bool {
 	return true
 }
 
-// noteMiss takes credit, but leaves no debt.
+// recordMiss takes credit, but leaves no debt.
 func (c *pageCache) noteMiss() {
 	if c.credit.Load() > 0 {
 		c.credit.Add(-1)
 	}
 }
 
-// noteHit adds credit. Once it is full, readers no longer write to memory that they share.
+// recordHit adds credit. Once it is full, readers no longer write to memory that they share.
 func (c *pageCache) noteHit() {
 	if c.credit.Load() < fullCredit {
 		c.credit.Add(hitCredit)

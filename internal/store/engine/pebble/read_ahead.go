@@ -26,7 +26,7 @@ const (
 // aheadCredit decides whether keys are read ahead. Goroutines use it without a lock, so it may be off by a few reads.
 type aheadCredit struct{ atomic.Int64 }
 
-// noteWait is called when a read is about to wait for the disk.
+// recordWait is called when a read is about to wait for the disk.
 func (c *aheadCredit) noteWait() {
 	if c.Load() < maxAheadCredit {
 		c.Add(waitCredit)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// batchRoom is added to the estimated size of a batch, which is a little too small.
+	// batchSlack is added to the estimated size of a batch, which is a little too small.
 	batchRoom = 4 << 10
 
 	// stripePartitions divides the slots into eight stripes. Tables that are written from a memtable end where a stripe

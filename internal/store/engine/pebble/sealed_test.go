@@ -90,7 +90,7 @@ func TestTablesEndWithStripes(t *testing.T) {
 }
 
 // TestDiskFailsUnderLargeMemtable: as after a flush, Fatal can tell a full disk from a broken one, and gets back the
-// room that the tables took.
+// space that the tables took.
 func TestDiskFailsUnderLargeMemtable(t *testing.T) {
 	for kind, wantFull := range map[errorfs.OpKind]bool{
 		errorfs.OpCreate: true, errorfs.OpFileWrite: true, errorfs.OpFileSyncData: false,

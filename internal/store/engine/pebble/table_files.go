@@ -13,7 +13,7 @@ import (
 // kernel would allocate its cache page by page.
 const tableWriteBytes = 256 << 10
 
-// tableFiles is a file system that writes tables in large pieces, and lets reads of tables overlap. Use it as a
+// tableFiles is a file system that writes tables in large chunks, and lets reads of tables overlap. Use it as a
 // pointer, because Pebble compares file systems.
 type tableFiles struct {
 	vfs.FS

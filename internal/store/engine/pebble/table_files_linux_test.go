@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestTableReadsWithAndWithoutTheKernelsCache writes a table in small pieces, and reads parts of it of which the kernel
+// TestTableReadsWithAndWithoutTheKernelsCache writes a table in small chunks, and reads parts of it of which the kernel
 // has nothing, the first page, or all in memory.
 func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	must := func(err error) {

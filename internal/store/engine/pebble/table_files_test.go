@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
-// TestFullDiskAtTheEndOfATable: the last piece is written by the sync, but its failure is no failed sync. A node
+// TestFullDiskAtTheEndOfATable: the last chunk is written by the sync, but its failure is no failed sync. A node
 // recovers from a full disk, but not from that.
 func TestFullDiskAtTheEndOfATable(t *testing.T) {
 	full := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

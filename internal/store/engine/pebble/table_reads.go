@@ -25,7 +25,7 @@ type tableReads struct {
 	open map[string]int // how often each table is open
 }
 
-// noteOpen counts a table once for the page cache, however often it is open. by is 1 or -1.
+// countOpen counts a table once for the page cache, however often it is open. by is 1 or -1.
 func (r *tableReads) noteOpen(name string, bytes int64, by int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -196,7 +196,7 @@ func TestCacheValues(t *testing.T) {
 	}
 	add(c, "large", string(make([]byte, 1<<20)))
 	if has(c, "large") {
-		t.Error("a value that leaves no room for others is kept")
+		t.Error("a value that leaves no capacity for others is kept")
 	}
 }
 

@@ -31,7 +31,7 @@ func entryBytes(key, value []byte) int {
 	return (headBytes + len(key) + len(value) + alignBytes - 1) / alignBytes * alignBytes
 }
 
-// append adds an entry, for which there must be room, and returns where it begins.
+// append adds an entry, which must fit, and returns where it begins.
 func (c *chunk) append(hash uint32, key, value []byte) (at int) {
 	at = len(*c)
 	*c = (*c)[:at+entryBytes(key, value)]

@@ -16,8 +16,8 @@ const (
 	// freshBytes is how much of a new chunk at least is not filled with entries of dropped ones.
 	freshBytes = chunkBytes / 16
 
-	// bucketPlaces is the number of entries that a bucket has room for: it then fills one cache line of the processor.
-	// The number of buckets doubles once they hold usualEntries on average. A full bucket drops an entry, which then
+	// bucketPlaces is the number of entries that a bucket can hold: it then fills one cache line of the processor. The
+	// number of buckets doubles once they hold usualEntries on average. A full bucket drops an entry, which then
 	// happens to one in 4,000.
 	bucketPlaces, usualEntries, bucketBytes = 16, 7, 64
 )
@@ -34,7 +34,7 @@ type segment struct {
 	// buckets is the hash table; entries is the number of entries in it.
 	buckets []bucket
 	entries int
-	// chunks is a ring with room for as many as the budget allows.
+	// chunks is a ring with capacity for as many as the budget allows.
 	chunks         []chunk
 	oldest, newest int
 	// chunksBytes is the size of all chunks, removedBytes that of the removed entries in them.
@@ -54,7 +54,7 @@ const (
 	placesInChunk = chunkBytes / alignBytes
 	positionBits  = 24
 
-	// maxBudget is what positions reach, with room for the newest chunk and a part of one.
+	// maxBudget is what positions reach, with headroom for the newest chunk and a part of one.
 	maxBudget = (1<<positionBits/placesInChunk - 3) * chunkBytes
 )
 
@@ -231,7 +231,7 @@ func (s *segment) replaceOnlyChunk(size int) {
 	s.chunks[s.newest], s.chunksBytes, s.removedBytes = c, size, 0
 }
 
-// append adds an entry to the newest chunk, which must have room for it.
+// append adds an entry to the newest chunk, which must have capacity for it.
 func (s *segment) append(hash uint32, key, value []byte) entry {
 	if s.entries >= usualEntries*len(s.buckets) {
 		s.doubleBuckets()
@@ -274,7 +274,7 @@ func (s *segment) remove(p *place) entry {
 	return e
 }
 
-// addChunk makes a new chunk with room for an entry of n bytes, and drops the oldest ones: as many as the budget
+// addChunk makes a new chunk with capacity for an entry of n bytes, and drops the oldest ones: as many as the budget
 // demands, and one if removed entries take more than half of the memory.
 func (s *segment) addChunk(n int) {
 	if s.chunksBytes > 0 {

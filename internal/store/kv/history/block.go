@@ -124,7 +124,7 @@ func VisitBlock(
 		index := first + katakv.Index(r.Uvarint(1<<64-1))
 		payload := r.Bytes()
 		if r.Failed {
-			return fmt.Errorf("malformed block %x of the history", key)
+			return fmt.Errorf("corrupt history block %x: truncated entry", key)
 		}
 		if !visit(index, before, payload) {
 			return nil

@@ -66,7 +66,7 @@ func ReadPage(
 	return page, nil
 }
 
-// pageBuilder collects the content of a page. Its methods report whether there is room for more.
+// pageBuilder collects the content of a page. Its methods report whether the page can take more.
 type pageBuilder struct {
 	query    *cdc.Query
 	changes  cdc.KeyChanges
@@ -103,7 +103,7 @@ func EachEntry(page *cdc.Page, visit func(index katakv.Index, payload []byte) er
 	for r := (codec.Decoder{Data: page.Changes}); len(r.Data) > 0; {
 		index, payload := katakv.Index(r.Uvarint(1<<64-1)), r.Bytes()
 		if r.Failed {
-			return fmt.Errorf("page of the history in %d bytes is cut short", len(page.Changes))
+			return fmt.Errorf("corrupt history page: truncated entry in %d bytes", len(page.Changes))
 		}
 		if err := visit(index, payload); err != nil {
 			return err

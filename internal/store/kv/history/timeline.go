@@ -106,7 +106,7 @@ func (t Timelines) Encode() []byte {
 // DecodeTimelines decodes the result of [Timelines.Encode].
 func DecodeTimelines(data []byte) (Timelines, error) {
 	if len(data) < 8+timelineBytes || (len(data)-8)%timelineBytes != 0 {
-		return Timelines{}, fmt.Errorf("record of timelines with %d bytes", len(data))
+		return Timelines{}, fmt.Errorf("corrupt timeline record: invalid length %d", len(data))
 	}
 	t := Timelines{End: katakv.Index(binary.BigEndian.Uint64(data)), List: make([]Timeline, 0, len(data)/timelineBytes)}
 	for field := range slices.Chunk(data[8:], timelineBytes) {
@@ -115,7 +115,7 @@ func DecodeTimelines(data []byte) (Timelines, error) {
 			Start: katakv.Index(binary.BigEndian.Uint64(field[8:])),
 		}
 		if n := len(t.List); n > 0 && next.Start <= t.List[n-1].Start {
-			return Timelines{}, errors.New("record of timelines that are out of order")
+			return Timelines{}, errors.New("corrupt timeline record: timelines are out of order")
 		}
 		t.List = append(t.List, next)
 	}

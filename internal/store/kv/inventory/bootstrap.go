@@ -137,9 +137,9 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Met
 	return nil
 }
 
-// keepTransactionsIn returns how many parts and decisions stay in a seed that has fewer slots than its replica. The
-// replica has missed a split, and so the end of the parts that lock keys beyond it. No shard could apply those: they
-// are deleted, and lost like other entries that the replica has missed.
+// keepTransactionsIn returns how many prepared participants and decisions stay in a seed that has fewer slots than its
+// replica. The replica has missed a split, and so the end of the participants that lock keys beyond it. No shard could
+// apply those: they are deleted, and lost like other entries that the replica has missed.
 func keepTransactionsIn(r engine.Reader, b engine.Batch, slots slot.Range) (int64, error) {
 	n, err := locks.TransactionsIn(r, slots)
 	if err != nil {

@@ -25,7 +25,7 @@ func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64,
 	return total, nil
 }
 
-// HalfBytes returns the slot at which a split would divide a shard's records, with their parts, into halves of about
+// HalfBytes returns the slot at which a split would divide a shard's records, with their subkeys, into halves of about
 // equal size on disk. See [placement.Halfway].
 func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
 	const part, record = layout.PrefixPart, layout.PrefixRecord

@@ -68,7 +68,7 @@ func (s *Store) Execute(op *command.Operation) (command.Reply, katakv.ShardID, k
 	return reply, m.Shard(), m.Meta().Applied
 }
 
-// executeParts executes an operation for each of its keys, and joins the replies as a router does.
+// executeFragments executes an operation for each of its keys, and joins the replies as a router does.
 func (s *Store) executeParts(op *command.Operation) command.Reply {
 	var replies []command.Reply
 	sum := int64(0)

@@ -42,7 +42,7 @@ func DecodeSlots(data []byte) (*slot.Range, error) {
 		return nil, nil
 	}
 	if len(data) != slotsBytes {
-		return nil, fmt.Errorf("range of slots in %d bytes", len(data))
+		return nil, fmt.Errorf("corrupt slot range: invalid length %d", len(data))
 	}
 	r := &slot.Range{
 		First: katakv.Slot(binary.BigEndian.Uint16(data)), Last: katakv.Slot(binary.BigEndian.Uint16(data[2:])),

@@ -144,7 +144,7 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		e.Annotations = r.Bytes()
 	}
 	if e.Data = r.Data; r.Failed {
-		return e, fmt.Errorf("entry of %d bytes whose head is cut short", len(data))
+		return e, fmt.Errorf("corrupt log entry: truncated header in %d bytes", len(data))
 	}
 	return e, nil
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Expired collects the records that the entry deletes because they have expired, and their expiry notes.
+// Expired collects the records that the entry deletes because they have expired, and their expiry markers.
 //
 // A leader's overlay leaves out these effects, of which there may be many. Later requests need not see them before the
-// engine does: the records count as absent anyway, and a write to such a key deletes the note again.
+// engine does: the records count as absent anyway, and a write to such a key deletes the marker again.
 type Expired struct {
 	Records, notes [][]byte // engine keys
 	room           []byte   // buffer that holds the keys
@@ -26,7 +26,7 @@ func (x *Expired) Clear() {
 // Empty reports whether there are no records.
 func (x *Expired) Empty() bool { return len(x.notes) == 0 }
 
-// Add deletes the record of a client's key, and its expiry note, whose engine key is note.
+// Add deletes the record of a client's key, and its expiry marker, whose engine key is marker.
 func (x *Expired) Add(database uint8, key, note []byte) {
 	from := len(x.room)
 	x.room = AppendRecordKey(x.room, database, key)

@@ -16,7 +16,7 @@ import (
 // The keys of an engine. The first byte says what a key holds. In all but 'h', 'm' and 'n' keys the slot comes next, so
 // a shard's data lies in a few spans, and a split moves no bytes. Numbers are big endian, so that they sort.
 //
-//	'c' slot(u16) creation(u64) name         a part of a collection, or of a long string, whose parts have numbers(u32)
+//	'c' slot(u16) creation(u64) name         a subkey of a collection, or a chunk of a long string, named by number(u32)
 //	'd' slot(u16) request id                 a remembered request
 //	'e' slot(u16) until(u64) request id      when to forget that request
 //	'h' shard(u64) index(u64)                a block of the shard's history of changes
@@ -25,12 +25,12 @@ import (
 //	'm' shard(u64) 1                         the cluster map, in the meta shard only
 //	'm' shard(u64) 2                         the shard's Timelines
 //	'm' shard(u64) 3                         how far the shard has applied a primary cluster's changes; see package kv
-//	'n' shard(u64) ...                       changed keys, for this node's search indexes; see package notes
+//	'n' shard(u64) ...                       dirty keys, for this node's search indexes; see package dirtykeys
 //	't' slot(u16) ...                        transactions over several slots; see package locks
-//	'x' slot(u16) expireAt(u64) key          an expiry note: when the record of that key expires, or fields of its hash
+//	'x' slot(u16) expireAt(u64) key          an expiry marker: when the key expires, or fields of its hash
 //
-// The value of an expiry note is empty for a record without parts, 1 for a record that may have parts, and 2 if only
-// fields of the hash expire.
+// The value of an expiry marker is empty for a record without subkeys, 1 for a record that may have subkeys, and 2 if
+// only fields of the hash expire.
 //
 // Keys of the other databases begin with the capital letter, and have the number of the database (one byte) after the
 // slot, so that a few ranges hold a whole database. Their records also have the CRC-32C of the client's key before that
@@ -60,7 +60,7 @@ const (
 	// DatabaseKeyBytes is the length of what precedes the client's key in a record's key, in databases other than 0: a
 	// prefix, a slot, the database and a CRC-32C.
 	DatabaseKeyBytes = SlotKeyBytes + 1 + crc32.Size
-	CreationBytes    = SlotKeyBytes + 8 // length before the name in a part's key, in database 0; one more in others
+	CreationBytes    = SlotKeyBytes + 8 // length before the name in a subkey's key, in database 0; one more in others
 )
 
 // slotPrefixes are all prefixes that are followed by a slot, ascending.
@@ -96,13 +96,13 @@ func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []b
 // Castagnoli is the table for the CRC-32C of keys.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendExpiryKey appends the engine key of an expiry note.
+// AppendExpiryKey appends the engine key of an expiry marker.
 func AppendExpiryKey(dst []byte, database byte, expireAt int64, key []byte) []byte {
 	dst = AppendSlotKey(dst, PrefixExpiry, database, slot.In(database, key))
 	return append(binary.BigEndian.AppendUint64(dst, uint64(expireAt)), key...)
 }
 
-// SplitExpiryKey decodes the engine key of an expiry note. The returned client's key aliases it.
+// SplitExpiryKey decodes the engine key of an expiry marker. The returned client's key aliases it.
 func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, err error) {
 	head := SlotKeyBytes
 	if len(key) > head && key[0] != PrefixExpiry {
@@ -115,13 +115,13 @@ func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, e
 	return database, int64(binary.BigEndian.Uint64(key[head:])), key[head+8:], nil
 }
 
-// AppendPartPrefix appends the common beginning of the keys of all parts of one string or collection, which was created
-// at the revision creation.
+// AppendSubkeyPrefix appends the common beginning of the keys of all subkeys of one string or collection, which was
+// created at the revision creation.
 func AppendPartPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
 	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixPart, database, s), uint64(creation))
 }
 
-// AppendPartKey appends the engine key of one part of the long string that was created at the revision creation.
+// AppendChunkKey appends the engine key of one chunk of the long string that was created at the revision creation.
 func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
 }
@@ -142,7 +142,7 @@ func PrefixOf(key []byte) byte { return key[0] | Capital }
 // IsRecordKey reports whether an engine key is that of a record.
 func IsRecordKey(key []byte) bool { return PrefixOf(key) == PrefixRecord }
 
-// IsPart reports whether an engine key is that of a part of a collection or long string.
+// IsSubkey reports whether an engine key is that of a subkey of a collection or long string.
 func IsPart(key []byte) bool { return PrefixOf(key) == PrefixPart }
 
 // ClientKey returns the client's key from a valid engine key of a record.
@@ -177,14 +177,14 @@ func DatabaseOf(key []byte) uint8 {
 // SlotOf returns the slot in an engine key.
 func SlotOf(key []byte) katakv.Slot { return katakv.Slot(binary.BigEndian.Uint16(key[1:])) }
 
-// ValueID names a long string or collection, as the keys of its parts do.
+// ValueID names a long string or collection, as the keys of its subkeys do.
 type ValueID struct {
 	Database uint8
 	Slot     katakv.Slot
 	Creation katakv.Revision
 }
 
-// Span returns the span of the parts of a collection or long string. Its start is the prefix of their keys.
+// Span returns the span of the subkeys of a collection or long string. Its start is the prefix of their keys.
 func (of ValueID) Span() engine.Span {
 	return engine.Span{
 		Start: AppendPartPrefix(nil, of.Database, of.Slot, of.Creation),
@@ -192,13 +192,13 @@ func (of ValueID) Span() engine.Span {
 	}
 }
 
-// SplitPartKey returns to which string or collection a part belongs, and the rest of its key.
+// SplitSubkey returns to which string or collection a subkey belongs, and the rest of its key.
 func SplitPartKey(key []byte) (of ValueID, name []byte) {
 	head := PartPrefixBytes(key)
 	return ValueID{DatabaseOf(key), SlotOf(key), katakv.Revision(binary.BigEndian.Uint64(key[head-8:]))}, key[head:]
 }
 
-// PartPrefixBytes returns the length of what precedes the name in the engine key of a part.
+// SubkeyPrefixBytes returns the length of what precedes the name in the engine key of a subkey.
 func PartPrefixBytes(key []byte) int {
 	if key[0] == PrefixPart {
 		return CreationBytes
@@ -249,7 +249,7 @@ func HistorySpan(shard katakv.ShardID) engine.Span {
 	return engine.Span{Start: HistoryKey(shard, 0), End: HistoryKey(shard, 1<<64-1)}
 }
 
-// NoteSpan returns the span of a shard's search notes. They differ between replicas, so [ShardSpans] leaves them out.
+// DirtyKeySpan returns the span of a shard's dirty keys. They differ between replicas, so [ShardSpans] leaves them out.
 func NoteSpan(shard katakv.ShardID) engine.Span {
 	start := binary.BigEndian.AppendUint64([]byte{PrefixNote}, uint64(shard))
 	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}

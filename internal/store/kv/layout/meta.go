@@ -66,8 +66,8 @@ type Meta struct {
 	Level uint8
 	// History describes the shard's history of changes.
 	History History
-	// Transactions is how many parts and decisions of transactions over several slots the shard stores. Without any,
-	// nobody looks for locked keys.
+	// Transactions is how many prepared participants and decisions of cross-shard transactions the shard stores.
+	// Without any, nobody looks for locked keys.
 	Transactions int64
 	// Step is the latest step of Time.
 	Step ClockStep
@@ -174,7 +174,7 @@ func EncodeMeta(m *Meta) []byte {
 // DecodeMeta decodes any version, and rejects a feature level that this program does not support.
 func DecodeMeta(data []byte) (_ Meta, err error) {
 	if len(data) == 0 {
-		return Meta{}, errors.New("meta record of 0 bytes")
+		return Meta{}, errors.New("corrupt meta record: empty")
 	}
 	header, known := metaHeaders[data[0]]
 	if !known {
@@ -182,7 +182,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 			data[0], metaStepVersion)
 	}
 	if len(data) < header {
-		return Meta{}, fmt.Errorf("meta record of %d bytes, shorter than its header", len(data))
+		return Meta{}, fmt.Errorf("corrupt meta record: truncated header in %d bytes", len(data))
 	}
 	// Each version only appends fields, so those that an older one lacks read as zero.
 	rest := data[header:]
@@ -197,7 +197,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	}
 	flags := data[33]
 	if flags&^(metaHasSlots|metaHasConf) != 0 {
-		return Meta{}, fmt.Errorf("meta record with flags %#x", flags)
+		return Meta{}, fmt.Errorf("corrupt meta record: unknown flags %#x", flags)
 	}
 	if flags&metaHasSlots != 0 {
 		if m.Slots, err = DecodeSlots(data[34:38]); err != nil {
@@ -213,7 +213,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	m.History.Total = binary.BigEndian.Uint64(data[81:])
 	m.History.Since = katakv.Epoch(binary.BigEndian.Uint64(data[89:]))
 	if data[0] == metaHistoryVersion && !m.History.On() {
-		return Meta{}, errors.New("meta record with a change history but no start index")
+		return Meta{}, errors.New("corrupt meta record: change history without a start index")
 	}
 	m.Transactions = int64(binary.BigEndian.Uint64(data[97:]))
 	if err := placement.CheckLevel(0, katakv.FeatureLevel(m.Level)); err != nil {
@@ -230,7 +230,7 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 		}
 	}
 	if len(rest) != 0 {
-		return Meta{}, fmt.Errorf("meta record with %d bytes too many", len(rest))
+		return Meta{}, fmt.Errorf("corrupt meta record: %d trailing bytes", len(rest))
 	}
 	return m, nil
 }

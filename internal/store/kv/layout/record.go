@@ -22,8 +22,8 @@ import (
 //
 // The payload depends on the kind. Kind 0 is a string, and the payload is its value. Older releases wrote strings of
 // any length like this. Kind 1 is a long string. Its payload is the length and the revision at which it was created
-// (u64 each, big endian). The value lies in parts of PartBytes, whose engine keys contain that revision, so a change of
-// one byte writes one part only.
+// (u64 each, big endian). The value is stored in chunks of ChunkBytes, so a change of one byte writes only one chunk.
+// The chunks are subkeys: engine records of their own, whose keys contain the creation revision.
 //
 // Any other kind is the [command.Type] of a collection:
 //
@@ -32,9 +32,9 @@ import (
 //	| 8 B           | 4 B           | 1 B     | rest |
 //	+---------------+---------------+---------+------+
 //
-// The data type decides what the head and the parts hold. The engine keys of the parts contain the
-// creation, too. Written counts how often a part was written since the creation, and stops at ManyParts. It decides how
-// the parts are deleted with the collection: one by one, or all in one range.
+// The data type decides what the head and the subkeys hold. The engine keys of the subkeys contain the creation, too.
+// Written counts how often a subkey was written since the creation, and stops at ManySubkeys. It decides how the
+// subkeys are deleted with the collection: one by one, or all in one range.
 const (
 	recordVersion     = 1
 	RecordHeaderBytes = 18
@@ -43,28 +43,28 @@ const (
 	KindLong   = 1
 	KindHash   = byte(command.TypeHash) // the only type whose elements expire
 
-	// PartBytes is the length of a part, and the longest string that is stored in its record. Larger parts would make
-	// small changes dearer, since a change writes half a part on average; smaller ones would cost more reads, one for
-	// each part.
+	// ChunkBytes is the length of a chunk, and the longest string that is stored in its record. Larger chunks would
+	// make small changes more expensive, since a change writes half a chunk on average; smaller ones would need more
+	// reads.
 	PartBytes = 32 << 10
 
 	longPayloadBytes = 16
 
 	// CollectionBytes is the length of what precedes the head in the payload of a collection.
 	CollectionBytes = 13
-	// ManyParts is the number of parts from which on they are deleted as a range. On Pebble, that is cheaper
-	// than single deletions from about a hundred keys on.
+	// ManySubkeys is the number of subkeys from which on they are deleted as a range. On Pebble, that is cheaper than
+	// single deletions from about a hundred keys on.
 	ManyParts = 101
 
-	// Unfinished is the expiry time of a collection whose last piece is still to come. It makes the collection count as
-	// expired, so that nobody sees it. There is no expiry note, so it is not deleted either.
+	// Unfinished is the expiry time of a collection whose last chunk is still to come. It makes the collection count as
+	// expired, so that nobody sees it. There is no expiry marker, so it is not deleted either.
 	Unfinished = 1
 	// MaxPosition is the highest position that a revision can hold. All further records of an entry share it. They are
 	// small and of one request, of which others see only the last write of a key, so they need no position of their
 	// own. The evaluator refuses all others.
 	MaxPosition = katakv.MaxCommandArgs - 1
 	// RenameMarkCreation is the creation revision, which no value has, under which an entry logs the source of a rename
-	// for logical decoding. It deletes a part whose name is the real creation revision (u64) and the source key.
+	// for logical decoding. It deletes a subkey whose name is the real creation revision (u64) and the source key.
 	RenameMarkCreation katakv.Revision = 0
 )
 
@@ -90,13 +90,13 @@ type Record struct {
 	Size     int             // length of the string, or number of elements
 	Creation katakv.Revision // of a long string or a collection, else zero
 	ExpireAt int64           // by the shard's time, ms; 0 means never
-	Written  byte            // writes of parts, up to ManyParts; for a collection, whose payload here is its head
+	Written  byte            // writes of subkeys, up to ManySubkeys; for a collection, whose payload here is its head
 }
 
 // IsCollection reports whether the record is of a collection: any type but the string.
 func (r *Record) IsCollection() bool { return r.Kind > KindLong }
 
-// MayHaveParts reports whether the record may have parts, which are stored under keys of their own.
+// MayHaveSubkeys reports whether the record may have subkeys, which are stored under keys of their own.
 func (r *Record) MayHaveParts() bool { return r.Kind == KindLong || r.Written > 0 }
 
 // Bytes returns the length of the encoded record.
@@ -112,14 +112,14 @@ func StringRecord(revision katakv.Revision, value []byte) Record {
 	return Record{Kind: KindString, Revision: revision, Payload: value, Size: len(value)}
 }
 
-// LongRecord returns the record of a long string, which is stored in parts.
+// LongRecord returns the record of a long string, which is stored in chunks.
 func LongRecord(revision, creation katakv.Revision, size int) Record {
 	payload := binary.BigEndian.AppendUint64(nil, uint64(size))
 	payload = binary.BigEndian.AppendUint64(payload, uint64(creation))
 	return Record{Kind: KindLong, Revision: revision, Payload: payload, Size: size, Creation: creation}
 }
 
-// Parts returns the number of parts of a long string.
+// Chunks returns the number of chunks of a long string.
 func (r *Record) Parts() uint32 { return uint32((r.Size + PartBytes - 1) / PartBytes) }
 
 // AppendRecord appends the encoded record.
@@ -137,7 +137,7 @@ func AppendRecord(dst []byte, r *Record) []byte {
 // DecodeRecord returns a record whose payload aliases data.
 func DecodeRecord(data []byte) (Record, error) {
 	if len(data) < RecordHeaderBytes {
-		return Record{}, fmt.Errorf("record of %d bytes, shorter than its header", len(data))
+		return Record{}, fmt.Errorf("corrupt record: truncated header in %d bytes", len(data))
 	}
 	r := Record{
 		Kind: data[0] & 0xf, ExpireAt: int64(binary.BigEndian.Uint64(data[2:])),
@@ -152,25 +152,25 @@ func DecodeRecord(data []byte) (Record, error) {
 	case r.Kind == KindString:
 	case r.IsCollection():
 		if len(r.Payload) < CollectionBytes {
-			return Record{}, fmt.Errorf("record of a collection with %d bytes", len(r.Payload))
+			return Record{}, fmt.Errorf("corrupt collection record: truncated payload of %d bytes", len(r.Payload))
 		}
 		r.Creation, r.Size =
 			katakv.Revision(binary.BigEndian.Uint64(r.Payload)), int(binary.BigEndian.Uint32(r.Payload[8:]))
 		r.Written, r.Payload = r.Payload[12], r.Payload[CollectionBytes:]
 	default:
 		if len(r.Payload) != longPayloadBytes {
-			return Record{}, fmt.Errorf("record of a long string with %d bytes", len(r.Payload))
+			return Record{}, fmt.Errorf("corrupt string record: invalid payload length %d", len(r.Payload))
 		}
 		size := binary.BigEndian.Uint64(r.Payload)
 		if size > katakv.MaxValueBytes {
-			return Record{}, fmt.Errorf("record of a string of %d bytes", size)
+			return Record{}, fmt.Errorf("corrupt string record: size %d exceeds the limit", size)
 		}
 		r.Size, r.Creation = int(size), katakv.Revision(binary.BigEndian.Uint64(r.Payload[8:]))
 	}
 	return r, nil
 }
 
-// IsLarge reports whether the parts of a record are deleted as one range, whatever their size.
+// IsLarge reports whether the subkeys of a record are deleted as one range, whatever their size.
 func (r *Record) IsLarge() bool {
 	return r.Written == ManyParts || r.Kind == KindLong && r.Parts() >= ManyParts
 }
@@ -186,7 +186,7 @@ func NextFieldExpiry(r *Record) int64 {
 	return collection.NextExpiry(r.Payload)
 }
 
-// FieldTimeOffset returns what must be added to the expiry times in the parts of a hash; zero for other records.
+// FieldTimeOffset returns what must be added to the expiry times in the subkeys of a hash; zero for other records.
 func FieldTimeOffset(r *Record) int64 {
 	if r.Kind != KindHash {
 		return 0
@@ -194,7 +194,7 @@ func FieldTimeOffset(r *Record) int64 {
 	return collection.TimeOffset(r.Payload)
 }
 
-// ValueID identifies the parts of a record that is stored in a database and slot.
+// ValueID identifies the subkeys of a record that is stored in a database and slot.
 func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 	return ValueID{database, s, r.Creation}
 }
@@ -202,7 +202,7 @@ func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 // ExpiredAt reports whether the record has expired at a time of the shard.
 func (r *Record) ExpiredAt(now int64) bool { return r.ExpireAt != 0 && r.ExpireAt <= now }
 
-// JoinParts returns the bytes of a long string between two positions. read returns one of its parts, or nil.
+// JoinChunks returns the bytes of a long string between two positions. read returns one of its chunks, or nil.
 func JoinParts(from, to int, read func(number int) []byte) ([]byte, error) {
 	value := make([]byte, 0, to-from)
 	for at := from; at < to; {
@@ -217,7 +217,7 @@ func JoinParts(from, to int, read func(number int) []byte) ([]byte, error) {
 	return value, nil
 }
 
-// ShortPartError describes a damaged part of a long string.
+// ShortChunkError describes a truncated chunk of a long string.
 func ShortPartError(number, size, want int) error {
-	return fmt.Errorf("part %d of a long string has %d bytes, not %d", number, size, want)
+	return fmt.Errorf("corrupt string: chunk %d has %d bytes, not %d", number, size, want)
 }

@@ -76,7 +76,7 @@ func EncodeCost(cost int64) []byte { return binary.AppendUvarint(nil, uint64(cos
 func DecodeCost(value []byte) (int64, error) {
 	n, size := binary.Uvarint(value)
 	if size <= 0 || size != len(value) || n > katakv.MaxRememberedBytes {
-		return 0, fmt.Errorf("size of a remembered request: %x", value)
+		return 0, fmt.Errorf("corrupt request record: invalid size %x", value)
 	}
 	return int64(n), nil
 }
@@ -109,7 +109,7 @@ func DecodeRequest(data []byte) (Request, error) {
 		return Request{version: sequenceVersion, Until: s.Until}, s.EachReply(func(SlotReply) {})
 	}
 	if len(data) < RequestHeaderBytes {
-		return Request{}, fmt.Errorf("remembered request of %d bytes, shorter than its header", len(data))
+		return Request{}, fmt.Errorf("corrupt request record: truncated header in %d bytes", len(data))
 	}
 	if data[0] == 0 || data[0] > requestVersion {
 		return Request{}, fmt.Errorf("remembered request of version %d: unknown format; upgrade KataKV", data[0])
@@ -127,7 +127,7 @@ func DecodeRequest(data []byte) (Request, error) {
 		return Request{}, fmt.Errorf("reply of a remembered request: %w", err)
 	}
 	if len(rest) != 0 {
-		return Request{}, fmt.Errorf("remembered request with %d bytes too many", len(rest))
+		return Request{}, fmt.Errorf("corrupt request record: %d trailing bytes", len(rest))
 	}
 	if r.version == 1 && r.Reply.Kind == command.ReplyArray && len(r.Reply.Array) == 2 {
 		r.Reply.Array[1].Kind = command.ReplyRevision // conditional writes answered it as a number

@@ -1,7 +1,7 @@
-// Package locks holds a shard's state of cross-shard transactions: the records of [Prepared] parts and of commit
-// decisions, and the [Table] of the keys that those parts lock.
+// Package locks holds a shard's state of cross-shard transactions: the records of [Prepared] participants and of commit
+// decisions, and the [Table] of the keys that those participants lock.
 //
 // # Concurrency
 //
-// A Table and its Locks are immutable once a part is logged, and may be read on any goroutine.
+// A Table and its Locks are immutable once a participant is prepared, and may be read on any goroutine.
 package locks

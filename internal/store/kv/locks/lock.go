@@ -12,13 +12,13 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Lock describes the keys that one logged part of a transaction has locked. It is stored in the part's record, and
-// every replica keeps it in memory, so locking a key writes no record, and looking for a lock reads none. A lock never
-// changes once its part is logged.
+// Lock describes the keys that one prepared participant of a transaction has locked. It is stored in the participant's
+// record, and every replica keeps it in memory, so locking a key writes no record, and looking for a lock reads none. A
+// lock never changes once its participant is prepared.
 type Lock struct {
 	Holder txn.ID
-	Home   katakv.Slot  // where the part's record is
-	Index  katakv.Index // of the entry with the part
+	Home   katakv.Slot  // where the participant's record is
+	Index  katakv.Index // of the entry that has prepared the participant
 	// Repeats is the priority of the transaction; see MayBeAwaitedBy.
 	Repeats uint64
 	// Slots is the smallest range with all locked keys.
@@ -33,7 +33,7 @@ func lockHash(database uint8, key []byte) uint32 {
 	return crc32.Update(uint32(database), layout.Castagnoli, key)
 }
 
-// Add adds a key during the trial of a part. Call Seal after the last one.
+// Add adds a key during the trial run of a participant. Call Seal after the last one.
 func (l *Lock) Add(s katakv.Slot, database uint8, key []byte) {
 	l.addSlot(s)
 	l.keys = append(l.keys, lockHash(database, key))
@@ -80,15 +80,15 @@ func (l *Lock) MayBeAwaitedBy(id txn.ID, repeats uint64) bool {
 	return id.Number < l.Holder.Number
 }
 
-// Table holds the locks of all parts that a shard has logged and not ended. A list never changes: With and Without
-// return new ones. So savepoints, proposed entries and readers on other goroutines can each keep the list of their
-// moment.
+// Table holds the locks of all participants that a shard has prepared, and neither applied nor dropped. A list never
+// changes: With and Without return new ones. So savepoints, proposed entries and readers on other goroutines can each
+// keep the list of their moment.
 type Table []*Lock
 
 // With returns a table with one more lock.
 func (all Table) With(l *Lock) Table { return append(all[:len(all):len(all)], l) }
 
-// Without returns a table without the lock of a part.
+// Without returns a table without the lock of a participant.
 func (all Table) Without(home katakv.Slot, id txn.ID) Table {
 	at := all.Position(home, id)
 	if at < 0 {
@@ -97,12 +97,13 @@ func (all Table) Without(home katakv.Slot, id txn.ID) Table {
 	return slices.Concat(all[:at], all[at+1:])
 }
 
-// Position returns where the lock of a part is, or -1.
+// Position returns where the lock of a participant is, or -1.
 func (all Table) Position(home katakv.Slot, id txn.ID) int {
 	return slices.IndexFunc(all, func(l *Lock) bool { return l.Home == home && l.Holder == id })
 }
 
-// OfKey returns the lock of a key, or nil. It goes through all parts: there is one for each transaction under way.
+// OfKey returns the lock of a key, or nil. It goes through all participants: there is one for each transaction under
+// way.
 func (all Table) OfKey(database uint8, key []byte) *Lock {
 	hash := lockHash(database, key)
 	for _, l := range all {
@@ -128,7 +129,7 @@ func (all Table) From(s katakv.Slot) bool {
 	return all.InSlots(slot.Range{First: s, Last: katakv.SlotCount - 1}) != nil
 }
 
-// Read reads the locks of all parts that the engine holds for some slots.
+// Read reads the locks of all participants that the engine holds for some slots.
 func Read(r engine.Reader, slots slot.Range) (all Table, err error) {
 	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, slots), func(key, value []byte) error {
 		if key[layout.SlotKeyBytes] != SubPart {

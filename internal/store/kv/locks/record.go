@@ -18,10 +18,10 @@ import (
 // What a shard stores of transactions over several slots lies under 't' keys: first the slot, then the kind of record.
 //
 //	't' slot(u16) 1 node(u64) number(u64)    the decision that this transaction is committed; see Decision
-//	't' slot(u16) 2 node(u64) number(u64)    a part that was logged and is neither applied nor dropped
+//	't' slot(u16) 2 node(u64) number(u64)    a participant that is neither applied nor dropped yet; see Prepared
 //
-// That a transaction was aborted, or that its part is refused, is kept like a remembered request: see AbortedID.
-// [layout.Meta.Transactions] counts parts and decisions.
+// That a transaction was aborted, or that its participant is refused, is kept like a remembered request: see AbortedID.
+// [layout.Meta.Transactions] counts prepared participants and decisions.
 const (
 	SubDecision = 1
 	SubPart     = 2
@@ -29,7 +29,7 @@ const (
 	transactionKeyBytes = layout.SlotKeyBytes + 1 + 16
 )
 
-// TransactionKey returns the key of a transaction's part or decision in a slot.
+// TransactionKey returns the key of a transaction's prepared participant or decision in a slot.
 func TransactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
 	key := layout.AppendSlotKey(make([]byte, 0, transactionKeyBytes), layout.PrefixTransaction, 0, s)
 	return appendTransactionID(append(key, sub), id)
@@ -43,7 +43,7 @@ func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 	}
 }
 
-// IsPreparedKey reports whether an engine key is that of a transaction's part.
+// IsPreparedKey reports whether an engine key is that of a prepared participant.
 func IsPreparedKey(key []byte) bool {
 	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == SubPart
 }
@@ -52,8 +52,9 @@ func appendTransactionID(dst []byte, id txn.ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(id.Node)), id.Number)
 }
 
-// Trial is the moment at which a part was executed on trial. When the part is applied, it is executed again as if it
-// were that moment: so the replies are the same, and so are the revisions in them.
+// Trial holds the inputs of a participant's trial run, in which its commands are executed for their replies and then
+// rolled back. After the commit they are executed again with the same inputs, so the writes match the replies,
+// including the revisions in them.
 type Trial struct {
 	Index    katakv.Index
 	Position int // of the first write in the entry
@@ -72,19 +73,19 @@ func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 	return min(present, feature.Level12-1)
 }
 
-// Prepared is the value under the key of a part:
+// Prepared is the stored record of a prepared participant:
 //
 //	version(1 B, 1)
-//	index, position, time, random, max value, anchor, changes, repeats, first slot, last slot, databases (uvarints)
+//	index, position, time, random, max value, primary, changes, repeats, first slot, last slot, databases (uvarints)
 //	number of locked keys (uvarint), the hash of each (u32)
 //	operation, see package command
 type Prepared struct {
 	Trial
 	Anchor katakv.Slot
-	// Changes counts the writes and events of the trial. A part without any need not be executed again.
+	// Changes counts the writes and events of the trial. A participant without any need not be executed again.
 	Changes int
 	Lock    *Lock
-	// operation is the encoded operation of the part.
+	// operation is the encoded operation of the participant.
 	operation []byte
 }
 
@@ -95,7 +96,7 @@ const (
 	level12Mark = 1 << 34
 )
 
-// Encode returns the value of the part with an operation.
+// Encode returns the record, with the operation that has prepared the participant.
 func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
 	if p.Level12 && changes > 0 {
@@ -114,7 +115,7 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 
 var errNoLoggedPart = errors.New("unknown format of a prepared transaction: upgrade this node")
 
-// DecodePrepared decodes the record of a part. Only the operation aliases data.
+// DecodePrepared decodes the record of a participant. Only the operation aliases data.
 func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	if !IsPreparedKey(key) || len(data) == 0 || data[0] != partVersion {
 		return p, errNoLoggedPart
@@ -142,7 +143,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	return p, nil
 }
 
-// Part decodes the part's operation.
+// Participant decodes the operation that has prepared the participant.
 func (p *Prepared) Part() (*command.Operation, *txn.Part, error) {
 	op, rest, err := command.DecodeOperation(p.operation)
 	if err != nil || len(rest) > 0 {
@@ -156,8 +157,8 @@ func (p *Prepared) Part() (*command.Operation, *txn.Part, error) {
 }
 
 // Decision is the value under the key of a decision: when it was made, by the shard's clock, and all slots of the
-// transaction. A shard that applies its part without waiting for the anchor stores an applied record: a Decision that
-// lists only the anchor's slot.
+// transaction. A participant that is applied without waiting for the primary participant's decision stores an applied
+// record: a Decision that lists only the primary's slot.
 //
 //	clock(u64) { slot(u16) }
 type Decision struct {
@@ -165,7 +166,8 @@ type Decision struct {
 	Slots []katakv.Slot
 }
 
-// Anchor returns the anchor of a transaction whose decision or applied record is stored in a slot.
+// Primary returns the primary participant's slot, for a transaction whose decision or applied record is stored in a
+// slot.
 func (d *Decision) Anchor(stored katakv.Slot) katakv.Slot {
 	if len(d.Slots) == 1 {
 		return d.Slots[0]
@@ -194,13 +196,13 @@ func DecodeDecision(data []byte) (d Decision, err error) {
 	return d, nil
 }
 
-// AbortedID returns the request id under which a slot remembers that a transaction was aborted, or that its part is
-// refused.
+// AbortedID returns the request id under which a slot remembers that a transaction was aborted, or that its participant
+// is refused.
 func AbortedID(s katakv.Slot, id txn.ID) layout.RequestID {
 	return layout.RequestID{Slot: s, ID: appendTransactionID([]byte("\x00aborted"), id)}
 }
 
-// TransactionsIn returns how many parts and decisions the engine holds for some slots.
+// TransactionsIn returns how many prepared participants and decisions the engine holds for some slots.
 func TransactionsIn(r engine.Reader, slots slot.Range) (n int64, err error) {
 	err = r.Scan(layout.SlotSpan(layout.PrefixTransaction, slots), func(_, _ []byte) bool {
 		n++

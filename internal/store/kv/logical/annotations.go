@@ -15,7 +15,7 @@ import (
 // Annotations say what change feeds need to know of an entry, and its effects do not show. Replicas ignore them. All
 // numbers are uvarints:
 //
-//	number of parts  { node  number  shards  first record  end  first range  end }
+//	number of participants  { node  number  shards  first record  end  first range  end }
 //	journaled (0 or 1)  { database  slot  creation  revision  incomplete (0 or 1)  length  edits }
 type Annotations struct {
 	Parts []AppliedPart
@@ -24,7 +24,7 @@ type Annotations struct {
 	Edits     []ValueEdits
 }
 
-// AppliedPart is the part of a cross-shard transaction that has made the effects between two counts.
+// AppliedParticipant is the participant of a cross-shard transaction that has made the effects between two counts.
 type AppliedPart struct {
 	cdc.CrossShard
 	From, To EffectCount
@@ -87,7 +87,7 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	return a, nil
 }
 
-// partOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
+// transactionOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
 func (a *Annotations) partOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
 	if kind == layout.EffectDeleteRange {
 		at.Ranges++

@@ -17,7 +17,7 @@ import (
 )
 
 // The entries in a history hold effects on engine keys. What became of the clients' keys follows from them: whatever a
-// command changes of a value, it writes the key's record, which has the revision. So parts need not be looked at.
+// command changes of a value, it writes the key's record, which has the revision. So subkeys need not be looked at.
 
 // Changes calls visit for every change of a key that the entry at index has made, in order. The changes alias the
 // payload, and are valid only during the call.
@@ -108,7 +108,7 @@ func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
 // describe adds what the query asks for to a change that has written a record.
 func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	r, err := layout.DecodeRecord(data)
-	if err != nil || r.ExpiredAt(d.time) { // counts as deleted, like the first piece of a collection being restored
+	if err != nil || r.ExpiredAt(d.time) { // counts as deleted, like the first chunk of a collection being restored
 		return err
 	}
 	c.Effect, c.Type = cdc.KeySet, r.ValueType()
@@ -131,7 +131,7 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	return nil
 }
 
-// expiredIn returns the engine keys of the records whose expiry notes an entry deletes after their time.
+// expiredIn returns the engine keys of the records whose expiry markers an entry deletes after their time.
 func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
 	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
 		if kind != layout.EffectDelete || layout.PrefixOf(key) != layout.PrefixExpiry {
@@ -216,12 +216,12 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 	return err == nil && !flushed
 }
 
-// partsWritten has the parts that an entry has written or deleted, by the beginning of their keys, which names the
-// collection. That a collection was renamed shows in a deleted part without a name, which never existed.
+// subkeysWritten has the subkeys that an entry has written or deleted, by the beginning of their keys, which names the
+// collection. The deletion of a subkey with an empty name, which never exists, marks a rename.
 type partsWritten map[string]*writtenParts
 
 type writtenParts struct {
-	names, values [][]byte       // each part once; a nil value: it was deleted
+	names, values [][]byte       // each subkey once; a nil value: it was deleted
 	places        map[string]int // of a name
 	ranges        bool           // others were deleted as well
 }
@@ -236,7 +236,7 @@ func (w *writtenParts) add(name, value []byte) {
 	w.names, w.values = append(w.names, name), append(w.values, value)
 }
 
-// partsIn returns the parts that an entry has written. They alias its data.
+// subkeysIn returns the subkeys that an entry has written. They alias its data.
 func partsIn(e *layout.Entry) (partsWritten, error) {
 	all := partsWritten{}
 	return all, e.EachEffect(func(kind layout.Effect, key, value []byte) error {
@@ -262,7 +262,7 @@ func partsIn(e *layout.Entry) (partsWritten, error) {
 }
 
 // describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
-// anyway. It leaves out collections that are new or packed, or have just become so large that they have parts.
+// anyway. It leaves out collections that are new or packed, or have just become so large that they have subkeys.
 func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 	kind := r.DataType().Elements
 	if kind == nil || r.Creation.Index() == c.Index || !kind.HasParts(r.Payload) {

@@ -14,14 +14,14 @@ import (
 )
 
 // CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
-// their parts. That includes expired records, unfinished collections, staging keys and the internal databases. A large
-// value becomes a replacement followed by updates, and is incomplete until the last one is applied.
+// their subkeys. That includes expired records, unfinished collections, staging keys and the internal databases. A
+// large value becomes a replacement followed by updates, and is incomplete until the last one is applied.
 //
 // Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
 func CopyPatches(
 	r engine.Reader, slots slot.Range, cursor []byte, maxBytes int,
 ) (patches []patch.Patch, next []byte, err error) {
-	// A cursor is the engine key of the next record, with its length in front, and the name of its next part if the
+	// A cursor is the engine key of the next record, with its length in front, and the name of its next subkey if the
 	// record has been copied already.
 	var from, part []byte
 	if len(cursor) > 0 {
@@ -63,7 +63,7 @@ type patchCopier struct {
 	failure error
 }
 
-// add adds the patch for a record and its parts from a name on, and reports whether the page has room for more.
+// add adds the patch for a record and its subkeys from a name on, and reports whether the page can take more.
 func (c *patchCopier) add(engineKey, data, part []byte) bool {
 	if c.left <= 0 {
 		c.next = command.AppendBytes(nil, engineKey)

@@ -14,11 +14,11 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Exported is a key with its value, of any database, or a piece of a large collection.
+// Exported is a key with its value, of any database, or a chunk of a large collection.
 type Exported struct {
 	Database   uint8
 	Key, Value []byte // valid only during the call of visit
-	// Collects is set for a collection: the value is then a [patch.Piece]. The pieces of a collection follow one
+	// Collects is set for a collection: the value is then a [patch.Piece]. The chunks of a collection follow one
 	// another, and Ends is set for the last one. It is always set for a string.
 	Collects, Ends bool
 	// ExpireAt is when the key expires by the shard's time, in milliseconds since 1970; 0 means never.
@@ -32,7 +32,7 @@ type Export struct {
 	step layout.ClockStep
 	// spans are the spans that are still to be read. The first one begins where reading continues.
 	spans []engine.Span
-	// opened is the collection whose remaining pieces come next; nil if there is none.
+	// opened is the collection whose remaining chunks come next; nil if there is none.
 	opened *opened
 	// scripts is set if the export visits only the internal databases, which are left out otherwise.
 	scripts bool
@@ -88,7 +88,7 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 			if r.IsCollection() {
 				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
 				if r.MayHaveParts() {
-					// The parts are read after this scan has ended, so nothing may alias its buffers.
+					// The subkeys are read after this scan has ended, so nothing may alias its buffers.
 					parts := r.ValueID(out.Database, layout.SlotOf(key)).Span()
 					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
 					e.open(&out, &piece, parts, layout.FieldTimeOffset(&r))
@@ -126,21 +126,21 @@ func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	return value, err
 }
 
-// pieceBytes is the size at which a piece ends. Only a piece with a single large part is larger.
+// chunkBytes is the size at which a chunk ends. Only a chunk with a single large subkey is larger.
 const pieceBytes = 64 << 10
 
-// opened is a collection of which an export has not visited all pieces yet.
+// opened is a collection of which an export has not visited all chunks yet.
 type opened struct {
 	out   Exported
 	piece patch.Piece
-	parts engine.Span // the parts that are still to be read
-	head  int         // length before the name in the engine key of a part
-	// offset is added to the expiry times in the parts of a hash.
+	parts engine.Span // the subkeys that are still to be read
+	head  int         // length before the name in the engine key of a subkey
+	// offset is added to the expiry times in the subkeys of a hash.
 	offset int64
 }
 
-// open makes the pieces of a collection come next. The time offset of a hash is moved from its head into its parts, so
-// that the backup can be restored at any feature level.
+// open makes the chunks of a collection come next. The time offset of a hash is moved from its head into its subkeys,
+// so that the backup can be restored at any feature level.
 func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offset int64) {
 	e.opened = &opened{out: *out, piece: *piece, parts: parts, head: len(parts.Start), offset: offset}
 	if offset != 0 {
@@ -148,7 +148,7 @@ func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offs
 	}
 }
 
-// pieces visits the remaining pieces of the open collection until visit returns false.
+// chunks visits the remaining chunks of the open collection until visit returns false.
 func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened

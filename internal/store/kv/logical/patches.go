@@ -37,8 +37,8 @@ func Patches(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 }
 
 // converter turns the effects of one entry into patches. Every change of a value also writes its key's record, so the
-// last record of each key says which changes of parts still matter. The shard that applies a patch derives the other
-// effects itself: expiry notes, and the deletion of a replaced value's parts.
+// last record of each key says which changes of subkeys still matter. The shard that applies a patch derives the other
+// effects itself: expiry markers, and the deletion of a replaced value's subkeys.
 type converter struct {
 	index   katakv.Index
 	flushes []patch.Patch
@@ -168,8 +168,8 @@ func (c *converter) patches() ([]patch.Patch, error) {
 	return append(first, rest...), nil
 }
 
-// PatchOfRecord returns the patch that replaces a key's value with a record, without its parts. If r is nil, the patch
-// deletes the key.
+// PatchOfRecord returns the patch that replaces a key's value with a record, without its subkeys. If r is nil, the
+// patch deletes the key.
 func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	if r == nil {
 		return patch.Patch{Kind: patch.KindDelete, DB: database, Key: key}
@@ -184,8 +184,8 @@ func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	return p
 }
 
-// DraftPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits in
-// its annotations. The last patches belong to the returned records, in their order.
+// PendingPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits
+// in its annotations. The last patches belong to the returned records, in their order.
 func DraftPatches(index katakv.Index, list []layout.Write, a Annotations) ([]patch.Patch, []WrittenRecord, error) {
 	c := newConverter(index)
 	for i := range list {

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// ErrGap means that keys may have changed without a note.
+// ErrGap means that keys may have changed without being recorded as dirty.
 var ErrGap = errors.New("the record of changed keys has a gap")
 
 const (
@@ -32,8 +32,8 @@ func blocksBetween(shard katakv.ShardID, after, last katakv.Index) engine.Span {
 	return engine.Span{Start: keyOf(shard, kindBlock, after+1), End: keyOf(shard, kindBlock, last+1)}
 }
 
-// readHead returns the index up to which blocks are trimmed. It returns [ErrGap] if the notes do not end at meta, and
-// [engine.ErrNotFound] if there are none.
+// readHead returns the index up to which blocks are trimmed. It returns [ErrGap] if the dirty keys do not end at meta,
+// and [engine.ErrNotFound] if there are none.
 func readHead(r engine.Reader, shard katakv.ShardID, meta *layout.Meta) (katakv.Index, error) {
 	data, err := r.Get(keyOf(shard, kindHead, 0))
 	if err != nil {
@@ -47,17 +47,17 @@ func readHead(r engine.Reader, shard katakv.ShardID, meta *layout.Meta) (katakv.
 	return katakv.Index(trimmed), nil
 }
 
-// Position is a place in a replica's notes.
+// Position is a place in a replica's dirty keys.
 type Position struct {
-	// Index is the last entry whose notes were all read.
+	// Index is the last entry whose dirty keys were all read.
 	Index katakv.Index
 	// offset counts the bytes read of the next block. It must not be stored: log replay forms different blocks.
 	offset int
 }
 
-// Read visits the notes from a position up to the state meta, until visit declines one, and returns where to continue.
-// end is empty for a single record. The notes include those of other scopes, and may begin before the position.
-// block is an index at or after the change.
+// Read visits the dirty keys from a position up to the state meta, until visit declines one, and returns where to
+// continue. end is empty for a single record. The dirty keys include those of other scopes, and may begin before the
+// position. block is an index at or after the change.
 func Read(
 	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, scope uint64, at Position,
 	visit func(key, end []byte, block katakv.Index) bool,
@@ -89,7 +89,7 @@ func Read(
 	return Position{Index: meta.Applied}, nil
 }
 
-// checkCoverage returns [ErrGap] unless every change of a scope after an index has its note.
+// checkCoverage returns [ErrGap] unless every change of a scope after an index was recorded.
 func checkCoverage(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, scope uint64, after katakv.Index) error {
 	trimmed, err := readHead(r, shard, meta)
 	var data []byte

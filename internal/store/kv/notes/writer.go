@@ -13,20 +13,21 @@ import (
 )
 
 const (
-	// blockOverhead is the cost of a block in the engine, apart from its notes.
+	// blockOverhead is the cost of a block in the engine, apart from its dirty keys.
 	blockOverhead = 64
 	// trimBytes is how much is written between two trims, because each range deletion slows down reads.
 	trimBytes = 256 << 10
-	// maxInheritedBytes bounds what a split copies on the core. With more notes, the new shard rebuilds its indexes.
+	// maxInheritedBytes bounds what a split copies on the core. With more dirty keys, the new shard rebuilds its
+	// indexes.
 	maxInheritedBytes = 16 << 20
 )
 
-// Observer follows the notes of a node. Cores call it, so it must not block.
+// Observer follows the dirty keys of a node. Cores call it, so it must not block.
 type Observer interface {
-	// Filter returns what to note from now on; nil: nothing.
+	// Filter returns which keys to record from now on; nil: nothing.
 	Filter() *Filter
-	// Noted is called after each commit of a replica, and must not keep r. It returns the index up to which the
-	// replica's notes are no longer needed, even after a crash.
+	// Recorded is called after each commit of a replica, and must not keep r. It returns the index up to which the
+	// replica's dirty keys are no longer needed, even after a crash.
 	Noted(r *Report) (obsolete katakv.Index)
 }
 
@@ -36,7 +37,7 @@ type Report struct {
 	Meta  *layout.Meta
 	// Filter was in effect for the whole commit, unless Everything is set.
 	Filter *Filter
-	// Keys counts the notes by scope.
+	// Keys counts the dirty keys by scope.
 	Keys map[uint64]int
 	// Records and Bytes are the number of all records written or deleted, and the size of all values.
 	Records, Bytes int
@@ -44,20 +45,20 @@ type Report struct {
 	Everything bool
 }
 
-// Log is the end of one replica's notes. Set Shard and Meta before its first use.
+// Log is the end of one replica's dirty keys. Set Shard and Meta before its first use.
 type Log struct {
 	Report
 	since map[uint64]katakv.Index // by scope; nil until it is read from the engine
 	block []byte
 	// open is set between the first entry of a batch and its commit.
 	open bool
-	// interrupted means that the stored notes are incomplete, and must be discarded before the next entry.
+	// interrupted means that the stored dirty keys are incomplete, and must be discarded before the next entry.
 	interrupted       bool
 	trimmed, obsolete katakv.Index
 	untrimmedBytes    int
 }
 
-// Add notes an effect of the current entry.
+// Add records the key of an effect of the current entry as dirty, if an index follows it.
 func (l *Log) Add(kind layout.Effect, key, value []byte) {
 	if l.Filter != nil {
 		l.add(kind, key, value)
@@ -78,7 +79,7 @@ func (l *Log) add(kind layout.Effect, key, value []byte) {
 // Interrupt declares that the current entry changes keys without calling Add.
 func (l *Log) Interrupt() { l.interrupted, l.Everything = l.Filter != nil, true }
 
-// Writer adds notes to the batch of a kv.Writer. The zero value writes none.
+// Writer adds dirty keys to the batch of a kv.Writer. The zero value writes none.
 type Writer struct {
 	Engine   engine.Reader
 	Batch    engine.Batch
@@ -176,8 +177,8 @@ func (w *Writer) Committed(l *Log) {
 	l.Records, l.Bytes, l.Everything, l.open = 0, 0, false, false
 }
 
-// Split copies the notes to a new shard, so that it can continue from its parent's indexes. All earlier entries must be
-// committed. meta is nil if the new shard has no replica here.
+// Split copies the dirty keys to a new shard, so that it can continue from its parent's indexes. All earlier entries
+// must be committed. meta is nil if the new shard has no replica here.
 func (w *Writer) Split(l *Log, child katakv.ShardID, meta *layout.Meta) error {
 	if l.Everything = true; l.Filter == nil || l.interrupted || meta == nil {
 		return nil

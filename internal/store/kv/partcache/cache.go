@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Cache holds parts as one evaluator sees them, including its unapplied writes. A nil Cache holds nothing.
+// Cache holds subkeys as one evaluator sees them, including its unapplied writes. A nil Cache holds nothing.
 type Cache struct {
 	pool       *Pool
 	generation uint64
@@ -38,7 +38,7 @@ func (c *Cache) pagesOf(of layout.ValueID) []pageRef {
 	return c.pool.pagesOf(collectionID{c.generation, of})
 }
 
-// Get returns a copy of a part's value. known reports whether the cache can tell if the part exists.
+// Get returns a copy of a subkey's value. known reports whether the cache can tell if the subkey exists.
 func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known bool) {
 	_, p := locate(c.pagesOf(of), name, false)
 	if p == nil {
@@ -51,8 +51,8 @@ func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known 
 	return slices.Clone(value), found, true
 }
 
-// Last returns the last part whose name lies in [from, to), valid until the next call. It returns false if that is not
-// in the page below to: the caller must scan then.
+// Last returns the last subkey whose name lies in [from, to), valid until the next call. It returns false if that is
+// not in the page below to: the caller must scan then.
 func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, found bool) {
 	_, p := locate(c.pagesOf(of), to, true)
 	if p == nil {
@@ -68,7 +68,7 @@ func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, fo
 	return name, value, !less(name, from)
 }
 
-// Write must be called with each write. A deleted range of parts must lie within one collection.
+// Write must be called with each write. A deleted range of subkeys must lie within one collection.
 func (c *Cache) Write(w *layout.Write) {
 	if i, p, name := c.affected(w); p != nil {
 		c.update(i, p, name, w.Value, w.Effect == layout.EffectPut)
@@ -98,7 +98,7 @@ func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
 	return i, p, name
 }
 
-// update sets or deletes a part in the page at an index.
+// update sets or deletes a subkey in the page at an index.
 func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 	m := c.pool
 	switch {

@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// maxPartBytes is the size of the largest part that is cached. Few larger ones would share the cost of a load.
+	// maxSubkeyBytes is the size of the largest subkey that is cached. Few larger ones would share the cost of a load.
 	maxPartBytes = 2 << 10
-	// A page is split beyond maxPageParts or maxPageBytes, which bound what one write moves.
+	// A page is split beyond maxPageSubkeys or maxPageBytes, which bound what one write moves.
 	maxPageParts, maxPageBytes = 256, 32 << 10
 	// pageOverhead covers a page's struct and its places in the pool. cellBytes is the size of a cell.
 	pageOverhead, cellBytes = 384, 16
 )
 
-// page holds all parts of a collection whose names lie in [from, to). The parts have no pointers of their own for the
+// page holds all subkeys of a collection whose names lie in [from, to). They have no pointers of their own for the
 // garbage collector to follow.
 type page struct {
 	from, to []byte
 	cells    []cell // sorted by name
-	data     []byte // names and values, including those of replaced parts
+	data     []byte // names and values, including those of replaced subkeys
 	live     int    // bytes of data that cells refer to
 
 	of      collectionID
@@ -52,7 +52,7 @@ func orderOf(name []byte) uint64 {
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// search returns how many parts have smaller names, and whether the next one has this name.
+// search returns how many subkeys have smaller names, and whether the next one has this name.
 func (p *page) search(name []byte) (i int, found bool) {
 	order, high := orderOf(name), len(p.cells)
 	for i < high {
@@ -100,7 +100,7 @@ func (p *page) remove(i int) {
 	p.cells = slices.Delete(p.cells, i, i+1)
 }
 
-// compact copies the parts to new memory with some spare bytes.
+// compact copies the subkeys to new memory with some spare bytes.
 func (p *page) compact(spare int) {
 	p.live = 0
 	for _, c := range p.cells {
@@ -114,7 +114,7 @@ func (p *page) compact(spare int) {
 	p.data = data
 }
 
-// split moves the upper half of the parts to a new page.
+// split moves the upper half of the subkeys to a new page.
 func (p *page) split() *page {
 	half := len(p.cells) / 2
 	name, _ := p.part(half)
@@ -125,7 +125,7 @@ func (p *page) split() *page {
 	return upper
 }
 
-// scan visits the page's parts in a range, and returns false as soon as visit does.
+// scan visits the page's subkeys in a range, and returns false as soon as visit does.
 func (p *page) scan(r Range, visit Visitor) bool {
 	i, _ := p.search(r.start())
 	step := 1

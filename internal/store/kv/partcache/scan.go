@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// A load reads up to loadParts or loadBytes on each side of the name that a scan has missed.
+	// A load reads up to loadSubkeys or loadBytes on each side of the name that a scan has missed.
 	loadParts, loadBytes = 96, 12 << 10
 	// A load takes as long as several plain scans, and is wasted if the working set exceeds the pool. So scans earn
 	// credit, more for a hit than for a miss, and loads spend it. maxCredit bounds what one long scan can evict.
 	missCredit, hitCredit, loadCost, maxCredit = 1, 4, 24, 32 * 24
 )
 
-// Range is a scan of the parts whose names lie in [From, To). A nil To means no upper bound.
+// Range is a scan of the subkeys whose names lie in [From, To). A nil To means no upper bound.
 type Range struct {
 	From, To []byte
 	Down     bool
@@ -32,14 +32,14 @@ func (r Range) start() []byte {
 	return r.From
 }
 
-// Visitor receives a part, which is valid during the call, and returns whether the scan continues. It may use the
+// Visitor receives a subkey, which is valid during the call, and returns whether the scan continues. It may use the
 // cache, but must not write to the scanned collection.
 type Visitor = func(name, value []byte) bool
 
 // Source scans a collection without the cache.
 type Source func(Range, Visitor) error
 
-// Scan visits the same parts as source would.
+// Scan visits the same subkeys as source would.
 func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) error {
 	if c == nil || len(r.From) == 0 || r.To == nil {
 		return source(r, visit)
@@ -108,14 +108,14 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 	return nil
 }
 
-// read appends the first parts of a range to the scratch page. It returns the bound up to which they are complete:
+// read appends the first subkeys of a range to the scratch page. It returns the bound up to which they are complete:
 // end, unless it has stopped early.
 func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err error) {
 	p := &c.pool.scratch
 	parts, live, complete := len(p.cells), p.live, true
 	err = source(r, func(name, value []byte) bool {
 		size := len(name) + len(value)
-		c.credit = max(c.credit-size/maxPartBytes, -maxCredit) // a large part was read in vain
+		c.credit = max(c.credit-size/maxPartBytes, -maxCredit) // a large subkey was read in vain
 		if complete = size <= maxPartBytes && len(p.cells)-parts < loadParts && p.live-live < loadBytes; complete {
 			p.insert(len(p.cells), name, value)
 		}

@@ -1,5 +1,5 @@
-// Package parttree sorts the writes of collection parts that an engine does not hold yet, and merges them with the
-// engine's parts during an iteration.
+// Package parttree sorts the writes of collection subkeys that an engine does not hold yet, and merges them with the
+// engine's subkeys during an iteration.
 //
 // # Concurrency
 //

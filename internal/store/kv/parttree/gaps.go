@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// MinGapParts is how many deleted parts an iteration must have passed before their span is worth remembering.
+	// MinGapSubkeys is how many deleted subkeys an iteration must have passed before their span is worth remembering.
 	MinGapParts = 8
-	// maxGaps covers both ends of a few collections. Every write of a part is compared with all gaps.
+	// maxGaps covers both ends of a few collections. Every write of a subkey is compared with all gaps.
 	maxGaps = 8
 )
 
-// Gaps are spans that the entry being made has emptied. Without them, each ZPOPMIN of a script would pass all elements
+// Gaps are spans that the pending entry has emptied. Without them, each ZPOPMIN of a script would pass all elements
 // that the earlier ones have removed.
 type Gaps struct {
 	spans []engine.Span
@@ -35,7 +35,7 @@ func (g *Gaps) Trim(span engine.Span, down bool) engine.Span {
 	return span
 }
 
-// Add records that an iteration through a span has found no part before first.
+// Add records that an iteration through a span has found no subkey before first.
 func (g *Gaps) Add(span engine.Span, down bool, first []byte) {
 	gap := engine.Span{Start: bytes.Clone(span.Start), End: bytes.Clone(first)}
 	if down {
@@ -45,12 +45,12 @@ func (g *Gaps) Add(span engine.Span, down bool, first []byte) {
 	g.spans = append(g.spans[max(len(g.spans)+1-maxGaps, 0):], gap)
 }
 
-// Fill forgets the gaps in which a part is written.
+// Fill forgets the gaps in which a subkey is written.
 func (g *Gaps) Fill(key []byte) {
 	g.spans = slices.DeleteFunc(g.spans, func(gap engine.Span) bool { return gap.Contains(key) })
 }
 
-// Remainder returns the pieces of a span outside the deleted ones, in the order of an iteration. It sorts deleted,
+// Remainder returns what is left of a span outside the deleted ones, in the order of an iteration. It sorts deleted,
 // which must all overlap the span.
 func Remainder(span engine.Span, deleted []engine.Span, down bool) (pieces []engine.Span) {
 	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })

@@ -9,14 +9,14 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Tree holds writes and deletions of parts, sorted by engine key.
+// Tree holds writes and deletions of subkeys, sorted by engine key.
 type Tree = btree.BTreeG[Part]
 
-// Part is a write of one part, or its deletion unless Present is set.
+// Subkey is a write of one subkey, or its deletion unless Present is set.
 type Part struct {
 	Key, Value []byte
 	Present    bool
-	// Index and At are for the tree's owner: the log entry that has the write, or its position in a draft.
+	// Index and At are for the tree's owner: the log entry that has the write, or its position in the pending entry.
 	Index katakv.Index
 	At    int
 }
@@ -29,13 +29,13 @@ func New() *Tree {
 	return btree.NewG(degree, func(a, b Part) bool { return bytes.Compare(a.Key, b.Key) < 0 })
 }
 
-// Merge iterates over stored parts together with the writes that replace them.
+// Merge iterates over stored subkeys together with the writes that replace them.
 type Merge struct {
 	Down bool
 	// Cursors supply the writes, the newest first. Resolve, unless nil, completes each write before it is used.
 	Cursors []*Cursor
 	Resolve func(Part) Part
-	// Visit is called for each part that exists. Stopped is set once it has returned false.
+	// Visit is called for each subkey that exists. Stopped is set once it has returned false.
 	Visit   func(key, value []byte) bool
 	Stopped bool
 }
@@ -90,7 +90,7 @@ func before(a, b []byte, down bool) bool {
 	return bytes.Compare(a, b) < 0
 }
 
-// first returns the next part of all cursors, or nil if they are empty. Of equal keys, the one in the first cursor
+// first returns the next subkey of all cursors, or nil if they are empty. Of equal keys, the one in the first cursor
 // counts.
 func first(cursors []*Cursor, down bool) *Part {
 	var next *Part
@@ -102,17 +102,17 @@ func first(cursors []*Cursor, down bool) *Part {
 	return next
 }
 
-// Cursor returns the parts of a span one after the other. It reads them from the tree in batches.
+// Cursor returns the subkeys of a span one after the other. It reads them from the tree in batches.
 type Cursor struct {
 	from  *Tree
 	span  engine.Span // the rest, which is still to be read from the tree
 	down  bool
-	taken []Part // the current batch, in room
+	taken []Part // the current batch, in buf
 	room  []Part
 	each  int // size of the next batch; zero at the end
 }
 
-// maxTaken is the largest batch. The first one has one part, since most iterations are short, and each next one twice
+// maxTaken is the largest batch. The first one has one subkey, since most iterations are short, and each next one twice
 // as many.
 const maxTaken = 32
 
@@ -121,7 +121,7 @@ func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
 	return &Cursor{from: from, span: span, down: down, each: 1}
 }
 
-// next returns the first part, or nil if there is none.
+// next returns the first subkey, or nil if there is none.
 func (c *Cursor) next() *Part {
 	if len(c.taken) == 0 && c.each > 0 && c.from != nil {
 		c.take()
@@ -132,7 +132,7 @@ func (c *Cursor) next() *Part {
 	return &c.taken[0]
 }
 
-// skip removes the first part if it has that key.
+// skip removes the first subkey if it has that key.
 func (c *Cursor) skip(key []byte) {
 	if len(c.taken) > 0 && bytes.Equal(c.taken[0].Key, key) {
 		c.taken = c.taken[1:]

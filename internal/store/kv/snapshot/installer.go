@@ -212,7 +212,7 @@ func (in *Installer) record(key, value []byte) error {
 			return err
 		}
 	case layout.IsPart(key) && len(key) < layout.PartPrefixBytes(key):
-		return fmt.Errorf("malformed part key %x", key)
+		return fmt.Errorf("malformed subkey %x", key)
 	case layout.PrefixOf(key) == layout.PrefixRequest:
 		if _, err := layout.DecodeRequest(value); err != nil {
 			return fmt.Errorf("key %x: %w", key, err)

@@ -25,7 +25,7 @@ type keyCache struct {
 	sweepAt int
 }
 
-// cachedKey is one state of a key: its record, and what is known of its parts.
+// cachedKey is one state of a key: its record, and what is known of its subkeys.
 type cachedKey struct {
 	id kv.UsedKey
 	// record is nil if the key is absent. data is its encoded form.
@@ -40,15 +40,15 @@ type cachedKey struct {
 	// keptAt is the time of the last group that has used the state; zero if none has been sealed yet.
 	keptAt int64
 
-	// parts holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
-	// at any revision from base to revision supplies the other parts. Within the covered spans, which are ascending and
-	// disjoint, there are no others.
+	// subkeys holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
+	// at any revision from base to revision supplies the other subkeys. Within the covered spans, which are ascending
+	// and disjoint, there are no others.
 	parts     *parttree.Tree
 	covered   []engine.Span
 	partBytes int
 	base      katakv.Revision
 	fetches   int
-	// replica is the snapshot that supplies parts in the run with the number run; nil if there is none.
+	// replica is the snapshot that supplies subkeys in the run with the number run; nil if there is none.
 	replica engine.Reader
 	run     uint64
 }
@@ -59,8 +59,8 @@ const (
 	keptFor = 500
 	// fewCachedKeys is up to how many keys the whole cache is swept after each group. A busy queue has thousands.
 	fewCachedKeys = 128
-	// maxKeptParts and maxKeptPartBytes limit the parts of one key that are kept for the next group. A busy queue would
-	// otherwise collect deleted parts without end.
+	// maxKeptSubkeys and maxKeptSubkeyBytes limit the subkeys of one key that are kept for the next group. A busy queue
+	// would otherwise collect deleted subkeys without end.
 	maxKeptParts, maxKeptPartBytes = 2048, 4 << 20
 )
 
@@ -79,7 +79,7 @@ func (k *cachedKey) value() layout.ValueID {
 	return k.record.ValueID(k.id.DB, slot.In(k.id.DB, []byte(k.id.Key)))
 }
 
-// putPart stores a part, or that it is absent. It keeps the slices.
+// putSubkey stores a subkey, or that it is absent. It keeps the slices.
 func (k *cachedKey) putPart(key, value []byte, present bool) {
 	if k.parts == nil {
 		k.parts = parttree.New()
@@ -88,7 +88,7 @@ func (k *cachedKey) putPart(key, value []byte, present bool) {
 	k.partBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
 }
 
-// cover records that k.parts has all parts in a span.
+// cover records that k.subkeys has all subkeys in a span.
 func (k *cachedKey) cover(span engine.Span) {
 	if bytes.Compare(span.Start, span.End) >= 0 {
 		return
@@ -212,7 +212,7 @@ func (w *Workspace) readLocal(id kv.UsedKey, engineKey []byte) (*cachedKey, erro
 	return k, nil
 }
 
-// replicaOf returns the local replica that has the parts of a key which the cache lacks, or nil.
+// replicaOf returns the local replica that has the subkeys of a key which the cache lacks, or nil.
 func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
 	if k.run == w.cache.runs {
 		return k.replica, nil
@@ -296,7 +296,7 @@ func (w host) ScanDown(span engine.Span, visit func(key, value []byte) bool) err
 	return w.scan(span, true, visit)
 }
 
-// scan visits the parts in a span of one value. At a gap in the cache it stops the run.
+// scan visits the subkeys in a span of one value. At a gap in the cache it stops the run.
 func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
 	if !layout.IsPart(span.Start) || len(span.Start) < layout.CreationBytes {
 		return nil
@@ -334,13 +334,13 @@ func (w *Workspace) stop() {
 	w.sandbox.Tx().Refuse(errIncomplete)
 }
 
-// merge returns an iteration over the cached parts in a span.
+// merge returns an iteration over the cached subkeys in a span.
 func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *parttree.Merge {
 	cursors := []*parttree.Cursor{parttree.NewCursor(k.parts, span, down)}
 	return &parttree.Merge{Down: down, Cursors: cursors, Visit: visit}
 }
 
-// forgetRange is for a range of parts that a workspace has deleted. Replicas that lack the deletion supply no parts
+// forgetRange is for a range of subkeys that a workspace has deleted. Replicas that lack the deletion supply no subkeys
 // any more.
 func (k *cachedKey) forgetRange(span engine.Span) {
 	if k.base = katakv.MaxRevision; k.parts == nil {

@@ -94,14 +94,14 @@ func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, 
 	return reply, false
 }
 
-// miss records that the running command lacks a record or parts, and returns the need to which it adds them.
+// miss records that the running command lacks a record or subkeys, and returns the need to which it adds them.
 func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyNeed {
 	w.run.incomplete, w.run.missed = true, true
 	return w.needs.of(id, state)
 }
 
 // needSiblings reads ahead for a command like SUNION, which has stopped in its walk through one of several keys. It
-// requests the next parts of the later keys, unless much more is known of them than of that one.
+// requests the next subkeys of the later keys, unless much more is known of them than of that one.
 func (w *Workspace) needSiblings(op *command.Operation) {
 	keys := make([]kv.UsedKey, op.NumKeys())
 	for i := range keys {

@@ -19,12 +19,13 @@ import (
 const (
 	// firstReadAhead is the budget for each end of a value in the fetch of its record, where queues are read.
 	firstReadAhead = 16 << 10
-	// seekReadAhead is the budget around a missing part. It doubles with each fetch of the key, which bounds the rounds
-	// of a command that reads at many places. A walk that continues gets walkGrowth times what it has read so far.
+	// seekReadAhead is the budget around a missing subkey. It doubles with each fetch of the key, which bounds the
+	// rounds of a command that reads at many places. A walk that continues gets walkGrowth times what it has read so
+	// far.
 	seekReadAhead, walkGrowth = 2 << 10, 4
-	// minReadAhead is the smallest budget for which the neighbours of a missing part are worth a seek.
+	// minReadAhead is the smallest budget for which the neighbours of a missing subkey are worth a seek.
 	minReadAhead = 512
-	// maxMissingParts and maxMissingNameBytes limit the parts of one key that one fetch names.
+	// maxMissingSubkeys and maxMissingNameBytes limit the subkeys of one key that one fetch names.
 	maxMissingParts, maxMissingNameBytes = 4096, 1 << 20
 	// maxWorkspaceBytes limits what a workspace fetches: twice what one command may read and write together.
 	maxWorkspaceBytes = 4 * katakv.MaxValueBytes
@@ -61,7 +62,7 @@ type listed struct {
 	reply    command.Reply
 }
 
-// keyNeed is what is missing of a key: its record if state is nil, and otherwise parts of that state.
+// keyNeed is what is missing of a key: its record if state is nil, and otherwise subkeys of that state.
 type keyNeed struct {
 	id        kv.UsedKey
 	state     *cachedKey
@@ -92,7 +93,7 @@ func (n *keyNeed) addPart(name []byte) {
 	}
 }
 
-// addWalk adds the rest of a walk through a value. all is the span of all its parts, and read the cost of those that
+// addWalk adds the rest of a walk through a value. all is the span of all its subkeys, and read the cost of those that
 // the walk has visited.
 func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 	r := kv.FetchRange{
@@ -210,8 +211,8 @@ func errorOf(reply *command.Reply) *katakv.Error {
 	return nil
 }
 
-// Answer takes one reply for each of the last requests. Those for which a shard had no room are requested again. After
-// an error, such as [ErrStale], the workspace must be reset.
+// Answer takes one reply for each of the last requests. Those that did not fit into a shard's answer are requested
+// again. After an error, such as [ErrStale], the workspace must be reset.
 func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 	n := &w.needs
 	for i, take := range n.sent {
@@ -256,7 +257,7 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 		}
 }
 
-// takeChanged handles a key that no longer has the state whose parts were requested. If it was about to expire, it
+// takeChanged handles a key that no longer has the state whose subkeys were requested. If it was about to expire, it
 // counts as absent, which the commit validates. Starting again would not end if many keys expire.
 func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
 	if at := k.record.ExpireAt; at == 0 || at > w.group.time+expiresSoon || w.group.byKey[k.id] != nil {
@@ -292,7 +293,7 @@ func (w *Workspace) keep(k *cachedKey) {
 	}
 }
 
-// takeParts takes the replies to the ranges of a fetch.
+// takeSubkeys takes the replies to the ranges of a fetch.
 func (k *cachedKey) takeParts(ranges []kv.FetchRange, pages []command.Reply) *katakv.Error {
 	if len(pages) == 0 || len(pages) > len(ranges) {
 		return errFetchReply

@@ -20,7 +20,7 @@ import (
 )
 
 // A collection that is too large for one log entry is copied page by page to a staging key in the target's slot. Every
-// page is read at the same revision of the source. The group then renames the staging key, which moves no parts, and
+// page is read at the same revision of the source. The group then renames the staging key, which moves no subkeys, and
 // its commit validates both keys. So readers see the target change at once.
 
 // stagingLife is for how long, in milliseconds, an abandoned staging key stays. Each page extends it by

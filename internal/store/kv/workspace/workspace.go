@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Workspace executes commands whose keys are in several shards. It runs a [kv.Sandbox] over the records and parts that
-// the commands touch, which it reads from local replicas or has the caller fetch from the leaders. Nothing that it
+// Workspace executes commands whose keys are in several shards. It runs a [kv.Sandbox] over the records and subkeys
+// that the commands touch, which it reads from local replicas or has the caller fetch from the leaders. Nothing that it
 // reads needs to be current: the caller validates the revisions of all keys when it commits the changes.
 //
 // Members, each a command or transaction, form a group that commits as one transaction:
@@ -36,7 +36,8 @@ type Workspace struct {
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
 	staged []*stagedCopy
-	// index is that of the open group's draft. foreign is the last index given to a value that a shard has created.
+	// index is that of the open group's pending entry. foreign is the last index given to a value that a shard has
+	// created.
 	index, foreign katakv.Index
 	finished       uint64 // members
 }
@@ -90,7 +91,7 @@ type memberRun struct {
 	local      Source
 	now        int64
 	incomplete bool
-	missed     bool // the running command has read a record or part that has to be fetched
+	missed     bool // the running command has read a record or subkey that has to be fetched
 	keys       []kv.UsedKey
 	used       map[kv.UsedKey]bool
 }

@@ -38,7 +38,7 @@ func firstBehind(layer []place, key []byte) int {
 	return sort.Search(len(layer), func(i int) bool { return string(key) < layer[i].end })
 }
 
-// add adds a table that is older than those which it overlaps. It joins the last layer if there is room.
+// add adds a table that is older than those which it overlaps. It joins the last layer if it fits there.
 func (l *layers) add(p place) {
 	if n := len(l.newestFirst); n > 0 {
 		last := l.newestFirst[n-1]

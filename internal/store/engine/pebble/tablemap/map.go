@@ -147,7 +147,7 @@ func (m *Map) Flushed(info pebble.FlushInfo) {
 }
 
 // TablesChanged makes the map look at Pebble's tables again. Call it when one is deleted: as long as it is open here,
-// it takes room on the disk.
+// it takes space on the disk.
 func (m *Map) TablesChanged() {
 	select {
 	case m.wake <- struct{}{}:

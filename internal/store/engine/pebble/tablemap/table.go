@@ -113,7 +113,7 @@ func (t *table) loadIndex(layout *sstable.Layout) error {
 			t.blocks = append(t.blocks, dataBlock{uint32(at.Offset), uint32(at.Length), uint32(len(t.separators))})
 		}
 	}
-	t.separators = slices.Clone(t.separators) // without spare room
+	t.separators = slices.Clone(t.separators) // without spare capacity
 	return nil
 }
 
