@@ -126,7 +126,7 @@ func (c Commands) DeleteIf(ctx context.Context, key string, condition Condition)
 }
 
 // Run executes the commands of a batch in as few exchanges as possible, with all nodes in parallel. The commands are
-// independent: some may fail while others succeed, and their order is not promised. The error sums up those of the
+// independent: some may fail while others succeed, and their order is not guaranteed. The error sums up those of the
 // commands, and each command's Result has its own; if some were applied and others were not, the error is [ErrUnknown].
 func (c Commands) Run(ctx context.Context, b *Batch) error {
 	if err := b.start(c.set.id); err != nil {
@@ -183,8 +183,8 @@ func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
 	return values, nil
 }
 
-// MSet sets the values of several keys. Through plain ports, and without an expiry, that is atomic. Otherwise it is for
-// the keys of each slot, and if some parts fail and others succeed, the error is [ErrUnknown].
+// MSet sets the values of several keys. Through plain ports, and without an expiry, that is atomic. Otherwise it is
+// atomic only per slot, and if some slots fail and others succeed, the error is [ErrUnknown].
 func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 	var keys []string
 	for key := range values {

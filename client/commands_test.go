@@ -167,7 +167,7 @@ func TestEpochsAreFollowed(t *testing.T) {
 	})
 }
 
-// A batch goes out in pieces that sockets can hold, each command in it fails alone, and what may be is sent again.
+// A batch is sent in chunks that fit the socket buffers. Each command fails on its own, and is retried if that is safe.
 func TestBatches(t *testing.T) {
 	f := startScripted(t, 2, false)
 	c := f.open(nil)
@@ -268,7 +268,7 @@ func TestBatchesKeepOrderAsLongAsNothingFails(t *testing.T) {
 	}
 }
 
-// A command over several slots that was applied in part is of unknown outcome.
+// A command over several slots that was only partially applied has an unknown outcome.
 func TestPartsHaveOneOutcome(t *testing.T) {
 	f := startScripted(t, 1, false)
 	c := f.open(nil)

@@ -70,7 +70,7 @@ type Conn struct {
 
 	mu struct {
 		sync.Mutex
-		turn        uint64 // counts watched contexts, so that the end of an earlier one is ignored
+		turn        uint64 // counts watched contexts, so that the cancellation of an earlier one is ignored
 		stopWatched func() bool
 		closed      *ConnError
 	}
@@ -131,8 +131,8 @@ func (c *Conn) Do(ctx context.Context, args ...any) (Value, error) {
 	return c.Receive(ctx)
 }
 
-// Send buffers one command; arguments are as for [Conn.Do], and copied. [Conn.Flush] writes it. Receive the replies of
-// a very long pipeline in parts: a server stops reading while it waits for its replies to be read.
+// Send buffers one command; arguments are as for [Conn.Do], and copied. [Conn.Flush] writes it. In a very long
+// pipeline, alternate between sending and receiving: a server stops reading while it waits for its replies to be read.
 func (c *Conn) Send(args ...any) error {
 	c.args, c.text = c.args[:0], c.text[:0]
 	for i, arg := range args {

@@ -79,7 +79,7 @@ func (c Commands) BLMove(
 }
 
 // LRange returns the elements from one index to another, both included. Negative indexes count from the end: 0 and -1
-// select the whole list. Read a large list in pieces.
+// select the whole list. Read a large list in chunks.
 func (c Commands) LRange(ctx context.Context, key string, start, stop int64) ([][]byte, error) {
 	return do(ctx, c, lRange(key, start, stop))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// part is the share of one slot in a command on several keys.
+// fragment is one slot's share of a multi-key command.
 type part struct {
 	call      *call
 	positions []int // of its keys among all keys of the command
@@ -48,7 +48,7 @@ func divide(keys []string, slotOf func(key string) katakv.Slot, build func(key [
 	return parts
 }
 
-// runParts executes the parts of one command and returns one error for all.
+// runFragments executes the fragments of one command and returns one error for all.
 func (c Commands) runParts(ctx context.Context, parts []part) error {
 	if len(parts) == 0 {
 		return nil
@@ -61,7 +61,7 @@ func (c Commands) runParts(ctx context.Context, parts []part) error {
 	return outcomeOfAll(calls)
 }
 
-// count executes a command that returns a number, and adds up the numbers of its parts.
+// count executes a multi-key command that returns a number, and adds up the replies to its fragments.
 func (c Commands) count(ctx context.Context, writes bool, name string, keys []string) (int64, error) {
 	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		return newCall(writes, key, append(text(name), keys...)...)

@@ -138,7 +138,7 @@ func (c *Client) refresh(ctx context.Context, known *routes, gap time.Duration) 
 	}
 }
 
-// noteEpoch records the epoch of a node's map.
+// recordEpoch records the epoch of a node's map.
 func (c *Client) noteEpoch(epoch katakv.Epoch) {
 	for newest := c.newestEpoch.Load(); uint64(epoch) > newest; newest = c.newestEpoch.Load() {
 		c.newestEpoch.CompareAndSwap(newest, uint64(epoch))
@@ -188,7 +188,7 @@ func (c *Client) mapSources() []*node {
 	return all[:min(len(all), maxMapSources)]
 }
 
-// noteLeader applies a MOVED redirect to the routes.
+// recordLeader applies a MOVED redirect to the routes.
 func (c *Client) noteLeader(slot katakv.Slot, addr string) {
 	c.mu.Lock()
 	known := c.routes.Load()

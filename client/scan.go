@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// scan returns the elements that a command such as HSCAN finds, page by page. Each element consists of parts values.
+// scan returns the elements that a command such as HSCAN finds, page by page. Each element consists of width values.
 func scan[T any](
 	ctx context.Context, c Commands, name, key, pattern string, parts int, decode func([]Value) (T, error),
 ) iter.Seq2[T, error] {
@@ -47,7 +47,7 @@ func asPage[T any](parts int, decode func([]Value) (T, error)) func(Value) (page
 	}
 }
 
-// asSeveral decodes a sequence of elements that consist of parts values each.
+// asSeveral decodes a sequence of elements that consist of width values each.
 func asSeveral[T any](parts int, decode func([]Value) (T, error)) func(Value) ([]T, error) {
 	return func(v Value) ([]T, error) {
 		if !v.isSequenceOf(parts) {
@@ -65,7 +65,7 @@ func asSeveral[T any](parts int, decode func([]Value) (T, error)) func(Value) ([
 	}
 }
 
-// isSequenceOf reports whether a value is a sequence of elements that consist of parts values each.
+// isSequenceOf reports whether a value is a sequence of elements that consist of width values each.
 func (v *Value) isSequenceOf(parts int) bool {
 	return (v.Kind == KindArray || v.Kind == KindMap || v.Kind == KindSet) && len(v.Elems)%parts == 0
 }

@@ -47,7 +47,7 @@ func (c Commands) ZCard(ctx context.Context, key string) (int64, error) {
 }
 
 // ZRange returns the members from one rank to another, both included, in ascending order of score. Negative ranks count
-// from the end: 0 and -1 select all members. Read a large sorted set in pieces.
+// from the end: 0 and -1 select all members. Read a large sorted set in chunks.
 func (c Commands) ZRange(ctx context.Context, key string, start, stop int64) ([]Z, error) {
 	return do(ctx, c, zRange("ZRANGE", key, start, stop))
 }

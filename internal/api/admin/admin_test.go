@@ -153,7 +153,7 @@ func (b *fakeBackend) SendSnapshot(_ context.Context, request backup.SnapshotReq
 }
 
 func (b *fakeBackend) Backup(_ context.Context, _ []katakv.ShardID, _ int, w io.Writer) error {
-	if _, err := io.WriteString(w, "first piece"); err != nil {
+	if _, err := io.WriteString(w, "first chunk"); err != nil {
 		return err
 	}
 	return b.sumErr
@@ -431,7 +431,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := late.Read(make([]byte, 1)); err != nil {
-		t.Fatalf("there is room now, but: %v", err)
+		t.Fatalf("there is capacity now, but: %v", err)
 	}
 }
 

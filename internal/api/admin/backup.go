@@ -92,7 +92,7 @@ func liftDeadlines(w http.ResponseWriter) {
 	_ = controller.SetWriteDeadline(time.Time{})
 }
 
-// chunkWriter gives the client time for each piece instead of the whole answer.
+// chunkWriter sets a write deadline for each chunk instead of one for the whole response.
 type chunkWriter struct {
 	w       http.ResponseWriter
 	started bool
@@ -153,7 +153,7 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		b.large.Lock()
 		defer b.large.Unlock()
 	}
-	// The client's time begins now: waiting for its turn does not count.
+	// The read deadline starts only now, so that the time spent queued does not count against the client.
 	_ = http.NewResponseController(w).SetReadDeadline(clock.Wall().Add(adminapi.BackupStall))
 	began := clock.Monotonic()
 	frame, err := backup.ReadFrame(r.Body, nil)

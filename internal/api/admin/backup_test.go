@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
-// TestCutBackup has a node fail behind the first piece: the client sees an error, and not an end.
+// TestCutBackup has a node fail after the first chunk: the client sees an error, not a clean end of the stream.
 func TestCutBackup(t *testing.T) {
 	for _, failure := range []error{nil, errors.New("the disk is gone")} {
 		address := serve(t, &fakeBackend{clusterMap: testMap(t), sumErr: failure})
@@ -21,7 +21,7 @@ func TestCutBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		data, err := io.ReadAll(body)
-		if string(data) != "first piece" || (err == nil) != (failure == nil) {
+		if string(data) != "first chunk" || (err == nil) != (failure == nil) {
 			t.Errorf("a node with the failure %v: got %q and %v", failure, data, err)
 		}
 		_ = body.Close()

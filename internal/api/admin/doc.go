@@ -24,7 +24,7 @@
 //
 //	{"code":"loading","message":"...","outcome":"not-applied"}
 //
-// # What it promises
+// # Guarantees
 //
 // A client costs its own connection only: headers, bodies, connections and time are bounded by named constants.
 // Only httpapi, the POST routes and /v1/session change anything. Web pages of other origins cannot use a browser to

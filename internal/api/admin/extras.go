@@ -30,7 +30,7 @@ const (
 	backupExtrasPath  = "/v1/backup/extras"
 	restoreExtrasPath = "/v1/restore/extras"
 
-	// maxExtrasBytes has room for all scripts, indexes and users of a backup, with their bytes in base64.
+	// maxExtrasBytes is enough for all scripts, indexes and users of a backup, with their bytes in base64.
 	maxExtrasBytes = 2 * (backup.MaxScriptsBytes + 2*definitions.MaxBytes + placement.MaxUsers*placement.MaxRulesBytes)
 	// scriptPage is how many scripts are read at a time.
 	scriptPage = 100

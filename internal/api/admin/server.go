@@ -171,7 +171,7 @@ func newBoundedListener(l net.Listener, connections int) *boundedListener {
 	return &boundedListener{Listener: l, room: make(chan struct{}, connections), closed: make(chan struct{})}
 }
 
-// Accept waits for room, then for a connection.
+// Accept waits until the listener is below its connection limit, then for a connection.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	select {
 	case l.room <- struct{}{}:

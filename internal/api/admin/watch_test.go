@@ -132,7 +132,7 @@ func TestWatchWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestWatchersAreBounded: those beyond are told, and there is room again when one leaves.
+// TestWatchersAreBounded: watchers beyond the limit are rejected, and a new one is accepted when another leaves.
 func TestWatchersAreBounded(t *testing.T) {
 	address := serve(t, &fakeBackend{})
 	for range 32 {

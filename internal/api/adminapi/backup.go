@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// BackupStall is how long a client may take to read the next piece of a backup, or to send a frame for a restore.
+	// BackupStall is how long a client may take to read the next chunk of a backup, or to send a frame for a restore.
 	BackupStall = 30 * time.Second
 	// MaxRestores bounds how many frames a node restores at a time, and so their memory: only one of them may be large.
 	MaxRestores = 32
-	// snapshotTimeout has room for all attempts of a node to take a snapshot, and the pauses between them.
+	// snapshotTimeout is long enough for all attempts of a node to take a snapshot, and the pauses between them.
 	snapshotTimeout = time.Minute
 )
 

@@ -33,8 +33,8 @@ type Move struct {
 type Cost struct {
 	// Bytes is the amount to copy, estimated by the size of files on disk.
 	Bytes int64 `json:"bytes"`
-	// Seconds is how long the copies take if clients leave room for them. If Measured is set, it is based on the rates
-	// of recent copies, otherwise on the configured limit.
+	// Seconds is how long the copies take if client traffic does not slow them down. If Measured is set, it is based on
+	// the rates of recent copies, otherwise on the configured limit.
 	Seconds  float64 `json:"seconds"`
 	Measured bool    `json:"measured"`
 }

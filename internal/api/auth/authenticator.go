@@ -190,7 +190,7 @@ func (a *Authenticator) countFailureLocked(source attemptSource, now time.Durati
 	return failed
 }
 
-// evictLocked removes an old source to make room for a new one.
+// evictLocked removes an old source so that a new one fits.
 func (a *Authenticator) evictLocked(now time.Duration) {
 	const looks = 16 // look at so many sources only: a search of all would block other attempts
 	oldest, at, looked := attemptSource{}, now+1, 0

@@ -141,7 +141,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer a.endRequest()
-	// The server's deadlines are for short requests. Here each piece of a body has its own deadline, and so has the end
+	// The server's deadlines are for short requests. Here each chunk of a body has its own deadline, and so has the end
 	// of the answer. Setting one fails with the writers of tests, which have none.
 	connection := http.NewResponseController(w)
 	_ = connection.SetWriteDeadline(time.Time{})

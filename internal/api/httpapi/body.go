@@ -82,7 +82,7 @@ func bodyFailed(err error, limit int) *Problem {
 	}
 }
 
-// connectionWriter writes the body of an answer in pieces, each with its own deadline: a large body may take long, but
+// connectionWriter writes the body of an answer in chunks, each with its own deadline: a large body may take long, but
 // not a client that has stopped reading.
 type connectionWriter struct {
 	w   http.ResponseWriter

@@ -118,7 +118,7 @@ func TestContentLengthIsNotBelieved(t *testing.T) {
 		}{
 			"too large, and nothing of it sent": {head + "99999999999\r\n\r\n", 413},
 			"too large, waits for a word":       {head + "99999999999\r\nExpect: 100-continue\r\n\r\n", 413},
-			"promised and not sent":             {head + "1000000\r\n\r\nabc", 408},
+			"declared and not sent":             {head + "1000000\r\n\r\nabc", 408},
 			"broken chunks":                     {"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
 		} {
 			_, answer := d.raw(c.request)
@@ -179,7 +179,7 @@ func TestSlowClientsAreServed(t *testing.T) {
 	})
 }
 
-// TestMemoryIsBounded lets bodies take all memory: others are refused and change nothing, until there is room again.
+// TestMemoryIsBounded lets bodies take all memory: other requests are refused and change nothing until some is free.
 func TestMemoryIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openInMemory(t, httpapi.Config{MaxMemoryBytes: katakv.MaxValueBytes, MemoryWait: 20 * time.Millisecond})
@@ -207,13 +207,13 @@ func TestMemoryIsBounded(t *testing.T) {
 				t.Fatal("a holder did not arrive")
 			}
 		}
-		d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT without room", 503, "busy with large values")
-		d.ask("GET", "/v1/kv/large", "").want(t, "GET without room", 503, "busy with large values")
+		d.ask("PUT", "/v1/kv/k", "x").want(t, "PUT without capacity", 503, "busy with large values")
+		d.ask("GET", "/v1/kv/large", "").want(t, "GET without capacity", 503, "busy with large values")
 		d.ask("HEAD", "/v1/kv/small", "").want(t, "HEAD of nothing", 404, "")
 		close(release)
 		group.Wait()
 		d.ask("GET", "/v1/kv/k", "").want(t, "what was refused", 404, "")
-		d.ask("GET", "/v1/kv/large", "").want(t, "GET with room", 200, "xxx")
+		d.ask("GET", "/v1/kv/large", "").want(t, "GET with capacity", 200, "xxx")
 	})
 }
 

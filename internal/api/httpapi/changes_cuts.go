@@ -14,7 +14,7 @@ const minCutInterval = 500 * time.Millisecond
 
 // sharedCuts lets all atomic feeds of a node use the same cuts.
 type sharedCuts struct {
-	turn chan struct{} // has a token while a feed uses the other fields
+	turn chan struct{} // holds a token while a feed uses the other fields
 	// began and ended are the times of the latest attempt, and cut and err its result.
 	began, ended time.Duration
 	cut          cuts.Cut

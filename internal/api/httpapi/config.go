@@ -23,14 +23,14 @@ const (
 	// ever.
 	DefaultMemoryWait = 5 * time.Second
 
-	// DefaultStall is how long a client may take to send the next pieceBytes of a body, or to accept writeChunkBytes:
+	// DefaultStall is how long a client may take to send the next chunkBytes of a body, or to accept writeChunkBytes:
 	// far longer than in any working network, but short enough that connections of dead clients do not accumulate.
 	DefaultStall = 30 * time.Second
 
 	// DefaultStopGrace is how long Stop waits for running requests: a little less than the timeout of a request.
 	DefaultStopGrace = 4 * time.Second
 
-	// pieceBytes is the unit of the memory budget, and the size of a body's first buffer.
+	// chunkBytes is the unit of the memory budget, and the size of a body's first buffer.
 	pieceBytes = 64 << 10
 
 	// writeChunkBytes is how much is written under one deadline. So a slow client can still receive a large value.

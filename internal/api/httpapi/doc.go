@@ -22,12 +22,12 @@
 // An [API] is an http.Handler for the requests that [Owns] reports; admin serves it on the node's HTTP port. The routes
 // are described in admin's openapi.json and in docs/http.md.
 //
-// # What it promises
+// # Guarantees
 //
 //   - Any node answers for any key. Requests are forwarded within the cluster; clients are never redirected.
 //   - A failure is a [Problem]: it says whether a write was applied, was not, or may have been.
-//   - Values of all requests together are held within a bound, and a request that finds no room is refused. A client
-//     that sends or reads too slowly loses its own connection.
+//   - The values of all requests share a memory budget, and a request that does not fit is refused. A client that sends
+//     or reads too slowly loses its own connection.
 //   - A page of a listing is what one shard held at one moment between request and answer. Pages of one listing are
 //     of different moments, so it is no snapshot: a record that was there all the time is listed exactly once, one
 //     that came or went meanwhile may be listed or not.

@@ -68,7 +68,8 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	return &reply, nil
 }
 
-// awaitRoom delays a query while the memory budget is exhausted. Otherwise replies that wait for it would pile up.
+// awaitCapacity delays a query while the memory budget is exhausted. Otherwise replies that wait for memory would pile
+// up.
 func (x *exchange) awaitRoom() error {
 	probe := share{memory: &x.api.memory}
 	defer probe.shrink(0)

@@ -17,7 +17,7 @@ type itemsPage struct {
 	record kata.Record
 	kind   *command.Items // nil: a string, which has no items
 	wanted itemsRange
-	parts  []command.Reply // the parts of all items in a row, such as field, value, field, value
+	parts  []command.Reply // the components of all items, flattened, such as field, value, field, value
 	next   string          // start of the next page; "": this is the last one
 }
 
@@ -76,7 +76,7 @@ func (p *itemsPage) firstIndex() uint64 {
 	return index
 }
 
-// fitting returns how many parts the items have that fit into a page, and at least those of the first item.
+// fitting returns how many components belong to the items that fit into a page. The first item always fits.
 func (p *itemsPage) fitting() int {
 	width, size := len(p.kind.Parts), 0
 	for at := 0; at < len(p.parts); at += width {

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// want checks a status, and of a failure that its body is as promised. words must be in the body.
+// want checks the status and, for a failure, that the body has the documented form. words must be in the body.
 func (a answer) want(t *testing.T, what string, status int, words string) {
 	t.Helper()
 	if a.status != status || !strings.Contains(a.body, words) {

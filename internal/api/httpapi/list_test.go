@@ -146,7 +146,7 @@ func TestListing(t *testing.T) {
 		if !*l.last.End || l.last.Next != "" {
 			t.Errorf("prefix %q ends with %+v", prefix, l.last)
 		}
-		// The same by pieces, each begun where the one before says.
+		// The same in pages, each requested with the link from the previous one.
 		for _, limit := range []int{1, 7, 1000} {
 			pieces := listed{values: map[string]string{}, revisions: map[string]string{}}
 			target := fmt.Sprintf("/v1/kv?limit=%d&prefix=%s", limit, url.QueryEscape(prefix))
@@ -175,7 +175,7 @@ func TestListing(t *testing.T) {
 	}
 }
 
-// TestListingOfKeys leaves out the values, in every piece.
+// TestListingOfKeys leaves out the values, in every page.
 func TestListingOfKeys(t *testing.T) {
 	d := open(t, httpapi.Config{})
 	d.ask("PUT", "/v1/kv/user:1", "Alice").want(t, "PUT", 200, "")

@@ -12,9 +12,9 @@ var errNoMemory = &katakv.Error{
 	Code: katakv.CodeTryAgain, Message: "this node is busy with large values: try again later, or ask another node",
 }
 
-// memoryBudget bounds the memory for values of all requests together. It is counted in pieces of pieceBytes.
+// memoryBudget bounds the memory for values of all requests together. It is counted in chunks of chunkBytes.
 type memoryBudget struct {
-	pieces chan struct{} // holds one element for each piece in use
+	pieces chan struct{} // holds one element for each chunk in use
 	wait   time.Duration
 }
 
@@ -28,7 +28,7 @@ type share struct {
 	pieces int
 }
 
-// grow waits until the share is large enough for this many bytes. It returns false, and the share keeps its pieces,
+// grow waits until the share is large enough for this many bytes. It returns false, and the share keeps its chunks,
 // when the budget's wait is over or ctx ends.
 func (s *share) grow(ctx context.Context, bytes int) bool {
 	want := (bytes + pieceBytes - 1) / pieceBytes
@@ -56,7 +56,7 @@ func (s *share) grow(ctx context.Context, bytes int) bool {
 	return true
 }
 
-// shrink returns the pieces that are not needed for this many bytes.
+// shrink returns the chunks that are not needed for this many bytes.
 func (s *share) shrink(bytes int) {
 	for want := (bytes + pieceBytes - 1) / pieceBytes; s.pieces > want; s.pieces-- {
 		<-s.memory.pieces

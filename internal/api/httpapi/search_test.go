@@ -52,7 +52,7 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 	}
 	search("slow", 2, 0, 200)
 	// This body takes the whole budget, so the query must not start.
-	d.ask("POST", "/v1/search", `{"index":""}`+strings.Repeat(" ", 4<<20-12)).want(t, "a search without room", 503, "try-again")
+	d.ask("POST", "/v1/search", `{"index":""}`+strings.Repeat(" ", 4<<20-12)).want(t, "a search, no memory", 503, "try-again")
 	search("*", 0, 63, 200) // all memory was returned
 	search("*", 4, 0, 413)
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// Commands hold only names and passwords, and clients need not authenticate, so each gets little memory.
 	maxArgs, maxCommandBytes, maxSkippedBytes = 128, 16 << 10, 1 << 20
-	// readBytes is the least room for one read.
+	// readBytes is the minimum buffer space for one read.
 	readBytes = 512
 	// writeTimeout is how long a client may take to accept a reply.
 	writeTimeout = 10 * time.Second

@@ -58,7 +58,7 @@ func (c *conn) confirm(kind, name string) {
 	c.w.Int(int64(c.subscriptions()))
 }
 
-// offer queues events without blocking, and reports whether there was room.
+// offer queues events without blocking, and reports whether the queue had capacity.
 func (c *conn) offer(events []event) bool {
 	select {
 	case c.events <- events:

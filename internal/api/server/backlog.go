@@ -12,23 +12,23 @@ import (
 // client waits for the server to read, and the server waits for the client. To avoid this deadlock, a connection keeps
 // reading while the client takes no replies, and stores the commands in its backlog.
 
-// backlogChunkBytes is the size of the pieces in which a backlog grows.
+// backlogChunkBytes is the size of the chunks by which a backlog grows.
 const backlogChunkBytes = 64 << 10
 
-// deliverBytes is the size of the pieces in which replies are written. Each piece that the client accepts shows that it
-// reads.
+// deliverBytes is the size of the chunks in which replies are written. Each chunk that the socket accepts shows that
+// the client is still reading.
 const deliverBytes = 64 << 10
 
 // backlog holds commands that arrived while the client took no replies.
 type backlog struct {
 	chunks [][]byte
 	budget *inputBudget
-	// lost is set when the budget had no room for more. The connection answers the commands before the backlog, then
-	// closes.
+	// lost is set when the backlog was dropped because the budget was exhausted. The connection answers the commands
+	// before the backlog, then closes.
 	lost bool
 }
 
-// room returns a buffer for the next bytes, or nil if the budget is used up. The caller reports with add how many it
+// space returns a buffer for the next bytes, or nil if the budget is exhausted. The caller reports with add how many it
 // has filled.
 func (b *backlog) room() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
@@ -97,9 +97,9 @@ func (c *conn) deliver(replies []byte) error {
 	return err
 }
 
-// readAhead reads the client's commands into the backlog until delivered is closed. taken counts the pieces of replies
-// that the client has accepted. Once the backlog is lost, what the client sends is read and dropped, so that it comes
-// to read the replies.
+// readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies
+// that the client has accepted. Once the backlog is lost, input is read and discarded, so that the client finishes
+// sending and starts to read the replies.
 func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
@@ -128,8 +128,8 @@ func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	}
 }
 
-// awaitReader waits while the budget has no room, and returns false once all replies are delivered. If the client
-// accepts nothing for InputWait, it will only read after it has sent everything: then the backlog is given up.
+// awaitReader waits while the backlog budget is exhausted, and returns false once all replies are delivered. A client
+// that accepts nothing for InputWait will not read until it has sent everything, so the backlog is then dropped.
 func (c *conn) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
 	before := taken.Load()
 	select {

@@ -44,7 +44,7 @@ type workspace struct {
 	controlArgs [][]byte
 
 	writer *resp.Writer
-	// room is memory for the arguments of commands on the fast path.
+	// arena is reusable memory for the arguments of commands on the fast path.
 	room *resp.Room
 }
 
@@ -367,7 +367,7 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	if !c.flush(w) {
 		return false
 	}
-	c.replies.release() // so that connections that wait for more room hold none
+	c.replies.release() // connections that waited for capacity while holding some could deadlock
 	if !c.awaitPause(anyWrites(w.calls[i:])) {
 		return false
 	}

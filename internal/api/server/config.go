@@ -25,8 +25,8 @@ import (
 
 // Limits and times of a connection.
 const (
-	// DefaultMaxConnections leaves room for the node's own files below the usual limit of 20,000 open files. With a
-	// lower limit fewer clients are accepted; see connectionsFor.
+	// DefaultMaxConnections leaves enough descriptors for the node's own files below the usual limit of 20,000 open
+	// files. With a lower limit fewer clients are accepted; see connectionsFor.
 	DefaultMaxConnections = 12_000
 
 	// ownFiles is how many files a node needs for itself at least: 64 tables and ten other files of the state engine,
@@ -55,16 +55,16 @@ const (
 	// pipelines of some two million small commands.
 	DefaultMaxBacklogBytes = 64 << 20
 
-	// DefaultMaxUnreadBytes bounds the large replies that clients of a server have not taken yet. Further large replies
-	// are read from the engine once there is room. The largest reply fits, with room for others.
+	// DefaultMaxUnreadBytes bounds the large replies that clients of a server have not read yet. Further large replies
+	// are read from the engine once there is capacity. The largest reply fits, with capacity to spare.
 	DefaultMaxUnreadBytes = 128 << 20
 
 	// maxBatchCommands bounds a batch: beyond a thousand commands packing gains nothing, and the commands
 	// behind them would only wait longer for the first reply.
 	maxBatchCommands = 1024
 
-	// maxBatchBytes bounds the arguments of a batch: one log entry of this size still leaves room for
-	// others. A batch holds at least one command, whatever its size.
+	// maxBatchBytes bounds the arguments of a batch, so that its log entry does not crowd out others. A batch holds at
+	// least one command, whatever its size.
 	maxBatchBytes = 1 << 20
 
 	// readBytes is the minimum buffer for a read; the parser may choose a larger one.
@@ -80,7 +80,7 @@ const (
 	// stalledAfter is how long a client may be silent in the middle of a command that takes from the input budget.
 	stalledAfter = 30 * time.Second
 
-	// DefaultInputWait is how long a connection waits for room in the input budget before it is closed. Without a
+	// DefaultInputWait is how long a connection waits for capacity in the input budget before it is closed. Without a
 	// limit, unfinished commands could wait for each other for ever.
 	DefaultInputWait = 5 * time.Second
 

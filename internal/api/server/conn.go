@@ -186,8 +186,8 @@ func (c *conn) heldInput() int {
 	return 0
 }
 
-// tryAccountInput changes the connection's share of the input budget to what it holds. It returns false if the budget
-// has no room.
+// tryAccountInput resizes the connection's share of the input budget to the memory that it holds. It returns false if
+// the budget lacks the capacity.
 func (c *conn) tryAccountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {
@@ -200,8 +200,8 @@ func (c *conn) tryAccountInput() bool {
 	return ok
 }
 
-// accountInput is tryAccountInput, but waits for room. If that takes too long it sends the client an error and returns
-// false.
+// accountInput is tryAccountInput, but waits for capacity. If that takes too long it sends the client an error and
+// returns false.
 func (c *conn) accountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {

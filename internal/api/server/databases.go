@@ -113,7 +113,7 @@ func (r *request) keyspace() fanout.Database {
 	}
 }
 
-// countedParts returns what DBSIZE covers on this port, for all databases.
+// countedRanges returns the slot ranges that DBSIZE covers on this port, for all databases.
 func (s *Server) countedParts(t *router.Topology) (parts []activity.Part) {
 	for db := range uint8(s.databases()) {
 		if db == 0 {

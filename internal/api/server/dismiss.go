@@ -72,8 +72,8 @@ func (c *conn) outOfTime() bool {
 	return until != nil && clock.Wall().Sub(*until) > c.server.config.StopGrace/2
 }
 
-// answerTurn answers the commands that were read, once the server is not suspended. It returns false if the connection
-// must end.
+// answerWhenResumed answers the commands that were read, once the server is not suspended. It returns false if the
+// connection must end.
 func (c *conn) answerTurn() bool {
 	defer c.answering.Store(false)
 	// A submitted batch has begun before any suspension, and its client must get the replies.

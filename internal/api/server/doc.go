@@ -19,7 +19,7 @@
 // Control commands that use the state of the connection are answered here. The others belong to the packages below
 // this one, which know nothing of batches; handlers.go wires them in.
 //
-// # What it promises
+// # Guarantees
 //
 //   - Replies come in the order of the commands, one each.
 //   - A client costs its own connection only: input, output, idle memory and waiting are bounded by named

@@ -43,7 +43,7 @@ type fakeBackend struct {
 	before func(ctx context.Context, calls int)
 	// written, if set, is shown each write.
 	written func(*command.Operation)
-	// room, if set, is how many calls of a batch have room for their replies.
+	// capacity, if set, is how many calls of a batch are answered. Later reads are postponed.
 	room   int
 	info   []monitoring.InfoSection
 	silent katakv.NodeID                      // of which it hears nothing

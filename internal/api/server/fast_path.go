@@ -90,8 +90,8 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	return c.sendNow(w)
 }
 
-// sendNow sends the replies of an executed batch, as far as they are small and the socket has room. It returns false if
-// calls or replies are left in w.
+// sendNow sends the replies of an executed batch without blocking, as far as they are small and fit into the socket's
+// buffer. It returns false if calls or unsent bytes are left in w.
 func (c *conn) sendNow(w *workspace) bool {
 	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false

@@ -21,7 +21,7 @@ func hold(t *testing.T, c *testClient, key, value string) {
 	}
 }
 
-// TestReadsAmongOthers sends, in one piece, reads with all that must wait or ends what is answered at once.
+// TestReadsAmongOthers sends, in one write, reads mixed with commands that must wait or that end the fast path.
 func TestReadsAmongOthers(t *testing.T) {
 	n := startNode(t, router.Forward, nil)
 	c := connect(t, n.address())

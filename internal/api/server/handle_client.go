@@ -136,7 +136,8 @@ func (r *request) clientNoTouch() {
 	r.acceptOnOff()
 }
 
-// leavesNoTraces reports whether the commands of the connection do not count as a use of their keys.
+// skipsAccessStats reports whether the connection's commands leave the access statistics (LRU, LFU) of their keys
+// unchanged.
 func (c *conn) leavesNoTraces(topology *router.Topology) bool {
 	return c.noTouch && topology.Map.FeatureLevel >= feature.Level10
 }

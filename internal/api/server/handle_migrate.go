@@ -221,7 +221,8 @@ func (m *migration) connect() (*migrate.Conn, error) {
 	}, m.Timeout)
 }
 
-// note returns an error of the connection. Of the errors that the other server has answered it keeps the first one.
+// recordError returns err if the connection has failed. An error reply from the other server does not stop the
+// migration: the first one is recorded, and the result is nil.
 func (m *migration) note(err error) error {
 	var refusal *client.ReplyError
 	if !errors.As(err, &refusal) {

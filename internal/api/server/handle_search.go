@@ -68,7 +68,7 @@ func (r *request) writeSearch(reply *command.Reply) {
 	r.writeInParts(reply)
 }
 
-// writeInParts sends a long reply in parts, instead of holding a second copy.
+// writeChunked sends a long reply in chunks, instead of holding a second, encoded copy of all of it.
 func (r *request) writeInParts(reply *command.Reply) {
 	switch {
 	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:

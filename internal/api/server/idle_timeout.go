@@ -13,7 +13,7 @@ const idleCheckInterval = 500 * time.Millisecond
 // idleTimeout is Redis's parameter timeout.
 type idleTimeout struct {
 	seconds atomic.Int64
-	changed chan struct{} // has room for one signal
+	changed chan struct{} // buffers one signal
 }
 
 // Seconds implements [parameters.IdleTimeout].

@@ -39,8 +39,8 @@ func (b *inputBudget) used() int {
 	return b.total - b.mu.free
 }
 
-// resize changes a connection's share from old to want bytes, and waits for room if it grows. It returns false, and the
-// share stays as it was, when ctx ends or the budget's wait is over.
+// resize changes a connection's share from old to want bytes, and waits for capacity if it grows. It returns false, and
+// the share stays as it was, when ctx ends or the budget's wait is over.
 func (b *inputBudget) resize(ctx context.Context, old, want int) bool {
 	freed, ok := b.tryResize(old, want)
 	if ok {
@@ -80,7 +80,7 @@ func (b *inputBudget) breakDeadlock(old, want int) (grown bool) {
 	return true
 }
 
-// take takes bytes even if there is no room. Others then wait until what is missing was returned, too.
+// take takes bytes even if that exceeds the budget. Other connections then wait until the excess has been returned too.
 func (b *inputBudget) take(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -88,8 +88,8 @@ func (b *inputBudget) take(bytes int) {
 	b.exceeded.Store(b.mu.free < 0)
 }
 
-// tryResize is resize without waiting. If there is no room, the returned channel closes when it may be worth trying
-// again.
+// tryResize is resize without waiting. If the capacity is lacking, the returned channel closes when it may be worth
+// trying again.
 func (b *inputBudget) tryResize(old, want int) (freed <-chan struct{}, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

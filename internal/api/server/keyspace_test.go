@@ -123,7 +123,7 @@ func TestKeyspace(t *testing.T) {
 	})
 }
 
-// On the cluster port clients ask every node for its part.
+// On the cluster port clients ask every node for its own keys.
 func TestKeyspaceOfCluster(t *testing.T) {
 	nodes := startCluster(t, router.Redirect, 7)
 	all := manyKeys(nodes[0].backend.store)

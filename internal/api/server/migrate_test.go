@@ -106,7 +106,7 @@ func TestMigrateWhatChanges(t *testing.T) {
 	}
 }
 
-// TestMigrateInPieces moves collections that are larger than the other server takes at once.
+// TestMigrateInChunks moves collections that are larger than the other server takes at once.
 func TestMigrateInPieces(t *testing.T) {
 	here, there := startNode(t, router.Forward, nil), startNode(t, router.Forward, nil)
 	from, to := connect(t, here.address()), connect(t, there.address())

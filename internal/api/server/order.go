@@ -39,7 +39,8 @@ func (c *conn) runInOrder(batch router.Batch, topology *router.Topology) {
 	c.noteFailures(batch.Calls, topology)
 }
 
-// noteFailures interrupts the pipeline if one of the calls is a write that has failed.
+// recordFailures interrupts the pipeline if one of the calls is a failed write: the connection then refuses further
+// writes, which would otherwise take effect without the one before them.
 func (c *conn) noteFailures(calls []router.Call, topology *router.Topology) {
 	if pipeline.Interrupted(calls) && c.order(topology).AcrossShards() {
 		c.interruptedUntil = c.server.config.Now().Add(maxInterruption)

@@ -20,7 +20,7 @@ type readState struct {
 	lastServed []katakv.Served
 }
 
-// noteServed records how a call was answered, for KATA LAST.
+// recordServed records how a call was answered, for KATA LAST.
 func (r *readState) noteServed(call *router.Call) {
 	r.lastServed = append(r.lastServed[:0], call.Parts...)
 	if call.Served.Index != 0 {
@@ -67,7 +67,7 @@ func (r *redirectedReads) readsFollower(shard katakv.ShardID, topology *router.T
 	return r.version == topology.Version && r.shards[shard]
 }
 
-// note records the redirected reads for readsFollower. Calls with KATA WITH are left out: they say themselves
+// record remembers the redirected reads for readsFollower. Calls with KATA WITH are left out: they specify themselves
 // which replicas may answer.
 func (r *redirectedReads) note(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	for i := range calls {

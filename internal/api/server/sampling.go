@@ -174,7 +174,7 @@ func (c *conn) estimateFrequencies(calls []router.Call) {
 	}
 }
 
-// noteInput records that bytes came from the client.
+// recordInput records that bytes came from the client.
 func (c *conn) noteInput() {
 	c.lapStart = c.server.config.Now()
 	c.status.lastActive.Store(c.lapStart.UnixNano())
@@ -212,7 +212,7 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 	}
 }
 
-// noteSlow logs a command if its batch took too long. others is the number of further commands in the batch.
+// logIfSlow logs a command if its batch took too long. others is the number of further commands in the batch.
 func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
 	logged := c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), args, others)
 	if logged != nil {

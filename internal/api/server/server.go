@@ -49,7 +49,7 @@ type Server struct {
 		sync.Mutex
 		conns  map[uint64]*conn
 		lastID uint64
-		// full is set once the log says that clients are refused, until there is room again.
+		// full is set from the log message that clients are being refused until there is capacity again.
 		full bool
 	}
 

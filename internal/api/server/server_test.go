@@ -641,7 +641,7 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestPartialCommandsDoNotDeadlock fills the budget with the beginnings of commands, none of which has room to finish.
+// TestPartialCommandsDoNotDeadlock fills the budget with incomplete commands, none of which has the memory to finish.
 func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 	const clients, valueBytes = 6, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, _ *fakeBackend) {

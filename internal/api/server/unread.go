@@ -10,18 +10,18 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Replies stay in memory until their client has taken them. Those of a batch above control.FlushBytes have a
-// share of a budget, which all connections of a port have in common. If it is used up, a batch that only reads drops
-// its replies, waits for room, and reads again. The replies to writes cannot be dropped, and may exceed the budget.
-// Until what is missing was returned, no further writes begin that return values. So clients that ask for large values
-// and take none do not fill the memory, and small replies never wait.
+// Replies stay in memory until their client has read them. A batch whose replies exceed control.FlushBytes takes a
+// share of a budget that all connections of a port have in common. If the budget is exhausted, a read-only batch drops
+// its replies, waits for capacity, and is executed again. Writes cannot be repeated, so their replies may exceed the
+// budget. Until the excess is returned, no further write that returns values begins. So clients that request large
+// values and never read them cannot fill the memory, and small replies never wait.
 
 var errUnread = katakv.Errorf(katakv.CodeTryAgain,
 	"the reply buffer of this port is full because clients read slowly; nothing was changed: try again later")
 
 // replyShare is one connection's share of the port's budget for large replies.
 type replyShare struct {
-	ctx    context.Context // ends waits for room
+	ctx    context.Context // ends waits for capacity
 	budget *inputBudget
 	status *clientStatus // shows those waits
 	// taken is the size of the share. unwritten is the memory of the replies that the writer has not got yet.
@@ -32,8 +32,8 @@ type replyShare struct {
 // share, which may never happen.
 func largestShare(budget *inputBudget) int { return budget.total / 2 }
 
-// awaitRoom waits before writes that return values while the replies to earlier ones exceed the budget. If that takes
-// too long, it answers the calls with errors and returns false.
+// awaitCapacity delays writes that return values while earlier replies exceed the budget. If that takes too long, it
+// answers the calls with errors and returns false.
 func (s *replyShare) awaitRoom(calls []router.Call) bool {
 	returnsValues := func(call router.Call) bool { return call.Operation.ReturnsValues() }
 	if !s.budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
@@ -69,8 +69,8 @@ func refuseUnread(calls []router.Call) {
 // detachedBytes is the size up to which values are copied by [detachValues].
 const detachedBytes = 4 << 10
 
-// detachValues copies the small values in replies. They may lie in a larger piece of memory, such as a part of the
-// engine's cache, which they would keep until the client has taken them.
+// detachValues copies the small values in replies. They may point into a larger allocation, such as a block of the
+// engine's cache, which they would keep alive until the client has read them.
 func detachValues(calls []router.Call) {
 	size := 0
 	eachSmallValue(calls, func(value *[]byte) { size += len(*value) })
@@ -96,7 +96,7 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 	}
 }
 
-// reserve takes the memory of the calls' replies from the budget. If it had to wait for room, it has dropped the
+// reserve takes the memory of the calls' replies from the budget. If it had to wait for capacity, it has dropped the
 // replies and returns true: the caller must execute the calls again.
 func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
@@ -148,8 +148,8 @@ func replyMemory(calls []router.Call) (bytes int) {
 	return bytes
 }
 
-// hold takes the memory of a reply from the budget for replies, see [conn.holdReplies]. The transaction cannot be
-// executed again if there is no room.
+// hold takes the memory of a transaction's reply from the budget, like [conn.holdReplies]. It may exceed the budget,
+// because the transaction cannot be executed again.
 func (s *replyShare) hold(reply *command.Reply) {
 	if s.unwritten = reply.Bytes(); s.unwritten > control.FlushBytes {
 		share := min(s.unwritten, largestShare(s.budget))

@@ -12,9 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// TestLargeRepliesWaitForRoom lets two clients ask for large values without reading them: each has half of the budget,
-// though its replies take more than all of it. Those of a third are read once one of them has taken its own; small
-// replies do not wait.
+// TestLargeRepliesWaitForCapacity lets two clients ask for large values without reading them: each has half of the
+// budget, though its replies take more than all of it. Those of a third are read once one of them has taken its own;
+// small replies do not wait.
 func TestLargeRepliesWaitForRoom(t *testing.T) {
 	const values, half = 20, 6 << 20 // far more values than the sockets hold
 	large := strings.Repeat("x", 1<<20)
@@ -68,8 +68,8 @@ func TestLargeRepliesWaitForRoom(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForRoomThatOthersExceed has clients change large values that they get in return, and take none. Once the replies exceed the budget, no
-// more begin, whatever the command; small replies do not wait.
+// TestWritesWaitForCapacityThatOthersExceed has clients send writes that return large values, and read no reply. Once
+// the replies exceed the budget, no more such writes begin, whatever the command; small replies do not wait.
 func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
 	const values, half = 20, 6 << 20
 	for name, request := range map[string]struct {
@@ -121,7 +121,7 @@ func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
 	}
 }
 
-// TestWaitingClientsHoldNoRoom has a client take a large reply, and then wait for an element.
+// TestWaitingClientsHoldNoCapacity has a client take a large reply, and then wait for an element.
 func TestWaitingClientsHoldNoRoom(t *testing.T) {
 	var waits atomic.Bool
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
@@ -145,11 +145,11 @@ func TestWaitingClientsHoldNoRoom(t *testing.T) {
 		clients = string(other.value("INFO", "clients").Bytes)
 	}
 	if !strings.Contains(clients, "large_reply_bytes:0") {
-		t.Errorf("a client that waits holds room for large replies: %s", clients)
+		t.Errorf("a client that waits holds capacity for large replies: %s", clients)
 	}
 }
 
-// TestSentRepliesNeedNoRoom has a client take the first of many large replies.
+// TestSentRepliesNeedNoCapacity has a client take the first of many large replies.
 func TestSentRepliesNeedNoRoom(t *testing.T) {
 	const values = 20 // far more than the sockets hold
 	n := startNode(t, router.Forward, nil)
@@ -167,8 +167,8 @@ func TestSentRepliesNeedNoRoom(t *testing.T) {
 	}
 }
 
-// TestRepeatedReadsWaitForRoom has several clients read more than a node fetches at a time, and more than there is room
-// for.
+// TestRepeatedReadsWaitForCapacity has several clients read more than a node fetches at a time, and more than the
+// budget holds.
 func TestRepeatedReadsWaitForRoom(t *testing.T) {
 	const values, size = 20, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {

@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 )
 
-// Boot returns the time since the machine started, including suspends (CLOCK_BOOTTIME). Promises to other nodes, such
-// as leases, must be measured with it. It costs a system call.
+// Boot returns the time since the machine started, including suspends (CLOCK_BOOTTIME). Leases and other time-limited
+// guarantees to other nodes must be measured with it. It costs a system call.
 func Boot() time.Duration {
 	var ts unix.Timespec
 	// The call never blocks. A raw call leaves out the notice to Go's scheduler, which costs more than the call itself.
@@ -23,15 +23,15 @@ func Boot() time.Duration {
 }
 
 const (
-	// anchorLife is how long an anchor is used. Thousands of reads can happen in that time.
+	// referenceLife is how long a reference point is used. Thousands of reads can happen in that time.
 	anchorLife = 5 * time.Millisecond
-	// anchorTolerance is how far the wall clock may seem to have moved against the monotonic one, since the two are
+	// referenceTolerance is how far the wall clock may seem to have moved against the monotonic one, since the two are
 	// read one after the other. A suspend of that length may go unnoticed. It is far shorter than the safety margins of
 	// what is measured with this clock.
 	anchorTolerance = 100 * time.Microsecond
 )
 
-// anchor is a moment at which all clocks were read.
+// referencePoint is an instant at which all clocks were read.
 type anchor struct {
 	taken time.Time     // has the wall clock and Go's monotonic clock
 	boot  time.Duration // read after taken, so times derived from it are never too early
@@ -41,12 +41,13 @@ type anchor struct {
 var lastAnchor atomic.Pointer[anchor]
 
 // BootByNow returns the time of [Boot], mostly without its system call. The result is never earlier than that time, and
-// later at most by the pause between two system calls. It adds the time by Go's monotonic clock to an anchor.
+// later at most by the pause between two system calls. It adds the time that has passed on Go's monotonic clock to a
+// reference point.
 //
-// The monotonic clock stops while the machine is suspended. After a suspend the wall clock is ahead of it by the same
-// time more, since the kernel adds the suspend to the wall clock and to CLOCK_BOOTTIME at once. Then a new anchor is
-// taken, and also after the wall clock has been set. One case remains: within anchorLife after waking, the wall clock
-// is set back by exactly the length of the suspend.
+// The monotonic clock stops while the machine is suspended, whereas the kernel adds the suspend to the wall clock and
+// to CLOCK_BOOTTIME at once. So a suspend shows as a jump of the wall clock against the monotonic one, and any such
+// jump causes a new reference point. One case goes undetected: within referenceLife after waking, the wall clock is set
+// back by exactly the length of the suspend.
 func BootByNow() time.Duration { return BootAt(time.Now()) }
 
 // BootAt is [BootByNow] for callers that have just read [Wall].

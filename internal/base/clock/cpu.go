@@ -13,7 +13,7 @@ func CPU() time.Duration {
 	return user + system
 }
 
-// CPUByMode returns the two parts of [CPU].
+// CPUByMode returns [CPU] divided into user and system time.
 func CPUByMode() (user, system time.Duration) {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments

@@ -30,8 +30,8 @@ func (g *Gate) Set(dozing bool) {
 // Dozing reports whether the process is dozing.
 func (g *Gate) Dozing() bool { return g != nil && g.ended.Load() != nil }
 
-// Delay returns how long to wait for the next turn of work with a period, and a channel that is closed if the wait must
-// end early. While the process is awake, these are the period and nil.
+// Delay returns how long periodic work waits for its next run, and a channel that is closed if the wait must end early.
+// While the process is awake, these are the period and nil.
 func (g *Gate) Delay(period time.Duration) (time.Duration, <-chan struct{}) {
 	if g == nil {
 		return period, nil
@@ -48,7 +48,7 @@ func (g *Gate) Delay(period time.Duration) (time.Duration, <-chan struct{}) {
 	return delay, *ended
 }
 
-// Sleep waits for the next turn of work with a period. It returns false if stop is closed first.
+// Sleep waits for the next run of periodic work. It returns false if stop is closed first.
 func (g *Gate) Sleep(stop <-chan struct{}, period time.Duration) bool {
 	delay, roused := g.Delay(period)
 	select {

@@ -55,7 +55,7 @@ func claim(port int) bool {
 func Reserve(count int) ([]int, error) {
 	width := ephemeralStart() - firstPort
 	if width <= portAttempts {
-		width = maxPort - firstPort // the kernel's range leaves no room below it
+		width = maxPort - firstPort // the kernel's range leaves too few ports below it
 	}
 	ports := make([]int, 0, count)
 	for range portAttempts + count {

@@ -37,7 +37,7 @@ func (j *Journey) Begin(now time.Duration) {
 	}
 }
 
-// Note adds a step that happened now.
+// Record adds a step that happened now.
 func (j *Journey) Note(now time.Duration, s Step) {
 	if j != nil {
 		s.At = max(now-j.start, 0)
@@ -45,7 +45,7 @@ func (j *Journey) Note(now time.Duration, s Step) {
 	}
 }
 
-// NoteBeginning adds a step that happened when the journey began.
+// RecordBeginning adds a step that happened when the journey began.
 func (j *Journey) NoteBeginning(s Step) {
 	if j != nil {
 		j.Note(j.start, s)

@@ -45,7 +45,7 @@ func (l *Leg) Begin(now time.Duration) {
 	}
 }
 
-// Note adds a step. The next Stamp sets its time, since a core only learns the time after the work is done.
+// Record adds a step. The next Stamp sets its time, since a core only learns the time after the work is done.
 func (l *Leg) Note(s Step) {
 	switch {
 	case l == nil:

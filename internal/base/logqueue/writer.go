@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxQueuedBytes is room for several thousand lines. Beyond it the oldest are dropped, because the newest explain
+	// maxQueuedBytes holds several thousand lines. Beyond it the oldest are dropped, because the newest explain
 	// an exit.
 	maxQueuedBytes = 1 << 20
 	// maxWaitPerSecond bounds the total time for which callers of Write wait. A healthy destination takes microseconds

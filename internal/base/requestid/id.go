@@ -11,7 +11,7 @@ const (
 
 	// MinNameBytes is the shortest name of a sequence: enough for a random name to be unique.
 	MinNameBytes = 16
-	// maxNameBytes leaves room in a request id for the prefix and any number.
+	// maxNameBytes is short enough that the prefix, the name and any number fit into a request id.
 	maxNameBytes = 64
 	// maxDigits is the longest number that cannot overflow.
 	maxDigits = 19

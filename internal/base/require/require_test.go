@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/require"
 )
 
-// recorder is a testing.TB that notes how it ended instead of ending the test.
+// recorder is a testing.TB that records how it ended instead of ending the test.
 type recorder struct {
 	testing.TB
 	end, message string

@@ -16,7 +16,7 @@ type buffer struct {
 	data []byte
 	read int
 	// scanned is the number of unread bytes that are known to have no line end. So a long line that arrives in small
-	// pieces is searched only once.
+	// chunks is searched only once.
 	scanned int
 	// want is the size of the next allocation. It doubles whenever a read fills the buffer.
 	want int
@@ -47,7 +47,7 @@ func (b *buffer) space(minBytes int) []byte {
 	}
 	unread := b.unread()
 	// Move the bytes to the front only if that frees half of the buffer. Otherwise a long line would be moved again for
-	// each of its pieces.
+	// each of its chunks.
 	if len(unread) <= cap(b.data)/2 && len(unread)+minBytes <= cap(b.data) && b.want <= cap(b.data) {
 		b.data = b.data[:copy(b.data[:cap(b.data)], unread)]
 	} else {
@@ -94,9 +94,9 @@ func checkCommit(n, room int) {
 	}
 }
 
-// reserve makes room for at least n more bytes after data, which holds only received bytes. It allocates target bytes
-// at once if that is at most twice what was received. So the cost of copying stays linear, and a declared length alone
-// allocates nothing.
+// reserve grows the capacity of data, which holds only received bytes, to fit at least n more. It allocates target
+// bytes at once if that is at most twice what was received. So the cost of copying stays linear, and a declared length
+// alone allocates nothing.
 func reserve(data []byte, n, target int) []byte {
 	free := cap(data) - len(data)
 	if free > 0 && free >= n {

@@ -17,12 +17,12 @@
 //
 // A client writes commands with [AppendCommand] and reads replies with a [ReplyParser] in the same way.
 //
-// What it promises:
+// Guarantees:
 //
 //   - Everything is bounded by [Limits] and [ReplyLimits]. Memory grows with the bytes that arrived, to at most
 //     twice their number plus a fixed buffer and the slice headers of the arguments; a declared length
 //     allocates nothing.
-//   - Parsing resumes where it stopped: cutting the input into any pieces gives the same results, and the time
+//   - Parsing resumes where it stopped: cutting the input into any chunks gives the same results, and the time
 //     spent is linear in the bytes received.
 //   - A command's arguments are memory of their own that belongs to the caller, since commands outlive buffers.
 //   - A line break inside a simple string or an error never reaches the wire, so a reply cannot forge another.

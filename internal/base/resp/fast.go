@@ -58,7 +58,7 @@ type shared struct {
 	bytes  []byte
 }
 
-// Room is memory for the arguments of small commands. See [Parser.Lend].
+// Arena is reusable memory for the arguments of small commands. See [Parser.Lend].
 type Room struct {
 	shared
 	// lastInput is how many bytes waited when it was lent last.
@@ -66,15 +66,15 @@ type Room struct {
 }
 
 const (
-	// maxRoomBytes is for how much input a Room grows at most: a pipeline of about a hundred GETs.
+	// maxArenaBytes is the most input that an Arena grows to hold: a pipeline of about a hundred GETs.
 	maxRoomBytes = 4 << 10
 	// usualArgBytes is how much input an argument of a small command takes, with its length.
 	usualArgBytes = 12
 )
 
-// Lend lets the next commands use the memory of room, as far as it suffices, until Lend is called again with another
-// room or nil. Lend the same room again only once nothing refers to the arguments of these commands any more. It then
-// grows to fit as much input as the last time.
+// Lend makes the parser allocate the arguments of the next commands from an arena, as far as they fit, until Lend is
+// called with another arena or nil. Lend the same arena again only once nothing refers to those arguments any more. It
+// then grows to fit as much input as the last time.
 func (p *Parser) Lend(room *Room) {
 	p.shared = shared{}
 	if room == nil {

@@ -14,7 +14,7 @@ import (
 // smallLimits make every limit reachable with short inputs.
 var smallLimits = resp.Limits{MaxArgs: 8, MaxBulkBytes: 16, MaxCommandBytes: 40, MaxSkipBytes: 100}
 
-// feed hands pieces to the parser as a connection would and returns what came out, one line each.
+// feed hands chunks to the parser as a connection would and returns what came out, one line each.
 func feed(t testing.TB, p *resp.Parser, pieces ...[]byte) (events []string) {
 	t.Helper()
 	for _, piece := range pieces {
@@ -198,10 +198,10 @@ func TestParserKeepsLargeValuesInAnyPieces(t *testing.T) {
 		p := resp.NewParser(resp.DefaultLimits())
 		want := []string{describe([][]byte{[]byte("SET"), []byte("k"), value, []byte("NX")}), `"PING"`}
 		if got := feed(t, p, slices.Collect(slices.Chunk(in, pieceBytes))...); !slices.Equal(got, want) {
-			t.Errorf("in pieces of %d: commands differ", pieceBytes)
+			t.Errorf("in chunks of %d: commands differ", pieceBytes)
 		}
 		if p.Pending() {
-			t.Errorf("in pieces of %d: got a pending command at the end", pieceBytes)
+			t.Errorf("in chunks of %d: got a pending command at the end", pieceBytes)
 		}
 	}
 }
@@ -257,7 +257,7 @@ func TestParserMemoryFollowsReceivedBytes(t *testing.T) {
 		}
 		// Growth is geometric, or the copying would be quadratic.
 		if changes > 40 {
-			t.Errorf("in pieces of %d: memory grew %d times", pieceBytes, changes)
+			t.Errorf("in chunks of %d: memory grew %d times", pieceBytes, changes)
 		}
 	}
 }
@@ -420,7 +420,7 @@ func FuzzParser(f *testing.F) {
 		}
 		size := max(1, int(pieceBytes))
 		if got := feed(t, resp.NewParser(smallLimits), slices.Collect(slices.Chunk(in, size))...); !slices.Equal(got, whole) {
-			t.Fatalf("in pieces of %d: got %q, want %q", size, got, whole)
+			t.Fatalf("in chunks of %d: got %q, want %q", size, got, whole)
 		}
 		// Whatever the bytes are, as arguments they come back.
 		args := [][]byte{[]byte("SET"), in}

@@ -12,7 +12,7 @@ import (
 
 var smallReplyLimits = resp.ReplyLimits{MaxDepth: 3, MaxElements: 10, MaxBulkBytes: 20, MaxReplyBytes: 40}
 
-// feedReplies hands pieces to the parser and returns the replies and the final error, one line each.
+// feedReplies hands chunks to the parser and returns the replies and the final error, one line each.
 func feedReplies(t testing.TB, p *resp.ReplyParser, pieces ...[]byte) (events []string) {
 	t.Helper()
 	for _, piece := range pieces {
@@ -185,7 +185,7 @@ func TestReplyParserLargeValue(t *testing.T) {
 		p := resp.NewReplyParser(resp.DefaultReplyLimits())
 		want := []string{fmt.Sprintf("array[bulk %q, int 1]", text)}
 		if got := feedReplies(t, p, slices.Collect(slices.Chunk(w.Bytes(), pieceBytes))...); !slices.Equal(got, want) {
-			t.Errorf("in pieces of %d: replies differ", pieceBytes)
+			t.Errorf("in chunks of %d: replies differ", pieceBytes)
 		}
 	}
 }
@@ -256,7 +256,7 @@ func FuzzReply(f *testing.F) {
 		size := max(1, int(pieceBytes))
 		pieces := slices.Collect(slices.Chunk(in, size))
 		if got := feedReplies(t, resp.NewReplyParser(smallReplyLimits), pieces...); !slices.Equal(got, whole) {
-			t.Fatalf("in pieces of %d: got %q, want %q", size, got, whole)
+			t.Fatalf("in chunks of %d: got %q, want %q", size, got, whole)
 		}
 		// What was read and written again reads the same.
 		p := resp.NewReplyParser(resp.DefaultReplyLimits())

@@ -119,7 +119,7 @@ func (w *Writer) MapHeader(n int) { w.header('%', '*', n, 2) }
 // SetHeader begins a set of n replies; an array in RESP2.
 func (w *Writer) SetHeader(n int) { w.header('~', '*', n, 1) }
 
-// PushHeader begins a message of n parts that is no reply, the first being its kind; an array in RESP2.
+// PushHeader begins a push message of n elements, the first of which is its kind. In RESP2 it is an array.
 func (w *Writer) PushHeader(n int) { w.header('>', '*', n, 1) }
 
 // header begins an aggregate. In RESP2 each of its n elements counts as perElement replies.

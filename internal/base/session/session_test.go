@@ -51,12 +51,12 @@ func TestDroppedShardsMayHaveBeenSeenUpToAnyIndex(t *testing.T) {
 	wantSeen(t, s, 1, 0, false)
 	s.See(at(1, 30, katakv.LevelStrong))
 	wantSeen(t, s, 1, 30, true)
-	wantSeen(t, s, 2, 0, false) // made room
+	wantSeen(t, s, 2, 0, false) // evicted
 	s.Reset()
 	wantSeen(t, s, 1, 0, true)
 }
 
-// A merge must promise what both promised, most of all where one of them does not know any more what it promised.
+// A merged session must keep the guarantees of both inputs, especially for shards that one of them has evicted.
 func TestMergeKeepsBothPromises(t *testing.T) {
 	a, b := full(2), &session.Session{}
 	b.See(at(2, 99, katakv.LevelStrong))

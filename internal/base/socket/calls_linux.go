@@ -36,7 +36,7 @@ type receiver struct {
 	failed  error
 }
 
-// controlBytes has room for the one control message of TCP_INQ, on any architecture.
+// controlBytes is enough for the one control message of TCP_INQ, on any architecture.
 const controlBytes = 32
 
 func newReceiver(reader *direct) *receiver {

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/base/socket"
 )
 
-// collect receives with little room until n bytes have come, or the connection ends.
+// collect receives into a small buffer until n bytes have come, or the connection ends.
 func collect(conn *socket.Conn, n int) (got []byte, err error) {
 	room := make([]byte, 1000)
 	err = conn.Receive(room, func(more int) []byte {

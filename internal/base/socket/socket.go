@@ -83,7 +83,7 @@ func (c *Conn) Read(into []byte) (int, error) {
 	return n, err
 }
 
-// WriteNow writes as much of data as the socket has room for, without waiting, and returns how much that was. The
+// WriteNow writes as much of data as fits into the socket's buffer, without waiting, and returns how much that was. The
 // caller must write the rest next: with TLS a part of it may have been sent already. Errors are returned by the next
 // WriteWithin.
 func (c *Conn) WriteNow(data []byte) (written int) {
@@ -113,8 +113,8 @@ func (c *Conn) Write(data []byte) (written int, err error) {
 	return written, nil
 }
 
-// WriteWithin writes all of data. It fails if the other side takes longer than timeout to make room for the next 256
-// KiB. It sets the write deadline, but only if it has to wait.
+// WriteWithin writes all of data. It fails if the other side takes longer than timeout to accept the next 256 KiB. It
+// sets the write deadline, but only if it has to wait.
 func (c *Conn) WriteWithin(timeout time.Duration, data []byte) error {
 	for {
 		data = data[c.WriteNow(data):]

@@ -8,11 +8,11 @@ import (
 	"sync"
 )
 
-// pieceBytes is how much is encrypted at a time. The result fits into one direct call.
+// tlsChunkBytes is how much is encrypted at a time. The result fits into one direct call.
 const pieceBytes = maxDirectBytes - 4<<10
 
-// maxHeldBytes bounds the encrypted records that wait for room in the socket: one piece, and answers to TLS messages of
-// a peer that reads nothing.
+// maxHeldBytes bounds the encrypted records that wait for space in the socket's buffer: one chunk, and answers to TLS
+// messages of a peer that reads nothing.
 const maxHeldBytes = 2 * maxDirectBytes
 
 var errFlooded = errors.New("the peer sends TLS messages but does not read the responses")
@@ -67,7 +67,7 @@ func (t *TLS) Write(data []byte) (written int, err error) {
 	return written, err
 }
 
-// writeNow writes as much of data as the socket has room for, without waiting.
+// writeNow writes as much of data as fits into the socket's buffer, without waiting.
 func (t *TLS) writeNow(data []byte) (written int) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
@@ -92,7 +92,7 @@ func (t *TLS) writeNow(data []byte) (written int) {
 	return written
 }
 
-// encrypt encrypts a piece, and sends as much as the socket has room for. It reports whether everything was sent.
+// encrypt encrypts a chunk, and sends as much as the socket accepts. It reports whether everything was sent.
 func (t *TLS) encrypt(piece []byte) (sent bool, err error) {
 	t.wire.cork()
 	_, err = t.Conn.Write(piece)
@@ -100,7 +100,7 @@ func (t *TLS) encrypt(piece []byte) (sent bool, err error) {
 }
 
 // wire is the connection under TLS. During the handshake it is the plain socket. After that its Write never waits: it
-// holds the records for which the socket has no room.
+// holds the records that do not fit into the socket's buffer.
 type wire struct {
 	net.Conn
 	reader, writer *direct
@@ -163,7 +163,7 @@ func (w *wire) cork() {
 	w.mu.corked = true
 }
 
-// push sends as much as the socket has room for, and reports whether nothing is held any more.
+// push sends as much as the socket accepts, and reports whether nothing is held any more.
 func (w *wire) push() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,7 +172,7 @@ func (w *wire) push() bool {
 	return len(w.mu.held) == 0
 }
 
-// pushLocked sends as much of the held records as the socket has room for.
+// pushLocked sends as much of the held records as the socket accepts.
 func (w *wire) pushLocked() {
 	sent := 0
 	for sent < len(w.mu.held) {

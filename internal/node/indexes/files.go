@@ -28,8 +28,8 @@ const (
 
 	// pollInterval is how often resident memory is measured while files are read. A scan maps a few MiB in that time.
 	pollInterval = 500 * time.Microsecond
-	// Mapped pages are released when less than one part in reserveShare of the memory is left, if they have grown by
-	// one part in releaseShare.
+	// Mapped pages are released when less than 1/reserveShare of the memory is left, if they have grown by
+	// 1/releaseShare.
 	reserveShare, releaseShare = 12, 64
 	// minReserveBytes is the reserve of small nodes. Scattered reads can map tens of MiB between two measurements.
 	minReserveBytes = 128 << 20
@@ -212,7 +212,7 @@ func (f *files) SetManifest(data []byte) error {
 }
 
 // Poll implements [indexer.Files]. Mapped pages may use whatever memory the rest of the process leaves free. Released
-// ones stay in the kernel's page cache while it has room, so reading them again is cheap.
+// ones stay in the kernel's page cache while memory allows, so reading them again is cheap.
 func (f *files) Poll() {
 	if clock.Monotonic() < time.Duration(f.nextPoll.Load()) {
 		return

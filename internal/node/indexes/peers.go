@@ -41,7 +41,7 @@ type peers struct {
 
 type request struct {
 	to       katakv.NodeID
-	response chan []byte // has room for one
+	response chan []byte // buffers one response
 }
 
 // Sources implements [indexer.Peers].

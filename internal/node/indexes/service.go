@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// Indexing may use one part in heapShare of the node's memory.
+	// Indexing may use 1/heapShare of the node's memory.
 	heapShare = 8
 	// yieldInterval is how long a job runs before it lets requests use its processor.
 	yieldInterval = 500 * time.Microsecond

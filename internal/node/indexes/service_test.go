@@ -223,7 +223,7 @@ func TestScrubFindsDamageWithoutSearches(t *testing.T) {
 func TestWaitingQueryCanTimeOut(t *testing.T) {
 	f := newFixture(t)
 	f.stopWorkers()
-	for i := range 30 { // enough for a query to poll goOn while it has the turn
+	for i := range 30 { // enough for a query to poll goOn while it holds the state lock
 		f.write(i)
 	}
 	ignore := func(*indexer.View, func() bool) error { return nil }

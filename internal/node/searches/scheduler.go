@@ -17,16 +17,18 @@ const (
 	maxSlicing, maxLong = 4, 64
 	// longSlices is the number of time slices from which a task is long.
 	longSlices = 50
-	// timeSlice is how long a task runs before others get their turn. Most tasks end within their first one.
+	// timeSlice is how long a task runs before it yields to waiting ones. Most tasks end within their first slice.
 	timeSlice = 5 * time.Millisecond
 	// yieldInterval is how often a task lets the cores run. Go would preempt it only after 10 ms.
 	yieldInterval = 500 * time.Microsecond
 )
 
-// scheduler shares the CPUs among tasks. A task's first time slice has a queue of its own, so quick tasks do not wait
-// for slow ones. Slow ones take turns, and leave a quarter of the CPUs, rounded up, to the rest of the node. Long
-// ones make room for the next slow ones, and together get as many turns as one slow task on each CPU.
-// Each channel holds a token for each task that it has admitted.
+// scheduler shares the CPUs among tasks, as a multilevel feedback queue. A task's first time slice has a queue of its
+// own (quick), so quick tasks do not wait for slow ones. Slow tasks (slicing) run round-robin, and leave a quarter of
+// the CPUs, rounded up, to the rest of the node. After longSlices a task moves to the class long, which frees its place
+// for the next slow one. All long tasks together get as many slices as one slow task on each CPU.
+//
+// Each channel is a semaphore: it holds a token for each task that it has admitted.
 type scheduler struct {
 	processors                  int
 	tasks, quick, slicing, slow chan struct{}
@@ -105,7 +107,7 @@ func (t *task) GoOn() bool {
 	return !t.stopped
 }
 
-// awaitTurn waits for another time slice, unless the task stops.
+// awaitSlice waits for another time slice, unless the task stops.
 func (t *task) awaitTurn() {
 	class := t.slicing
 	if t.slices++; t.slices >= longSlices {

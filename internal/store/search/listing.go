@@ -16,7 +16,7 @@ type entry struct {
 
 func compareEntries(a, b entry) int { return bytes.Compare(a.position, b.position) }
 
-// listing keeps the first entries that fit into its room, and at least one.
+// listing keeps the first entries that fit into its capacity in bytes, and at least one.
 type listing struct {
 	room    int
 	entries []entry // in any order

@@ -16,7 +16,7 @@ import (
 
 // Scan is the progress of a cursor. After a failed request, another one can continue it.
 type Scan struct {
-	// Room limits the memory of the next list of keys, and of the next batch.
+	// CapacityBytes limits the memory of the next list of keys, and of the next batch.
 	Room int
 	// Total is the number of matches at the start.
 	Total int64

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/search"
 )
 
-// scan reads a cursor until it has enough rows. A small room forces many lists and batches.
+// scan reads a cursor until it has enough rows. A small capacity forces many lists and batches.
 func (c *cluster) scan(steps string, room, enough int) (rows [][]byte, _ error) {
 	var s *search.Scan
 	for c.loads = 0; s == nil || !s.Done && len(rows) < enough; rows = append(rows, s.Rows...) {

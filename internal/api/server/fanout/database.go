@@ -68,10 +68,10 @@ var Handlers = control.Handlers[Database]{
 }
 
 const (
-	// partsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
+	// shardsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
 	// open.
 	partsAtOnce = 64
-	// maxScanParts is how many shards one SCAN asks at most if it finds too few keys.
+	// maxScanShards is how many shards one SCAN asks at most if it finds too few keys.
 	maxScanParts = 16
 	// maxListings bounds how many KEYS commands a process answers at a time: each may take keyspace.MaxListedBytes.
 	maxListings = 4
@@ -134,9 +134,9 @@ func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 	return page, nil
 }
 
-// forwardAll runs an operation for each part, atOnce at a time, and passes the resulting pages to take. A shard may be
-// split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error, and
-// returns the number of answers.
+// forwardAll runs an operation for each slot range, atOnce at a time, and passes the resulting pages to take. A shard
+// may be split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error,
+// and returns the number of answers.
 func (d Database) forwardAll(
 	parts []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
 ) (answers int, failed *katakv.Error) {

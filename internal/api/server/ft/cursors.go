@@ -21,8 +21,8 @@ const (
 	maxCursors = 4096
 	// maxPageBytes ends a page before COUNT rows, so that it fits into a message between nodes.
 	maxPageBytes = 8 << 20
-	// A batch may use 1/roomShare of the cursors' free memory, and at least minRoom. So when memory runs short, open
-	// cursors slow down instead of failing.
+	// A batch may use 1/capacityShare of the cursors' free memory, and at least minCapacity. So when memory runs short,
+	// open cursors slow down instead of failing.
 	roomShare, minRoom = 4, 64 << 10
 	// A cursor id is its node's id, then randomBits. It stays below 2^53, where JavaScript loses precision.
 	randomBits = 32
@@ -37,7 +37,7 @@ type cursor struct {
 	timeout time.Duration
 	total   int64
 
-	// turn has a token during a read, which owns Rows and these fields.
+	// lock holds a token during a read, which owns Rows and these fields.
 	turn     chan struct{}
 	scan     *search.Scan // nil once all rows are computed
 	rows     [][]byte     // encoded by command.AppendReply
@@ -109,7 +109,7 @@ func (c *cursor) memory() int {
 	return c.rowBytes + c.scan.Bytes() + activity.RequestBytes(c.args)
 }
 
-// room returns the memory for a cursor's next batch.
+// batchCapacity returns how many bytes a cursor's next batch may use.
 func (cs *cursors) room() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -76,7 +76,7 @@ func (x execution) drop(ix *schema.Index) (command.Reply, error) {
 const (
 	// listedAtOnce is how many keys one search of deleteDocuments returns. Each search visits all documents.
 	listedAtOnce = 50_000
-	// deletedAtOnce is the size of a batch. With the default number of shards, each shard's part is small enough
+	// deletedAtOnce is the size of a batch. With the default number of shards, each shard's fragment is small enough
 	// for the router to retry it if the leader fails.
 	deletedAtOnce = 384
 )

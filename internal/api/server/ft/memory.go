@@ -49,7 +49,7 @@ func sizeClasses(nodeBytes int64) []sizeClass {
 var errLargeQueries = katakv.Errorf(katakv.CodeTryAgain,
 	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
 
-// admit runs a query once the class has room.
+// admit runs a query once the class has capacity.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
 	if c.running == nil {
 		return query()

@@ -62,7 +62,7 @@ type Call struct {
 	Protocol int   // of RESP, which determines the shape of the reply
 	User     *access.User
 	Client   router.Client // may be nil
-	// AwaitRoom, if set, is called before documents are read. It waits while unsent replies take too much memory.
+	// AwaitCapacity, if set, is called before documents are read. It waits while unsent replies take too much memory.
 	AwaitRoom func() error
 	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
 	// over. It may add options to Args.

@@ -32,7 +32,7 @@ type spikes struct {
 	longest time.Duration
 }
 
-// noteSpike records a command that took at least latency-monitor-threshold. Of several within a second only the
+// recordSpike records a command that took at least latency-monitor-threshold. Of several within a second only the
 // longest stays.
 func (m *Recorder) noteSpike(took time.Duration) {
 	threshold := time.Duration(m.SpikeMillis.Load()) * time.Millisecond

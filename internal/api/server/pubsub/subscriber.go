@@ -21,7 +21,7 @@ const (
 	// maxTotalPushedBytes is the same limit for all subscribers of a port together. A message counts once for each
 	// subscriber, although they share its memory.
 	maxTotalPushedBytes = 512 << 20
-	// maxQueuedReplyBytes is how full the queue may be before the connection's own replies wait for room.
+	// maxQueuedReplyBytes is how full the queue may be before the connection's own replies wait for capacity.
 	maxQueuedReplyBytes = 1 << 20
 	// maxPushWriteBytes is how much one write sends, unless a single message is larger.
 	maxPushWriteBytes = 64 << 10

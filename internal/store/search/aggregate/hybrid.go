@@ -58,7 +58,7 @@ func (s *HybridSteps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 	return s.others.Take(args)
 }
 
-// markSortKeys copies the leading SORTBY with room for its MAX, and makes each property begin with @.
+// markSortKeys copies the leading SORTBY with spare capacity for its MAX, and makes each property begin with @.
 func markSortKeys(args [][]byte) [][]byte {
 	count, _ := syntax.ParseInt(args[1])
 	end := 2 + int(min(max(count, 0), int64(len(args)-2)))

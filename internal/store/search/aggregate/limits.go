@@ -5,7 +5,7 @@ const (
 	DefaultMaxBytes = 256 << 20
 	// MaxStepBytes limits the arguments of all steps together, and so the size of a plan.
 	MaxStepBytes = 1 << 20
-	// MaxProperties limits the width of a row. It leaves room to load and transform each field of the widest schema.
+	// MaxProperties limits the width of a row. It is enough to load and transform each field of the widest schema.
 	MaxProperties = 4096
 	// MaxSample limits the size of RANDOM_SAMPLE, as in Redis.
 	MaxSample = 1000

@@ -58,9 +58,9 @@ func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
 // Checksum returns the CRC-32C of the data as NewChecker has read it.
 func (c *Checker) Checksum() uint32 { return c.sums[len(c.sums)-1] }
 
-// Check verifies the blocks that a part of the data overlaps, unless that was done in the current epoch. It returns
-// the distance from the start of the part to the end of those blocks. The part is located by its capacity, so it must
-// have been sliced from the data without limiting that.
+// Check verifies the blocks that a subslice of the data overlaps, unless that was done in the current epoch. It returns
+// the distance from the start of the subslice to the end of those blocks. The subslice is located by its capacity, so
+// it must not have been cut with a capacity limit.
 //
 // Check panics with a [Mismatch], as reading a mapped file can fault: readers have no error path for either.
 func (c *Checker) Check(part []byte) (verifiedBytes int) {

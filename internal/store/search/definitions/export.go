@@ -70,7 +70,7 @@ var laterOptions = []struct {
 }
 
 // PatchLevel returns the level that a standby needs for an encoded key patch of the definitions. Those lie in the
-// hash's head or in its parts, so it searches the bytes. A list of stop words can only make the result too high.
+// hash's head or in its subkeys, so it searches the bytes. A list of stop words can only make the result too high.
 func PatchLevel(patch []byte) katakv.FeatureLevel {
 	level := feature.Level12
 	for _, o := range laterOptions {

@@ -26,7 +26,7 @@ type Task struct {
 
 // Scheduler gives CPU time to one task.
 type Scheduler interface {
-	// Run calls work when it is the task's turn. No lock is held meanwhile.
+	// Run calls work once the task is scheduled. No lock is held meanwhile.
 	Run(work func())
 	// GoOn reports whether the answer is still wanted. Within Run, it may pause the task.
 	GoOn() bool

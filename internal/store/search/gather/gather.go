@@ -58,7 +58,7 @@ type Gather struct {
 	Timeout, BuildWait time.Duration
 
 	message []byte
-	// Invariant: within a round, each slot of the database is in exactly one part of these three lists.
+	// Invariant: within a round, each slot of the database is in exactly one fragment of these three lists.
 	missing, asked, done []part
 	bytes                int // of the answers in done
 	retries              int
@@ -66,7 +66,7 @@ type Gather struct {
 	obstacle             []byte // why one of them was unavailable
 }
 
-// part is a range of slots, of which the shard of the first is asked.
+// fragment is one shard's share of a request: a range of slots. It is sent to the shard that owns the first of them.
 type part struct {
 	slot.Range
 	// behind, if not nil, has the times that the shard must log before it is asked again. Then clocked is set.
@@ -174,7 +174,7 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 	return 0, g.endRound()
 }
 
-// take handles the reply for a part, and reports whether its shard needs time.
+// take handles the reply for a fragment, and reports whether its shard needs time.
 func (g *Gather) take(p part, reply *command.Reply) (wait bool, err error) {
 	if isBehind(p) {
 		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // that one means a split

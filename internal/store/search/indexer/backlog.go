@@ -15,7 +15,7 @@ const backlogSteps = 2
 // Filter implements [notes.Observer].
 func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
 
-// Noted implements [notes.Observer].
+// Recorded implements [notes.Observer].
 func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -37,7 +37,8 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	return r.durable
 }
 
-// noteLocked records that the commit at an index concerns a partition.
+// markDirtyLocked records that the commit at an index has changed keys of a partition, and schedules an update. work is
+// the estimated cost of indexing them.
 func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
@@ -59,7 +60,7 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 func (p *partition) staleLocked() bool { return !p.tracked || p.noted > p.state.position.Index }
 
 // currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
-// indexes that they do not touch, and those do not keep notes from being trimmed.
+// indexes that they do not touch, and those indexes do not keep the dirty-key log from being trimmed.
 func (p *partition) currentLocked() state {
 	if !p.staleLocked() {
 		p.quiet = p.replica.reported
@@ -71,7 +72,7 @@ func (p *partition) currentLocked() state {
 	return s
 }
 
-// urgentLocked reports whether a partition has enough unread notes to index them without waiting for more.
+// urgentLocked reports whether a partition has enough dirty keys to index them without waiting for more.
 func (x *Indexer) urgentLocked(p *partition) bool {
 	return p.backlog >= x.stepWork*3/4 || x.overLimit(p.replica)
 }

@@ -36,7 +36,8 @@ type Files interface {
 }
 
 const (
-	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from their notes.
+	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from the dirty-key
+	// log.
 	checkpointDelay = 10 * time.Second
 	// checkpointPause is the least time between checkpoints, unless memory is short. Each partition makes a checkpoint
 	// slower, and adds partitionPause.
@@ -60,7 +61,7 @@ type diskState struct {
 	running, failed bool
 }
 
-// pin keeps the files of pieces mapped until unpin. The caller holds Indexer.mu.
+// pin keeps the files of segments mapped until unpin. The caller holds Indexer.mu.
 func pin(pieces []piece) []piece {
 	addPins(pieces, 1)
 	return pieces
@@ -134,7 +135,7 @@ type saved struct {
 func (x *Indexer) checkpoint() {
 	var all []saved
 	var pinned []piece
-	err := x.listReplicas() // new shards must be in the manifest before their parents' notes are trimmed
+	err := x.listReplicas() // new shards must be in the manifest before their parents' dirty keys are trimmed
 	x.mu.Lock()
 	definitions := x.definitions
 	for p := range x.partitionsLocked() {
@@ -226,8 +227,9 @@ func (x *Indexer) adopt(p *partition, moved *piece) error {
 	return nil
 }
 
-// endCheckpoint releases the notes that the new manifest covers, and returns the files to delete. After a failure those
-// include files of the old manifest: dropping an index must free a full disk, and a missing file only causes a rebuild.
+// endCheckpoint allows the dirty keys that the new manifest covers to be trimmed, and returns the files to delete.
+// After a failure those include files of the old manifest: dropping an index must free a full disk, and a missing file
+// only causes a rebuild.
 func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

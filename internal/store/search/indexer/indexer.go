@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// Config has what an [Indexer] needs. All fields but NewTurn are required.
+// Config has what an [Indexer] needs. All fields but NewStateLock are required.
 type Config struct {
 	Engine engine.Engine
 	Files  Files
@@ -30,37 +30,37 @@ type Config struct {
 	Wake func(Lane)
 	// Resume is called when a shard is no longer [Indexer.Backlogged].
 	Resume func(katakv.ShardID)
-	// NewTurn may be nil if the indexer is never called concurrently.
+	// NewStateLock may be nil if the indexer is never called concurrently.
 	NewTurn func() Turn
 	// Warn receives errors from which the indexer recovers by retrying or rebuilding.
 	Warn func(error)
 }
 
-// Turn is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each other's
-// work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
+// StateLock is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each
+// other's work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
 type Turn interface {
-	// Acquire waits for the turn. It returns false without it, soon after goOn has.
+	// Acquire waits for the lock. It gives up and returns false soon after goOn has returned false.
 	Acquire(goOn func() bool) bool
 	Release()
 }
 
-// uncontended is the [Turn] of an indexer that is never called concurrently.
+// uncontended is the [StateLock] of an indexer that is never called concurrently.
 type uncontended struct{ held bool }
 
-// Acquire implements [Turn].
+// Acquire implements [StateLock].
 func (t *uncontended) Acquire(func() bool) bool {
-	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewTurn")
+	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewStateLock")
 	t.held = true
 	return true
 }
 
-// Release implements [Turn].
+// Release implements [StateLock].
 func (t *uncontended) Release() { t.held = false }
 
 const (
 	// maxStepWork keeps one step of an update, for which queries may wait, to some tens of milliseconds.
 	maxStepWork = 4 << 20
-	// One step is at most one part in stepShare of the memory.
+	// One step is at most 1/stepShare of the memory.
 	stepShare = 16
 	// maxHeapBytes bounds the segments that a crash loses.
 	maxHeapBytes = 64 << 20
@@ -97,7 +97,8 @@ type replica struct {
 	id         katakv.ReplicaID
 	first      katakv.Slot // which a split does not change
 	partitions map[uint64]*partition
-	// holder has the notes of this replica: its parent while a split awaits replay, otherwise itself or nil.
+	// holder is the replica whose log has this one's dirty keys: its parent while a split awaits replay, otherwise
+	// itself or nil.
 	holder *replica
 	// reported is the index of the last commit, and durable the lowest position in the manifest.
 	reported, durable katakv.Index
@@ -113,18 +114,18 @@ type partition struct {
 	replica  *replica
 	turn     Turn
 	dropped  atomic.Bool
-	noteWork atomic.Int64 // the recent mean work for one note
-	// readAt has the applied index at which large documents were last indexed, by engine key. It needs the turn.
+	noteWork atomic.Int64 // the recent mean work for one dirty key
+	// readAt has the applied index at which large documents were last indexed, by engine key. stateLock guards it.
 	readAt map[string]katakv.Index
 
 	// Indexer.mu guards the rest.
 	state state
-	// tracked is set once an update has completed. From then on, noted is the last commit that concerned the
-	// partition, and none after the state's position did up to quiet.
+	// tracked is set once an update has completed. From then on, lastDirty is the last commit that concerned the
+	// partition, and no commit after the state's position and up to cleanThrough did.
 	tracked      bool
 	noted, quiet katakv.Index
-	backlog      int // estimated work of the unread notes
-	// updateAt is when unread notes are due, and changedAt when the last ones arrived.
+	backlog      int // estimated work of the unread dirty keys
+	// updateAt is when the unread dirty keys are due to be indexed, and changedAt when the last ones arrived.
 	updateAt, changedAt time.Duration
 	lanes               [Lanes]laneState
 }
@@ -259,7 +260,7 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 }
 
 // inherit returns the first state for a new replica. A state with more slots than the replica is that of an ancestor
-// before the split. Whether the replica's notes continue from there is checked when they are read.
+// before the split. Whether the replica's dirty-key log continues from there is checked when it is read.
 func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	best := state{rebuild: true}
 	for _, r := range others {
@@ -385,8 +386,8 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 func (x *Indexer) SetOutdated(outdated bool) { x.outdated.Store(outdated) }
 
 // ExpectSnapshot must be called when a snapshot at an index begins to arrive. The shard counts as [Indexer.Reindexing]
-// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the notes is found too
-// late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
+// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the dirty-key log is
+// found too late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
 func (x *Indexer) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -48,7 +48,7 @@ func TestNothingIsWrittenWithoutIndexes(t *testing.T) {
 	n.fill(0, 10)
 	n.settle()
 	if n.Flush(); n.noteBytes()+n.disk.syncs > 0 {
-		t.Errorf("got %d bytes of notes and %d syncs", n.noteBytes(), n.disk.syncs)
+		t.Errorf("got %d bytes of dirty keys and %d syncs", n.noteBytes(), n.disk.syncs)
 	}
 }
 
@@ -85,19 +85,19 @@ func TestNotesAreTrimmed(t *testing.T) {
 		}
 	}
 	if size := n.noteBytes(); size > 500<<10 {
-		t.Errorf("got %d bytes of notes after 3 MB", size)
+		t.Errorf("got %d bytes of dirty keys after 3 MB", size)
 	}
 	n.wantCount(untouched, 0)
 
 	n.flush()
-	n.disk.manifest, n.disk.files = old, files // its notes are gone
+	n.disk.manifest, n.disk.files = old, files // its dirty keys are trimmed
 	n.crash()
 	n.settle()
 	n.wantCount(ix, 601)
 
 	n.Define(nil)
 	if n.fill(0, 1); n.noteBytes() > 0 {
-		t.Errorf("got %d bytes of notes without indexes", n.noteBytes())
+		t.Errorf("got %d bytes of dirty keys without indexes", n.noteBytes())
 	}
 }
 
@@ -110,7 +110,7 @@ func TestRemovedReplicaLeavesNothing(t *testing.T) {
 	n.ReplicasChanged()
 	n.settle()
 	if _, err := n.search(ix); err == nil || n.noteBytes()+len(n.disk.files) > 0 {
-		t.Errorf("got %v, %d bytes of notes and %d files", err, n.noteBytes(), len(n.disk.files))
+		t.Errorf("got %v, %d bytes of dirty keys and %d files", err, n.noteBytes(), len(n.disk.files))
 	}
 }
 
@@ -364,7 +364,7 @@ func TestBackpressureCountsDocumentSizes(t *testing.T) {
 	}
 }
 
-// A parent that replays its log must keep the notes that its child will inherit again.
+// A parent that replays its log must keep the dirty keys that its child will inherit again.
 func TestReplayedSplitKeepsNotes(t *testing.T) {
 	n := newNode(t, 1, little)
 	ix := n.create(0, numbers)
@@ -378,7 +378,7 @@ func TestReplayedSplitKeepsNotes(t *testing.T) {
 	n.crash()
 	n.work()
 	if obsolete := n.Noted(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
-		t.Errorf("notes up to %d count as obsolete, but the child has not read them", obsolete)
+		t.Errorf("dirty keys up to %d count as obsolete, but the child has not read them", obsolete)
 	}
 }
 

@@ -30,7 +30,7 @@ type Job func(goOn func() bool)
 const Never = time.Duration(math.MaxInt64)
 
 const (
-	// updateDelay is how long notes are collected, so that a trickle of writes makes few segments.
+	// updateDelay is how long dirty keys are collected, so that a trickle of writes makes few segments.
 	updateDelay = time.Second
 	// retryDelay is the pause after a failed job. If a replica was only unavailable, the first pause is
 	// firstRetryDelay, and each further one twice as long.

@@ -16,13 +16,13 @@ import (
 // idleDelay is the time without writes after which a partition is merged into few segments.
 const idleDelay = time.Second
 
-// merge is a plan to replace some pieces by one.
+// merge is a plan to replace some segments by one.
 type merge struct {
 	inputs []piece
 	graph  bool
 }
 
-// pickMergeLocked chooses among the pieces that are not being merged.
+// pickMergeLocked chooses among the segments that are not being merged.
 func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
 	var plain, graphs []piece
 	for _, c := range p.state.pieces {
@@ -129,7 +129,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	return err
 }
 
-// build makes the piece from a segment that is written to memory.
+// build writes a segment to memory, and makes c refer to it.
 func (c *piece) build(ix *definition, expectedBytes int, write func(io.Writer) error) error {
 	buffer := bytes.NewBuffer(make([]byte, 0, expectedBytes))
 	if err := write(buffer); err != nil {

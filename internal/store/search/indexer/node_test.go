@@ -244,7 +244,7 @@ func (n *node) split(m *kv.ShardState) {
 	n.propose(m, split.Entry(slots))
 }
 
-// install makes changes as a snapshot does: durably, and without notes.
+// install makes changes as a snapshot does: durably, and without recording dirty keys.
 func (n *node) install(change func()) {
 	n.replay(len(n.log))
 	observed := n.writer

@@ -13,13 +13,13 @@ const (
 	mergeWidth, maxMergeWidth = 8, 128
 	// tinyEntries is the size below which all segments count as equal, since fixed costs dominate.
 	tinyEntries = 4
-	// An idle partition rewrites a segment if the smaller ones add up to one part in idleShare of it.
+	// An idle partition rewrites a segment if the smaller ones add up to 1/idleShare of it.
 	idleShare = 8
 	// A segment is rewritten once one entry in deletedShare is deleted.
 	deletedShare = 3
 
-	// Documents are added to a graph once they are one part in busyGraphShare of it, or in idleGraphShare when idle.
-	// That copies the graph, but until then every query scans them.
+	// Documents are added to a graph once they amount to 1/busyGraphShare of it, or 1/idleGraphShare when idle. That
+	// copies the graph, but until then every query scans them.
 	busyGraphShare, idleGraphShare, minIdleGraphEntries = 4, 50, 64
 
 	// maxSegmentBytes bounds the time and the extra disk space that one merge takes.
@@ -31,7 +31,7 @@ const (
 // limits bound the result of a merge.
 type limits struct{ bytes, entries int }
 
-// fitting returns the longest prefix of pieces that may be merged.
+// fitting returns the longest prefix of segments that may be merged.
 func (l limits) fitting(pieces []piece) []piece {
 	for i := range pieces {
 		c := &pieces[i]
@@ -45,8 +45,8 @@ func (l limits) fitting(pieces []piece) []piece {
 
 func bySize(a, b piece) int { return cmp.Compare(a.live(), b.live()) }
 
-// pickTier returns pieces whose merge is several times larger than each, so that a document is copied a logarithmic
-// number of times. Like all pick functions, it takes pieces sorted by size.
+// pickTier returns segments whose merge is several times larger than each, so that a document is copied a logarithmic
+// number of times. Like all pick functions, it takes segments sorted by size.
 func (l limits) pickTier(pieces []piece, idle bool) (picked []piece) {
 	smaller, fitting := 0, l.fitting(pieces)
 	for i := range fitting {
@@ -59,7 +59,7 @@ func (l limits) pickTier(pieces []piece, idle bool) (picked []piece) {
 	return picked
 }
 
-// pickSparse returns a piece with many deleted entries.
+// pickSparse returns a segment with many deleted entries.
 func pickSparse(pieces []piece) []piece {
 	for i := range pieces {
 		if c := &pieces[i]; (c.entries-c.live())*deletedShare >= c.entries {
@@ -69,8 +69,8 @@ func pickSparse(pieces []piece) []piece {
 	return nil
 }
 
-// pickGraph returns the smallest graph segment with the pieces to add to it, or the pieces for a new graph if it is
-// full. Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
+// pickGraph returns the smallest graph segment with the plain segments to add to it, or the segments for a new graph if
+// it is full. Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
 func (l limits) pickGraph(plain, graphs []piece, idle bool) []piece {
 	half := limits{l.bytes / 2, l.entries / 2}
 	if small := half.fitting(graphs); len(small) > 1 {
@@ -88,7 +88,7 @@ func (l limits) pickGraph(plain, graphs []piece, idle bool) []piece {
 		if len(picked) > 1 && sizeOf(picked[1:]).entries >= wanted {
 			return picked
 		}
-		if len(picked) > min(len(plain), maxMergeWidth-1) { // it has room, but too little waits
+		if len(picked) > min(len(plain), maxMergeWidth-1) { // the graph has capacity, but too few documents wait
 			return nil
 		}
 	}

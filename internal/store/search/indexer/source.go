@@ -32,7 +32,7 @@ type value struct {
 	*source
 	key    []byte // in the engine
 	record layout.Record
-	// nextFieldExpiry is set by content, and partBytes counts what Part has read.
+	// nextFieldExpiry is set by content, and subkeyBytes counts what Subkey has read.
 	partBytes       int
 	nextFieldExpiry int64
 	// invalid says why this value cannot be read, and err is an error of the engine.
@@ -151,7 +151,7 @@ func (v *value) parts() engine.Span {
 	return v.record.ValueID(layout.DatabaseOf(v.key), layout.SlotOf(v.key)).Span()
 }
 
-// Part implements [collection.Store].
+// Subkey implements [collection.Store].
 func (v *value) Part(name []byte) ([]byte, bool) {
 	data, err := v.snapshot.Get(append(v.parts().Start, name...))
 	if !errors.Is(err, engine.ErrNotFound) {

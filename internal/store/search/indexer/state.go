@@ -92,7 +92,7 @@ type state struct {
 	rebuild, stepped bool
 	// transferFailed means that the backfill has to continue, because no other replica could provide the index.
 	transferFailed bool
-	// catchingUp is set for a state from the manifest or from another replica, until all its notes have been read.
+	// catchingUp is set for a state from the manifest or from another replica, until all its dirty keys are indexed.
 	catchingUp bool
 }
 
@@ -119,7 +119,8 @@ func (s *state) buildingError(ix *definition) error {
 	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.pieces).entries}
 }
 
-// piece is a segment in a state.
+// segmentRef is a state's reference to an immutable segment: where it is stored, and which entries are deleted in that
+// state.
 type piece struct {
 	segment.Live // without a Segment until the first use after a restart
 	// id stays the same when the segment moves to another file.
@@ -142,7 +143,7 @@ func (c *piece) set(s *segment.Segment) {
 	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
 }
 
-// open verifies the segment in the piece's file.
+// open verifies the segment in its file, and makes it readable.
 func (c *piece) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
@@ -173,7 +174,7 @@ func (c *piece) delete(entries *roaring.Bitmap) {
 	}
 }
 
-// size sums up pieces.
+// size has the totals of some segments.
 type size struct {
 	entries                           int // live ones
 	bytes, heapBytes, unverifiedBytes int

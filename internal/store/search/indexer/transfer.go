@@ -17,8 +17,9 @@ import (
 // of a new index asks for a copy only if the first step of its backfill does not complete it.
 //
 // All replicas apply the same entries, so the invariants of a state hold in any of them. The source first advances its
-// state to the target's applied index or beyond. The target has notes from that index on, and keeps them because its
-// own state stands still meanwhile. So it continues from the copy like after a restart, and no notes are sent.
+// state to the target's applied index or beyond. The target has the dirty keys from that index on, and keeps them
+// because its own state does not advance meanwhile. So it continues from the copy as after a restart, and no dirty keys
+// are sent.
 //
 // The target reads a stream in chunks. Numbers are uvarints.
 //
@@ -153,7 +154,8 @@ func (x *Indexer) readHeader(stream *download) (state, error) {
 	return s, nil
 }
 
-// readSegments stores and verifies the segments of pieces. It pins their files, also if it fails later.
+// readSegments receives, stores and verifies the segments that the header has listed. It pins their files, also if it
+// fails later.
 func (x *Indexer) readSegments(stream io.Reader, ix *definition, pieces []piece) (err error) {
 	heap := x.stepWork // small segments stay in memory until a checkpoint, which syncs many at once
 	if x.heapExhausted() {

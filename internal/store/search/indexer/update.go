@@ -19,16 +19,17 @@ const (
 	// Indexing work is counted in bytes of content, plus keyWork for each key that is read, and skipWork for each
 	// that is passed over.
 	keyWork, skipWork = 1 << 10, 64
-	// Content that is read but not analyzed counts one part in readShare.
+	// Content that is read but not analyzed counts 1/readShare of its size.
 	readShare = 8
 	// pollWork is the work between two calls of goOn.
 	pollWork = 16 << 10
-	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise each of
-	// their notes would cost another analysis. maxRemembered is more than backpressure lets accumulate.
+	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise a key
+	// that is in the dirty-key log many times would be analyzed again in each step. maxRemembered is more than
+	// backpressure lets accumulate.
 	largeWork, maxRemembered = 4 << 10, 16 << 10
 )
 
-// update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds partition.turn.
+// update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds its stateLock.
 type update struct {
 	source
 	x      *Indexer
@@ -37,7 +38,7 @@ type update struct {
 	state  state
 	span   engine.Span // of the records that the partition may hold
 	pinned []piece
-	opened []piece // the pinned pieces, all with their segments
+	opened []piece // the pinned segments, after all of them were opened
 	// backlog is what remains of the work that was reported before the snapshot.
 	backlog int
 	// complete means that the state matches the snapshot.
@@ -56,14 +57,14 @@ type batch struct {
 	seen         map[string]bool
 	large        []string          // the seen keys of large documents
 	kept         []string          // the seen keys whose entries stay
-	keys         int               // noted or backfilled, with repetitions
-	replaced     []*roaring.Bitmap // by piece
+	keys         int               // dirty or backfilled, with repetitions
+	replaced     []*roaring.Bitmap // entries to delete, by position in state.segments
 	work, polled int
 	skipped      int // the part of work that was spent on keys of no interest
 	full         bool
-	// flushBlock is the last block of notes with a flush. While that is being read, mustFit lifts the limit on work.
-	// The flush may precede the position, and then so may the notes that restore the entries. A state without those
-	// entries must not be saved, because a replay of the log can put their notes into an earlier block.
+	// flushBlock is the last block of dirty keys that had a flush. While that is being read, mustFit lifts the limit on
+	// work. The flush may precede the position, and then so may the dirty keys that restore the entries. A state
+	// without those entries must not be saved, because a replay of the log can put their keys into an earlier block.
 	flushBlock katakv.Index
 	mustFit    bool
 	err        error
@@ -163,7 +164,7 @@ func (u *update) narrow() error {
 // step indexes one batch, and publishes the new state.
 func (u *update) step() error {
 	s := &u.state
-	if s.awaitsTransfer() { // since this update began to wait for its turn
+	if s.awaitsTransfer() { // since this update began to wait for the state lock
 		return nil
 	}
 	u.batch, s.pieces, s.horizon = batch{}, slices.Clone(s.pieces), u.meta.Applied
@@ -181,7 +182,7 @@ func (u *update) step() error {
 	if s.building() && s.rebuild && !s.stepped {
 		s.stepped = true // the transfer comes first
 	} else if s.building() && u.err == nil {
-		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that notes cannot starve the backfill
+		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that dirty keys cannot starve the backfill
 		wasFull := u.full
 		u.full = false
 		u.backfill()
@@ -210,8 +211,8 @@ func (u *update) step() error {
 	return nil
 }
 
-// measureKeys lets backpressure expect of each further note what one has cost in this batch. The size of a write says
-// little about that: it may change one field of a large document.
+// measureKeys records the mean cost of a key in this batch, which backpressure then assumes for each further dirty key.
+// The size of a write says little about that cost: it may change one field of a large document.
 func (u *update) measureKeys() {
 	if u.keys > 0 {
 		u.p.noteWork.Store(int64((u.work - u.skipped) / u.keys))
@@ -232,7 +233,7 @@ func (u *update) rememberLarge() {
 	}
 }
 
-// spend reports whether the batch has room for more work. The first piece of work always fits.
+// spend charges work to the batch, and reports whether the caller may do it. The first request always fits.
 func (u *update) spend(work int) bool {
 	if u.work >= u.polled+pollWork {
 		u.polled = u.work
@@ -245,7 +246,7 @@ func (u *update) spend(work int) bool {
 
 func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
-		for _, key := range u.kept { // the flush may drop existing entries, so later notes must not be skipped
+		for _, key := range u.kept { // the flush may drop existing entries, so later dirty keys must not be skipped
 			delete(u.seen, key)
 		}
 		u.p.readAt, u.large, u.kept = nil, nil, nil
@@ -264,7 +265,8 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	return true
 }
 
-// takeFlush handles a deleted range. Whatever exists in it now has a later note.
+// applyFlush deletes the entries in a flushed range of engine keys. Any key that exists there now was written after the
+// flush, and so follows in the dirty-key log.
 func (u *update) takeFlush(start, end []byte) bool {
 	switch {
 	case bytes.Compare(end, u.span.Start) <= 0 || bytes.Compare(start, u.span.End) >= 0:
@@ -419,8 +421,8 @@ func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64
 	u.builder.Add(doc)
 }
 
-// expire handles the keys and hash fields that have expired by the shard's time. They have no notes until the leader
-// deletes them.
+// expire handles the keys and hash fields that have expired by the shard's time. They do not become dirty until the
+// leader deletes them.
 func (u *update) expire() {
 	for i := range u.state.pieces {
 		c := &u.state.pieces[i]

@@ -74,7 +74,7 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 	return id, err
 }
 
-// continueUpload returns the upload of a request, or nil. The caller must unpin its pieces.
+// continueUpload returns the upload of a request, or nil. The caller must unpin its segments.
 func (x *Indexer) continueUpload(r *transferRequest) *upload {
 	x.mu.Lock()
 	defer x.mu.Unlock()

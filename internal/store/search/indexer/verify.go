@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/segment"
 )
 
-// Verify checks that the open segments of a replica have their files and match their checksums, and returns how many
-// of its indexes were damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each part
+// Verify checks that the open segments of a replica have their files and match their checksums, and returns how many of
+// its indexes were damaged. Those are then copied or rebuilt. It calls goOn with the number of bytes after each chunk
 // that it has read, and stops if that returns false.
 func (x *Indexer) Verify(shard katakv.ShardID, goOn func(bytes int) bool) (damaged int) {
 	x.mu.Lock()
@@ -60,7 +60,7 @@ func (x *Indexer) verifyPiece(p *partition, id uint64, goOn func(bytes int) bool
 	})
 }
 
-// verifyModified verifies those of some open, pinned pieces whose files have been modified. Call it after reading
+// verifyModified verifies those of some open, pinned segments whose files have been modified. Call it after reading
 // them: a write to a file changes its mapping at once, also in blocks that count as verified.
 func (x *Indexer) verifyModified(pieces []piece, goOn func() bool) error {
 	for i := range pieces {

@@ -79,7 +79,7 @@ type ranking struct {
 	hits    heap.Heap[int, *Hit] // with their positions in rows as keys; once full, the worst is on top
 }
 
-// usualRows is how many rows a ranking has room for from the start: more than a usual page has.
+// usualRows is the initial capacity of a ranking: more rows than a usual page has.
 const usualRows = 32
 
 // excludes reports whether a score is too low for a ranking by score.

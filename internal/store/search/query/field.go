@@ -184,9 +184,9 @@ func (p *parser) tag() string {
 
 const tagStops = text.Space + "{|}*$"
 
-// tagPiece parses a parameter, or the text before the next one.
+// tagToken parses a parameter, or the text before the next one.
 func (p *parser) tagPiece() string {
-	// Spaces belong to the piece only if more of it follows.
+	// Spaces belong to the token only if more of it follows.
 	n := 0
 	for {
 		rest := strings.TrimLeft(p.rest[n:], text.Space)

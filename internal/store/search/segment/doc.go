@@ -1,4 +1,4 @@
-// Package segment stores the immutable parts of a search index.
+// Package segment stores the immutable segments of which a search index consists.
 //
 // A [Builder] turns analyzed documents into a segment, and [Merge] combines segments. A [Segment] reads its bytes in
 // place, from the heap or from a mapped file, and verifies those of a file as it reads them (package block). Slices

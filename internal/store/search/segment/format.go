@@ -85,7 +85,7 @@ const (
 	verifyBytes = 1 << 20
 )
 
-// bufferBytes leaves room for the entry that crosses flushBytes.
+// bufferBytes includes space for the entry that crosses flushBytes.
 const bufferBytes = flushBytes + flushBytes/8
 
 // output writes sections. Callers append to buf and then call spill. After an error, everything is discarded.

@@ -37,7 +37,7 @@ func Open(ix *schema.Index, data []byte) (*Segment, error) {
 }
 
 // OpenMapped is [Open] for a mapped file. Later reads verify the blocks that they use once in each epoch, and panic
-// with a [block.Mismatch] if one has changed. It calls poll after each part that it has read, so that mapped pages can
+// with a [block.Mismatch] if one has changed. It calls poll after each chunk that it has read, so that mapped pages can
 // be released.
 func OpenMapped(ix *schema.Index, data []byte, epoch *block.Epoch, poll func()) (*Segment, error) {
 	blocks := block.NewChecker(checksummed(data), epoch, poll)
@@ -82,7 +82,7 @@ func open(ix *schema.Index, data []byte, checksum uint32, blocks *block.Checker)
 	return s, nil
 }
 
-// Verify checks the checksum again. It calls goOn with the size of each part that it has read.
+// Verify checks the checksum again. It calls goOn with the size of each chunk that it has read.
 func (s *Segment) Verify(goOn func(bytes int) bool) error {
 	var checksum uint32
 	for chunk := range slices.Chunk(checksummed(s.data), verifyBytes) {

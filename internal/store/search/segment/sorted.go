@@ -85,7 +85,7 @@ func NumberCode(number float64) uint64 {
 	return math.Float64bits(number) | 1<<63
 }
 
-// Around returns parts of a list of points that contain all those in a circle, and some others.
+// Around returns ranges of a list of points that contain all those in a circle, and some others.
 func (s Sorted) Around(center schema.Point, meters float64) (parts []Sorted) {
 	// Near a pole, a circle spans more longitudes than the cells around its center cover.
 	edge := geo.Position{Longitude: center.Longitude, Latitude: math.Copysign(geo.MaxLatitude, center.Latitude)}
