@@ -71,10 +71,14 @@ func (w *waiter) run(ctx context.Context) {
 	}
 }
 
-// join enters the queues, and reports whether the first attempt is skipped.
+// join registers the blocked command in the hub's wait queues, one for each of its keys, so that it is woken when a key
+// may have elements. It reports whether the client starts asleep: if many others already wait for all its keys, it
+// relies on their watches and skips its own first attempt. Otherwise the caller must make that attempt.
 func (w *waiter) join() (asleep bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	op, wait := &call.Operation, call.Operation.Wait
+	// Clients with equal sources share a queue and its watch, so a source must hold all that decides whether an element
+	// satisfies the command. Otherwise one client's empty attempt would wrongly count for the others.
 	sources := make([]source, wait.Keys)
 	for i := range sources {
 		sources[i] = source{
@@ -82,18 +86,24 @@ func (w *waiter) join() (asleep bool) {
 			of: wait.Type, takes: wait.Takes, claims: wait.Claims, group: wait.Group, minIdle: wait.MinIdle,
 		}
 		if !wait.Takes {
+			// XREADs of one stream after different ids wait for different entries.
 			sources[i].after = w.after(i)
 		}
 	}
-	// Tracking and tracing need reads of their own.
+	// A client that skips depends on the strong reads of others. That does not do for a traced request or for CLIENT
+	// TRACKING, which must record reads of their own, nor for an XREAD at a weaker consistency level.
 	maySkip := w.batch.Journey == nil && (wait.Takes || !call.Tracked && w.batch.Read.Level == katakv.LevelStrong)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer panics.Fatal() // all blocked clients share the queues
+	// The sweeper must run while there are queues: it wakes the clients that no watch will wake, such as one that has
+	// skipped its attempt.
 	if !h.mu.sweeping {
 		h.mu.sweeping = h.config.Go(h.sweep)
 	}
 	w.client = h.mu.join(sources, w.consumer, maySkip, w.wake)
+	// XREADGROUP writes to each of its streams even if it finds nothing. The consumers in the queue of the first key
+	// share a semaphore that limits their concurrent attempts; see maxGroupReads.
 	if first := w.client.places[0]; first.inGroup() {
 		if first.turns == nil {
 			first.turns = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
@@ -136,6 +146,8 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	h.mu.Lock()
 	w.client.asleep = false
+	// arrivals is read before the attempt. An empty result then counts only for clients that had already joined: a
+	// later one may have arrived after a write that this attempt did not see.
 	arrivals, blocked := h.mu.arrivals, w.blocked || w.client.skipped && !w.client.unchecked()
 	h.mu.Unlock()
 

@@ -89,6 +89,8 @@ func (c *Coordinator) sendParts(t *Transaction) {
 	if len(t.Members) > 0 {
 		c.preferLocalAnchor(t.shares)
 	}
+	// Every attempt has a new id. Shards remember the refusals of an aborted id, and its delayed prepares and steps
+	// must not be taken for those of the next attempt.
 	c.number++
 	c.figures.Unfinished++
 	a := &attempt{
@@ -108,6 +110,8 @@ func (c *Coordinator) sendParts(t *Transaction) {
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {
+			// The list is logged with the primary's prepare. From it, a takeover learns which prepares must exist for
+			// the transaction to be committed.
 			p.Slots = slots
 		}
 		if writers > 1 && s.writes() {
@@ -177,6 +181,9 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 		p.replies = answer.Replies
 		switch {
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
+			// A participant is absent only if the answer proves that its prepare is not logged; it is never sent again.
+			// After a timeout or a lost leader it is in doubt: counted as absent, it would let the client hear "not
+			// applied" of a transaction that a takeover then commits.
 			p.state, v.err = partAbsent, reply.Err
 		case reply.Kind == command.ReplyError && command.IsReleasedRequest(reply.Err):
 			p.state, v.released = partAbsent, true
@@ -210,6 +217,9 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 }
 
 // judge decides an attempt once there is an answer or error for each prepare.
+//
+// Invariant: a takeover commits the attempt if and only if every participant has logged its prepare, unless the primary
+// has logged an abort first. What the coordinator tells its client must hold whether or not a takeover is running.
 func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	v, t := a.count(replies), a.transaction
 	for _, answer := range v.locked {
@@ -231,6 +241,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 			c.judgeAbsent(t, a, v)
 		}
 	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
+		// All prepares may be logged, so a takeover may commit the attempt. Neither unlock keys nor retry before the
+		// primary has answered: its first decision stands, and a retry after a commit would execute the commands twice.
 		c.decide(a, txn.StepAbort)
 	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
 		// Merged writers wait for the primary instead. That round lets their clients join the next merged transaction,
@@ -300,6 +312,8 @@ func (c *Coordinator) committed(a *attempt) {
 	if t == nil {
 		return
 	}
+	// The replies came with the answers to the prepares, and are lost for a participant in doubt. Only a request id
+	// makes another attempt safe: it recalls the stored replies instead of executing the commands.
 	if t.Once != nil && slices.ContainsFunc(a.parts, func(p part) bool { return p.state == partDoubtful }) {
 		t.doubtful = true
 		c.repeat(t) // another node has committed it, and the slots remember the replies

@@ -78,6 +78,10 @@ func (a *attempt) addStep(p part, step txn.Step) {
 // release answers the client of an attempt whose prepares were all logged in time, and has all participants apply it in
 // one round, in parallel with the primary's decision.
 func (c *Coordinator) release(a *attempt) {
+	// The primary has not decided yet, so a takeover may still count the prepares. A participant that had applied its
+	// writes and kept nothing would look as if it had never been prepared, and the takeover would abort an acknowledged
+	// transaction. StepApplyEarly therefore leaves an applied record. An attempt that only reads needs none, since an
+	// abort changes nothing for it.
 	step := txn.StepApply
 	if !a.transaction.onlyReads() {
 		step, a.appliedEarly, a.answered = txn.StepApplyEarly, true, true
@@ -104,6 +108,8 @@ func (c *Coordinator) sendSteps(a *attempt) {
 		a.phase, a.steps = forgetting, []slotStep{{a.id, a.parts[0].slot, txn.StepForgetOld}}
 		c.sendSteps(a)
 	case a.phase == applying:
+		// Only now may the decision go. Without it, the primary answers a takeover with Aborted, and a participant that
+		// was still prepared would drop the writes of a committed transaction.
 		c.forgetLater(a)
 		c.end(a)
 	default:
@@ -141,9 +147,11 @@ func (c *Coordinator) end(a *attempt) {
 	}
 }
 
-// finish handles the answers to steps. It repeats those that have failed, or goes on.
+// finish handles the answers to the steps of an attempt's current phase. It repeats the steps that have failed, or
+// moves on to the next phase.
 func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	var failed []slotStep
+	// After the loop, state is the last answer. The phases that use it have only one step, that of the primary.
 	var state txn.State
 	missing := false
 	for i, s := range a.steps {
@@ -152,6 +160,8 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 		if err != nil || a.phase == deciding && state.Outcome == txn.Logged {
 			failed = append(failed, s)
 		}
+		// In a takeover, Committed is an applied record, and counts as a logged prepare. Any other definite answer is
+		// final, because StepAsk makes the shard refuse a late prepare. A failed step proves nothing.
 		missing = missing || err == nil && state.Outcome != txn.Logged && state.Outcome != txn.Committed
 		if s.step == txn.StepCommit && state.Outcome == txn.Aborted && c.boot-a.began <= finishTime {
 			invariant.Check(!a.answered, "the client knows that transaction %v is committed, but it was aborted", a.id)
@@ -160,6 +170,8 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	a.steps = failed
 	switch {
 	case a.phase == counting && missing: // whatever the other shards have
+		// This is only a proposal. The participant may be missing because it has applied a commit meanwhile; then the
+		// primary has that decision, and answers with it.
 		c.decide(a, txn.StepAbort)
 	case len(failed) > 0 && a.takenOver && a.retries == maxTakeOverRetries:
 		c.end(a)
@@ -178,6 +190,8 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 
 // decided handles the primary's decision.
 func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
+	// A primary that has forgotten a commit answers Aborted. Trusting that late answer would repeat a transaction that
+	// has taken effect.
 	if outcome != txn.Committed && c.boot-a.began > finishTime {
 		outcome = txn.Unknown
 	}

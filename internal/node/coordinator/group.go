@@ -95,6 +95,8 @@ func (c *Coordinator) beginGroups() {
 	g := &c.gathering
 	for len(g.ready) > 0 {
 		available := c.Placement.Available()
+		// No timer is needed: Effects calls this again after each answer and tick, and an attempt stops counting after
+		// maxGatherTime.
 		if g.preparing(c.boot) >= fewPreparing && available {
 			return
 		}
@@ -104,6 +106,7 @@ func (c *Coordinator) beginGroups() {
 			if ready = ready[1:]; available && len(ready) > 0 {
 				t, ready = c.formGroup(t, ready)
 			}
+			// ungrouped makes begin send the prepares instead of queuing t here again.
 			t.grouped, t.ungrouped = false, true
 			if c.begin(t); t.attempt != nil {
 				g.recent = append(g.recent, t.attempt)
@@ -214,6 +217,9 @@ func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []comman
 
 // answerMembers gives each member its replies, or retries it. Only an unknown outcome is shared, and only by writers.
 func (c *Coordinator) answerMembers(group *Transaction) {
+	// An abort has changed nothing, and its cause may be a single member. So every member retries: passing the error or
+	// failed watch on would give it to clients that have nothing to do with it. After an unknown outcome only readers
+	// may retry, since the writes may still be committed.
 	aborted := group.Changed || group.Err != nil && group.Err.Code.Outcome() == katakv.OutcomeNotApplied
 	rest := group.Replies
 	for _, m := range group.Members {

@@ -27,6 +27,8 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	}
 	c.takenOver[t.ID] = true
 	c.figures.Unfinished++
+	// A takeover needs no lock or election. It only proposes what the participants' logs imply, the primary's log picks
+	// the first proposal, and every step may be repeated.
 	a := &attempt{
 		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Anchor, txn.StepAsk}},
 	}
@@ -50,6 +52,7 @@ func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.parts[0].slot, state.Slots)
 	}
+	// A primary without a prepare has just logged an abort in answer to StepAsk, so it too has a decision.
 	if state.Outcome != txn.Logged {
 		c.decided(a, state.Outcome)
 		return

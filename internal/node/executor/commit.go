@@ -17,7 +17,11 @@ import (
 // count clocks that far apart as equal.
 const maxTimeError = 2000
 
-// seal ends a group whose members have all run.
+// seal ends a group whose members have all run: it commits their writes, or only validates their reads.
+//
+// Invariant: no member gets a result before the leaders have confirmed the revision of every key that the group has
+// read. The members ran without locks, on replicas that may be stale, so even an error or an empty reply may come from
+// a state that never existed.
 func (l *Lane) seal() {
 	o, err := l.workspace.Seal()
 	if err != nil {
@@ -30,6 +34,8 @@ func (l *Lane) seal() {
 	}
 	probes := l.admissionProbes(&o)
 	for _, m := range l.members {
+		// The reply is stored by the same transaction as the writes. Stored separately, it could be missing after a
+		// commit, and a retry would execute the member again.
 		if m.id != nil && m.result.Err == nil {
 			o.Writes = append(o.Writes, m.id.remember(&m.result))
 		}
@@ -41,6 +47,8 @@ func (l *Lane) seal() {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
 		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.Level11 || l.schedule.lead > 0):
+			// Reads cannot validate here: older leaders lack txn.Watch, and only a prepare waits for a scheduled time.
+			// So the group commits a transaction that writes nothing.
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:
@@ -83,6 +91,8 @@ func (l *Lane) limitTime(o *workspace.Outcome) {
 
 // commit writes the changes of the group, if the watched keys are unchanged.
 func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
+	// A client that has given up may have sent its request to another node. The members' writes cannot be separated, so
+	// the others run again without it.
 	if slices.ContainsFunc(l.members, l.abandoned) {
 		l.retry()
 		return
@@ -101,6 +111,8 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		case atomic.Changed:
 			l.conflicted(watched)
 		default:
+			// The replies carry the new revisions, so the next group runs on this workspace without fetching the keys
+			// again. If another client writes one meanwhile, that group fails validation.
 			l.workspace.Committed(repliesOf(calls))
 			l.committedAt, l.reservation.keys = l.host.Monotonic(), others
 			l.succeeded(calls[0].Parts)

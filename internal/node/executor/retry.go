@@ -74,6 +74,8 @@ func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 		if !m.writes() {
 			return shared || l.schedule.lead > 0 && l.age(m) < timeout
 		}
+		// The commit may still take effect. Only a request id makes another attempt safe, because the shard then
+		// refuses the second commit. From now on no error may tell the client that nothing was changed.
 		m.doubt = err
 		return m.id != nil && l.age(m) < min(timeout, m.id.Retention*2/5) // as for the router's own retries
 	case pipeline.Interrupts(err):

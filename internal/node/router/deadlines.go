@@ -102,6 +102,8 @@ func (d *deadlines) set(g *group, b *Batch) {
 	if g.unrepeatable && !b.Meta {
 		g.sendBy = *d.now + ProposeTimeout(d.timeout)
 	}
+	// The leader enforces Until. The router's own timer cannot stop a write that is already in a queue or on the
+	// network, and that would otherwise be proposed after its client has given up and sent it again.
 	if b.Received != 0 {
 		g.request.Until = b.Received + g.sendBy - *d.now
 	}

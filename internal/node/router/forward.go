@@ -17,6 +17,8 @@ func (r *Router) send(g *group, node katakv.NodeID) {
 	r.admission.loads.begin(g, node)
 	r.nextForward++
 	r.addRequestIDs(g)
+	// Each attempt has its own forward id, so a late answer to an earlier one finds nothing in r.forwards. The request
+	// ids stay the same in all attempts.
 	g.forward = r.nextForward
 	r.forwards[g.forward] = g
 	r.trace.beginLeg(g, journey.Forwarded)
@@ -34,6 +36,7 @@ func (r *Router) Unsent(f Frame) {
 	if m, ok := f.Message.(*wire.Forward); !ok || len(m.Operations) == 0 {
 		r.unsent.keep(f, r.now, r.deadlines.timeout)
 	} else if g := r.takeForward(m.ID); g != nil {
+		// The frame never left this node, so a write needs no request id to be sent again.
 		r.park(g)
 	}
 }

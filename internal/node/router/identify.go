@@ -33,6 +33,8 @@ func (r *Router) addRequestIDs(g *group) {
 	switch {
 	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
 	case level >= feature.Level6: // leaders give such ids higher limits than those of clients
+		// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
+		// them: with new ones, the shard would not recognize the retry.
 		for i := range ops {
 			if ops[i].Once != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
 				return

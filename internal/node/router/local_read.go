@@ -65,6 +65,9 @@ func (r *LocalRead) Begin(
 			return false
 		}
 		if !slices.Contains(r.held[max(len(r.held)-ticketsHeld, 0):], ticket) {
+			// Until the lease expires, no other leader can be elected, so its state includes every write that was
+			// acknowledged before the batch arrived. With a time from before the arrival, a paused leader could pass
+			// this check after its successor has acknowledged writes.
 			if now >= ticket.LeaseUntil(promises) {
 				return false
 			}
@@ -110,6 +113,9 @@ func (r *LocalRead) StateIsCurrent() bool { return r.source.Ticket(r.current.Sha
 func (r *LocalRead) End(self katakv.NodeID, tickets Tickets) bool {
 	defer r.clear()
 	for _, ticket := range r.held {
+		// A leader withdraws its read lease before it applies an entry, and then publishes a new object. The same
+		// pointer thus proves that Read saw one state, the one that Begin has checked. Expiry does not matter any more:
+		// the read took effect at that check.
 		if tickets.Ticket(ticket.Shard()) != ticket {
 			return false
 		}

@@ -357,6 +357,8 @@ func (r *Router) timeOut(g *group) {
 	if g.state == forwarded && g.request.Searches() {
 		r.endWait(g)
 	}
+	// Reads change nothing, and a parked write that is not doubtful was refused in every attempt. Only these may get an
+	// error that says that nothing was changed.
 	if g.state == waiting && !g.doubtful || !g.writes {
 		r.fail(g, r.cluster.unanswered(g))
 		return
@@ -409,6 +411,9 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 
 // refused handles the refusal of a whole group. If nothing was changed, or the group may be repeated, it is sent to
 // another leader or waits for one. Otherwise its operations fail.
+//
+// Invariant: a write takes effect at most once. It is sent again only if every earlier attempt is known to have had no
+// effect, or if it has a request id by which the shard recognizes the duplicate.
 func (r *Router) refused(g *group, err *katakv.Error) {
 	overdue, reserved := err.Code == subcode.Overdue, err.Code == subcode.Reserved
 	if overdue || reserved { // only the router acts on these; its callers compare public codes
@@ -422,6 +427,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	}
 	switch err.Code {
 	case katakv.CodeNotLeader, katakv.CodeTryAgain, katakv.CodeLoading:
+		// These codes guarantee that this attempt was not applied and never will be, so any write may be resent.
 		if reserved {
 			r.deadlines.renew(g)
 		}
@@ -434,6 +440,8 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		}
 		r.park(g)
 	case katakv.CodeUnknown:
+		// The attempt may be in a log, and a later leader may commit it. Resent without a request id, an INCR could
+		// count twice, so then the client gets the unknown outcome.
 		if !g.writes {
 			r.park(g)
 			return
@@ -460,6 +468,8 @@ func (r *Router) fail(g *group, err *katakv.Error) {
 		r.answerForward(g, &wire.ForwardReply{Err: err})
 		return
 	}
+	// err describes only the last attempt. If it said "not applied", the client would repeat a write that an earlier
+	// attempt may still apply.
 	if g.doubtful {
 		err = g.unknownOutcome(err)
 	}
