@@ -1,4 +1,4 @@
-// Package census counts the keys of one database in one shard, and finds the largest, without reading them all each
+// Package keycounts counts the keys of one database in one shard, and finds the largest, without reading them all each
 // time.
 //
 // A counter would make every SET read the old record first. Instead, a count divides the keys into cells, which are

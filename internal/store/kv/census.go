@@ -49,7 +49,7 @@ func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
 	}
 }
 
-// Census implements [command.Tx].
+// KeyCounts implements [command.Tx].
 func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 	view := t.shard.censusViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {

@@ -123,7 +123,7 @@ func (c *elements) Damaged(what string) {
 	}
 }
 
-// Part implements [collection.Store].
+// Subkey implements [collection.Store].
 func (c *elements) Part(name []byte) (value []byte, found bool) {
 	t, r := c.tx, c.load()
 	if r.Written == 0 || t.refusal != nil {

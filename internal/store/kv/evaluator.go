@@ -158,6 +158,8 @@ func (e *Evaluator) CacheParts(pool *partcache.Pool) {
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	d := &e.draft
+	// Proposed clears the pending entry, so any writes that are left will never reach the log. The subkey cache is
+	// write-through and has them already: later commands would read values that no replica has.
 	if !d.empty() {
 		d.cache.Clear()
 	}
@@ -167,6 +169,8 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	if e.limited != nil {
 		e.limited.beginEntry()
 	}
+	// The entry continues from the last proposed one, not from the applied state. It holds absolute values of counters
+	// such as Remembered, so starting from an older state would undo the entries in between.
 	before := e.latest()
 	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.clocked =
 		index, before, before, 0, 0, 0, false, false, false
@@ -197,6 +201,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
+		// These limits never stop the first operation, so that a request makes progress.
 		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
@@ -213,6 +218,8 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		if e.tx.failure != nil {
 			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
 		}
+		// These two refusals are not replies: the operation has changed nothing, and is executed again later. The rest
+		// of the request must wait with it, or a pipeline would take effect out of order.
 		if reply.Kind == command.ReplyError && (reply.Err == errNoRoom || reply.Err == errLocked) {
 			e.blocked = reply.Err == errLocked
 			break
@@ -262,6 +269,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		e.evict()
 	}
 	empty := d.empty() && d.expired.Empty()
+	// Old requests are only deleted by entries that are needed anyway, so an idle shard logs nothing for them.
 	if sweeps && !empty && e.requests.sweepDue() {
 		e.tx.begin()
 		e.requests.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
@@ -269,10 +277,14 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if e.tx.failure != nil {
 		return nil, e.tx.failure
 	}
+	// Without effects an entry may still be needed. If a reply has treated a key as expired, the time must reach the
+	// log, or a new leader with a slower clock would show the key again.
 	if empty && !d.audit && !d.clocked && len(d.events) == 0 {
 		e.expiries.settle()
 		return nil, nil
 	}
+	// The effects are valid only for the slots for which they were evaluated. Replicas skip the entry if a split has
+	// changed the slots in the meantime.
 	head := layout.Entry{Level: d.level, Stamp: d.state.Stamp, Slots: e.shard.meta.Slots, Memory: d.state.Memory}
 	if head.Slots != nil {
 		head.Flags |= layout.EntrySlots
@@ -313,6 +325,9 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	head, err := layout.DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
 	d := &e.draft
+	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
+	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
+	// come last: those records count as absent either way.
 	effects := head.Data
 	if e.limited == nil { // else the old size of a key must be known that is written again
 		effects = effects[:len(effects)-d.expired.Bytes]
@@ -336,6 +351,8 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 // Applied must be called when the reader holds everything up to index. The effects of those entries are then read from
 // the engine.
 func (e *Evaluator) Applied(index katakv.Index) {
+	// The expiry sweep scans only the engine, so it learns of a marker no earlier than now. Otherwise it could find the
+	// place empty and never return to it.
 	for i := range e.overlay.layers {
 		if l := &e.overlay.layers[i]; l.index <= index {
 			for _, n := range l.expiring {
@@ -356,6 +373,9 @@ func (e *Evaluator) revision() katakv.Revision {
 // subkeys. They differ only while a transaction participant is applied: the record then gets the revision of the trial
 // run, which the client has seen in the reply.
 func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
+	// Revisions contain the index that the leader has predicted for the entry. They stay unique because the node stops
+	// if Raft assigns another one. Records beyond MaxPosition share a revision, so mayCreate refuses values with
+	// subkeys there: two of them would have the same engine keys.
 	creation = katakv.NewRevision(e.draft.index, e.draft.position)
 	if e.draft.position < layout.MaxPosition {
 		e.draft.position++
@@ -395,6 +415,8 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 			return size <= maxSingleDeleteBytes
 		}), "delete a collection")
 	}
+	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
+	// into it, and reads of subkeys need not check it.
 	if len(parts) == layout.ManyParts || r.Written == layout.ManyParts || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
 			e.limited.noteFew(r.ValueID(e.tx.database, s))

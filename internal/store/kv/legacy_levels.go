@@ -69,11 +69,15 @@ func (w *Writer) changeMap(changes [][]byte) error {
 	return nil
 }
 
-// LegacyRestore returns what a restore writes to an empty shard at an index. Below feature level 11, that is how a host
-// obtains the record and subkeys of a key.
+// LegacyRestore converts a DUMP payload into the stored form of its key: patches with the subkeys, and the record.
+// Below feature level 11 a workspace can read remote keys only with DUMP, but its sandbox needs that form. restore is
+// the operation that writes the payload. index goes into the value's creation revision, and so into the engine keys of
+// its subkeys: no other value of the workspace may have the same index.
 func (s *Sandbox) LegacyRestore(
 	index katakv.Index, restore *command.Operation,
 ) ([]patch.Patch, []logical.WrittenRecord, *katakv.Error) {
+	// The command runs in a throwaway evaluator on an empty engine, and its writes are only read back, never applied.
+	// In the sandbox's own evaluator they would count as changes of the transaction.
 	e := NewEvaluator(engine.NewMemory(), s.e.shard)
 	e.Begin(index, layout.Stamp{})
 	if reply := e.tx.execute(restore); reply.Kind == command.ReplyError {

@@ -64,6 +64,8 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	if slot.Internal(t.database) { // scripts, which participants only read
 		return true
 	}
+	// Reads wait as well as writes. A locked key may belong to a transaction that is acknowledged and not applied yet,
+	// so its stored value may be stale. Absent keys are locked too: the transaction may depend on their absence.
 	if held := t.locks.held(); len(held) > 0 {
 		if l := held.OfKey(t.database, key); l != nil {
 			t.locks.block(t.database, key, l)
@@ -74,6 +76,7 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	case t.locks.reserved(t.database, key, t.op):
 		return false
 	case t.locks.taking != nil:
+		// Every access to a single key passes here, so the trial locks all keys on which its results depend.
 		t.locks.taking.Add(s, t.database, key)
 	case t.sandbox != nil:
 		t.sandbox.host.KeyUsed(t.database, key)

@@ -54,6 +54,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	t, d := &e.tx, &e.draft
 	e.recalled = false
 	t.begin()
+	// A stored reply moves with its slot. That none is found here says nothing unless the shard owns the slot.
 	if refusal := e.shard.checkSlots(op); refusal != nil {
 		return command.ErrorReply(refusal)
 	}
@@ -62,9 +63,12 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
 	seq := t.sequenceOf(id.ID)
+	// A later request of the sequence has overwritten the reply to this one. This may be a delayed duplicate of a
+	// request that was executed, so it must not run.
 	if seq.released() {
 		return command.ErrorReply(command.ErrReleasedRequest)
 	}
+	// The look-up includes pending and proposed entries, so it also finds a first attempt that is not committed yet.
 	known, found := t.view.recall(&seq, id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
@@ -82,6 +86,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
+	// own means that the write is not refused for the size of its reply: the client knows of no id, or has waited for
+	// elements. A full table refuses new requests, since dropping old ones would let their retries run again.
 	own, most := op.Wait != nil || op.Once.FromNode(), e.requests.budget.forClient(&seq)
 	if op.Once.FromNode() {
 		most = e.requests.budget.forNodes()
@@ -112,6 +118,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && d.changes == before && !op.Once.MayHaveOtherAttempts() {
 		return reply
 	}
+	// Invariant: the reply is stored by the entry that has the operation's effects. So a retry finds both or neither,
+	// whichever leader it reaches. A reply that is too large is replaced by an error: a retry must still not run.
 	kept := reply
 	if own && !e.requests.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
@@ -208,6 +216,8 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	seq := t.sequenceOf(id.ID)
 	known, found := t.view.recall(&seq, id)
+	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,
+	// even if the table has filled up since.
 	if d.trial == nil {
 		switch {
 		case seq.released():

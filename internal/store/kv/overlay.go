@@ -145,6 +145,8 @@ func (o *overlay) drop(index katakv.Index) {
 	if n == 0 {
 		return
 	}
+	// Only applied effects may go. If a later entry writes the same key, its effect must go on hiding the engine's
+	// value.
 	applied := func(p pending) bool { return p.index <= index }
 	o.parts.byKey.DropWhile(applied)
 	o.others.byKey.DropWhile(applied)

@@ -35,6 +35,8 @@ var errNotAnchor = &katakv.Error{
 }
 
 func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+	// Steps may be repeated, and come from the coordinator and from nodes that take over. They all get the same outcome
+	// because a stored commit is looked at first, and only the primary participant decides.
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
 		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
@@ -71,6 +73,8 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 		}
 		commit := step != txn.StepDrop
 		x.endPart(s, id, &logged, commit)
+		// The primary may not have decided yet. Without an applied record, a node that takes over would find nothing
+		// here, and abort a transaction that is acknowledged and partly applied.
 		if step == txn.StepApplyEarly {
 			x.recordCommit(id, s, []katakv.Slot{logged.Anchor})
 		}
@@ -92,6 +96,8 @@ func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) t
 	if step != txn.StepAsk && step != txn.StepAbort {
 		return txn.State{}
 	}
+	// The caller will abort because of this answer, so it must stay true: the request to prepare may still be on its
+	// way.
 	x.refusePart(id, s)
 	return aborted
 }
@@ -100,6 +106,8 @@ func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) t
 func (x *participant) decide(
 	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
 ) txn.State {
+	// The decision replaces the prepared participant in one entry. If the primary had neither for a moment, a node that
+	// asked then would take a committed transaction for aborted.
 	x.endPart(s, id, logged, commit)
 	if !commit {
 		x.refusePart(id, s)
@@ -165,6 +173,7 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 		logged.Changes++ // change feeds count the participant, even if it changes nothing
 		d.level = max(d.level, byte(feature.Level11))
 	}
+	// A committed participant cannot be refused, so its effects must be known now to fit into one entry.
 	if changed+partsReserve > maxChangeBytes {
 		x.refuse(errLargeTransaction)
 		return
@@ -187,12 +196,14 @@ func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, 
 		}
 		replies := x.executor.replayPart(op, p, logged)
 		if x.refusal != nil {
+			// For instance, the entry is full. The step is rolled back and the keys stay locked until it is repeated.
 			return
 		}
 		if p.Once != nil {
 			x.rememberPart(p, replies)
 		}
 	}
+	// The locks go in the entry that has the writes, so no command sees the keys unlocked with their old values.
 	x.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
 	x.draft.locks = x.draft.locks.Without(s, id)
 	x.draft.transactions--

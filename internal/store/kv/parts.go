@@ -38,6 +38,9 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 	answer := t.preparePart(p)
 	switch {
 	case t.refusal == errLocked:
+		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
+		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
+		// its coordinator aborts and retries it.
 		if e.RefuseParts || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = txn.PartAnswer{Outcome: txn.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
@@ -56,6 +59,8 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 
 func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	e := t.writer
+	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
+	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
 	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
 		e.draft.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.PartAnswer{Outcome: txn.PartRefused}
@@ -68,6 +73,8 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 			return answer
 		}
 	}
+	// Whatever the commands depend on besides their keys is saved with them, and everything that could refuse them is
+	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
 	logged := locks.Prepared{Anchor: p.Anchor, Trial: locks.Trial{
 		Index: e.draft.index, Position: e.draft.position, Time: e.draft.state.Time, Random: uint64(t.random),
 		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.Level12,
@@ -110,6 +117,8 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		}
 		return txn.PartAnswer{Outcome: txn.PartChanged}
 	}
+	// A participant that only reads is logged too. Locks in the leader's memory would be lost with the leader, and the
+	// keys could change before the other participants are prepared.
 	t.writer.participant.logPart(t.op, p, &logged, changed)
 	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: replies}
 }
@@ -156,6 +165,8 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply {
 	e := t.writer
 	d := &e.draft
+	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
+	// commands. The present time is restored below, so the entry's stamp does not go back.
 	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
 	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
 	level := e.FeatureLevel

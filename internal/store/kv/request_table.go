@@ -45,6 +45,8 @@ func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
 	cost := id.Cost(len(data))
+	// Invariant: a request has exactly one forget key, and Remembered is the sum of the costs in those keys. An older
+	// record under the same id must be forgotten first, or its forget key would delete this one early.
 	q.draft.set(key, data)
 	q.draft.set(forget, layout.EncodeCost(cost))
 	q.draft.state.Remembered += cost

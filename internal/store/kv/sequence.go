@@ -115,6 +115,8 @@ func (s *sequence) accepts(replies []layout.SlotReply) bool {
 func (q *requestTable) advance(s *sequence, retention time.Duration, replies []layout.SlotReply) {
 	d, old := q.draft, &s.record
 	next := layout.Sequence{Until: old.Until, Number: s.number}
+	// Replies of other slots to the same request stay. Those to an earlier request can go: the client sends one request
+	// of a sequence at a time, and the watermark rejects late attempts.
 	if old.Number == s.number && d.state.Clock < old.Until {
 		next.Replies = old.Replies
 	}

@@ -153,6 +153,8 @@ func (t *tx) allowRollback() {
 func (t *tx) endSavepoint() {
 	e := t.writer
 	t.mustFit(errLargeChange)
+	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
+	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {
 		t.last = found{}
 		e.draft.decide(e.before, false)
@@ -179,6 +181,8 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	}
 	t.last = found{key: key}
 	s := slot.In(t.database, key)
+	// A refused command runs on to its end and finds every key absent. That is harmless: mayWrite rejects its writes,
+	// and the refusal replaces its reply.
 	if t.refusal != nil || !t.mayUse(s, key) {
 		return &t.last
 	}
@@ -192,6 +196,8 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 // readRecord fills in t.last.
 func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
+	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
+	// layer would lose updates, as of two INCRs in one entry.
 	if t.writer != nil {
 		if at, ok := t.writer.draft.find(t.key); ok {
 			w := &t.writer.draft.list[at]
@@ -311,6 +317,8 @@ func (t *tx) mayWrite(key []byte) bool {
 	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) {
 		return false
 	}
+	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
+	// Without converting them first, it would delete the wrong marker, and the old one would outlive its record.
 	if t.shard.meta.Step.Pending {
 		t.writer.rebaseKey(t.database, key)
 	}
@@ -327,6 +335,8 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	creation, revision := e.nextRevision()
+	// The old record is read only to delete its subkeys and its expiry marker. A marker that stayed would delete the
+	// new value at the old expiry time. In a slot without either, the write is blind.
 	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}

@@ -75,6 +75,7 @@ func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data
 			return false, w.failed
 		}
 	}
+	// An entry without effect counts as applied too: every replica skips it alike.
 	w.advance(m, index, term)
 	return effective, nil
 }
@@ -102,6 +103,9 @@ func (w *Writer) Commit() error {
 	if len(w.touched) == 0 {
 		return nil
 	}
+	// Invariant: an entry's effects, its history, its dirty keys and the applied index are in one atomic batch. The
+	// engine has no log of its own, so after a crash the Raft log is replayed from the stored applied index. An index
+	// in another batch could skip entries, or apply them twice.
 	for _, m := range w.touched {
 		w.history.Flush(&m.history)
 		w.notes.Flush(&m.notes)
@@ -111,6 +115,7 @@ func (w *Writer) Commit() error {
 		w.failed = fmt.Errorf("commit applied entries: %w", err)
 		return w.failed
 	}
+	// Others learn of changes only from here on, when they can read them in the engine.
 	for i, m := range w.touched {
 		m.touched = false
 		w.notes.Committed(&m.notes)
@@ -192,6 +197,8 @@ func (w *Writer) applyEntry(
 	case commandlog.HoldsCommands(data):
 		return true, w.applyCommands(m, index, term, data)
 	}
+	// An entry that was evaluated before a split may write keys of the new shard, whose own log now orders them. It is
+	// skipped as a whole. All replicas decide alike, because their slots depend only on the log.
 	e, err := layout.DecodeEntry(data)
 	if err != nil || !layout.SameSlots(e.Slots, m.meta.Slots) {
 		return false, err
@@ -231,6 +238,8 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err != nil {
 			return err
 		}
+		// The lock table is derived from the effects on prepared transactions, on every replica. So a new leader has
+		// the locks of the old one, and a follower knows which reads to refer to the leader.
 		if err := m.recent.note(index, kind, key, value); err != nil {
 			return err
 		}
@@ -304,6 +313,8 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	invariant.Check(meta.Remembered >= 0, "%v remembers %d bytes of requests after a split", m.shard, meta.Remembered)
 	meta.Transactions -= transactions
 	invariant.Check(meta.Transactions >= 0, "%v has %d transactions after a split", m.shard, meta.Transactions)
+	// The parent loses the slots in the batch that creates the child. After any crash, the keys therefore belong to
+	// exactly one replica, or are deleted.
 	meta.Slots = &slot.Range{First: meta.Slots.First, Last: s.At - 1}
 	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node

@@ -168,10 +168,13 @@ func (w *writes) mark() savepoint {
 	return before
 }
 
-// decide ends a savepoint: the writes since then are kept if counts is set, else rolled back.
+// decide ends a savepoint: the writes since then are kept if counts is set, and rolled back otherwise. Savepoints nest,
+// as for a script in a transaction, and must end in reverse order.
 func (w *writes) decide(before savepoint, counts bool) {
 	switch {
 	case !counts:
+		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
+		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
 		undone := w.undoneBy(&before)
 		w.parts.clear()
 		w.others.clear()
@@ -181,6 +184,7 @@ func (w *writes) decide(before savepoint, counts bool) {
 		w.putBack(before.replacements)
 		clear(w.replaced[before.replacements:])
 		w.replaced = w.replaced[:before.replacements]
+		// The cache reads the old values through the view, so this must come after the list is restored.
 		for i := range undone {
 			w.cache.Undo(&undone[i], w.view.raw)
 		}
@@ -268,9 +272,12 @@ func (w *writes) put(next layout.Write) {
 		w.deletedParts++
 		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
 	}
+	// Invariant: the last write of a key in the list is its state after the entry. Appending always keeps that.
+	// Replacing in place only shortens the entry, and is not worth building an index for.
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			if at < w.kept {
+				// The replaced write is older than the savepoint, so a rollback must restore it.
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}
 			w.bytes -= w.list[at].Size()
@@ -286,6 +293,8 @@ func (w *writes) put(next layout.Write) {
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {
+	// A record of an annotated participant must stay, or CDC would attribute the later write to its transaction. A
+	// subkey must not move in front of a range deletion, which would delete it.
 	key := w.list[at].Key
 	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsPart(key))
 }

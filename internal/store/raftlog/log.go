@@ -163,6 +163,8 @@ func (l *Log) Append(batches []*Batch) error {
 	if err := l.appendAll(batches, total); err != nil {
 		return l.fail("append", err)
 	}
+	// Segments are removed only after the sync, because it is the new batch that declares them unneeded. If a crash
+	// lost that batch, recovery would report them as missing.
 	if err := l.removeUnneeded(); err != nil {
 		return l.fail("remove segments", err)
 	}
@@ -194,6 +196,8 @@ func (l *Log) Appending() int64 { return l.appending.Load() }
 // appendAll writes the updates, which take up to total bytes, as one batch if that is within the limit, else as one
 // batch for each update.
 func (l *Log) appendAll(batches []*Batch, total int64) error {
+	// A batch has one checksum, so recovery keeps all of it or nothing. An update is never divided between batches: a
+	// crash could then keep entries without the HardState of their term.
 	oneBatch := total+batchHeaderBytes+batchAlign <= l.opts.MaxRecordBytes
 	if oneBatch {
 		if err := l.begin(total); err != nil {
@@ -229,6 +233,8 @@ func (l *Log) appendAll(batches []*Batch, total int64) error {
 // begin starts a batch with up to size bytes of records. It creates a new segment if the active one has no space for
 // it.
 func (l *Log) begin(size int64) error {
+	// Invariant: the active segment always has space for its seal, without which the log cannot continue in the next
+	// one. A rollover must come before any record is encoded, because the index stores the records' locations.
 	need := int64(batchHeaderBytes+batchAlign+sealBytes) + size
 	if a := l.active(); a.end+need > a.size {
 		if err := l.rollOver(need); err != nil {
@@ -263,6 +269,8 @@ func (l *Log) writeUnlessEmpty() error {
 
 // write writes the started batch at the end of the active segment and syncs it.
 func (l *Log) write() error {
+	// Invariant: a batch is written only after the previous one is synced, so at most the last one can be torn.
+	// Recovery relies on that to tell a torn tail from damage. Overlapping two writes would break it.
 	a, empty, oldest := l.active(), len(l.buf) == batchHeaderBytes, l.oldestNeeded()
 	l.buf = finishBatch(l.buf, a.id, a.end, oldest, l.bufFlags)
 	if a.end+int64(len(l.buf)) > a.size {
@@ -272,6 +280,7 @@ func (l *Log) write() error {
 	if err := l.writer.WriteAt(l.buf, a.end); err != nil {
 		return err
 	}
+	// WriteAt has synced. Only now may durableOldest advance and allow the removal of segments.
 	a.addBatch(a.end)
 	a.end += int64(len(l.buf))
 	l.endsWithEmptyBatch = empty
@@ -299,6 +308,7 @@ func (l *Log) encodeUpdate(u *Update) {
 		return
 	}
 	r := l.replica(key)
+	// The mark must precede the entries: on replay it drops all entries that come before it in the log.
 	if u.Snapshot.Index != 0 {
 		start := len(l.buf)
 		l.buf = appendSnapshot(l.buf, 0, key, u.Snapshot)
@@ -366,6 +376,8 @@ func (l *Log) Close() error {
 
 // fail makes this call and all later ones return err.
 func (l *Log) fail(what string, err error) error {
+	// After a failed sync the kernel may have dropped the dirty pages, and a second sync could succeed without them. So
+	// the log never retries.
 	l.err = fmt.Errorf("raft log %s: %s: %w", l.dir, what, err)
 	return l.err
 }

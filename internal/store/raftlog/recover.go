@@ -85,6 +85,9 @@ func (l *Log) open() (Recovered, error) {
 			return Recovered{}, fmt.Errorf("remove %s: %w", segmentName(id), err)
 		}
 	}
+	// Invariant: everything that Open returns is durable. After a crash of the process alone, files and batches may be
+	// only in the page cache. Raft would act on them, and a later power failure would take back a vote or an
+	// acknowledged entry. So the directory, the last seal and the active segment are synced again.
 	if err := l.syncDir(l.dir); err != nil {
 		return Recovered{}, err
 	}
@@ -155,6 +158,8 @@ func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 	if err != nil {
 		return out, err
 	}
+	// A segment is removed only after a batch in a later one has allowed it. So a lone segment without batches is
+	// either the first of a new log, or proof that its predecessor was lost.
 	if len(needed) == 1 && newest != inUse {
 		if needed[0] != firstSegment {
 			return out, l.damaged(segmentName(needed[0]-1), 0, errMissing)
@@ -168,10 +173,14 @@ func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 			return out, err
 		}
 		if !sealed {
+			// The log ends here. A successor is left over from an interrupted rollover: readSegment has checked that it
+			// has no batches.
 			out.obsolete = append(out.obsolete, needed[i+1:]...)
 			break
 		}
 	}
+	// The last batch names the oldest segment with live records. That tells a lost file from one that was removed on
+	// purpose. Files before a gap are harmless only if they are older than that.
 	if needed[0] > p.oldest {
 		return out, l.damaged(segmentName(needed[0]-1), 0, errMissing)
 	}
@@ -248,6 +257,8 @@ func (l *Log) readSegment(id uint64, successors int, newest newestState, p *repl
 	}
 	// This segment is the tail of the log. The rest of it is torn, unless something shows that it had been synced.
 	if at, ok := findBatch(img.data, end, id); ok {
+		// A later batch is written only after this one is synced. Cutting here would drop acknowledged entries or a
+		// vote, and the node could vote twice in a term.
 		return false, l.damaged(img.name, end,
 			fmt.Errorf("%w, and the batch at offset %d records that it was synced", cause, at))
 	}
@@ -272,9 +283,12 @@ func (l *Log) readBatches(img segmentFile, s *segment, p *replay) (sealed bool, 
 			return false, nil, l.damaged(img.name, end, cause)
 		}
 		if cause != nil {
+			// Not an error yet: the unused rest of a segment, a torn write and damage all look like this. readSegment
+			// tells them apart.
 			return false, cause, nil
 		}
 		if err := p.batch(img.id, b); err != nil {
+			// The checksum was right, so this is no torn write.
 			return false, nil, l.damaged(img.name, end, err)
 		}
 		s.addBatch(s.end)

@@ -100,6 +100,8 @@ func (p *replay) record(segment uint64, base int, rec *record) {
 			r.mark, r.markAt = rec.mark, at(rec.start, rec.end)
 		}
 	case kindEntries:
+		// A normal record repeats what Raft did: it overwrites the log from its first index on. A moved record is a
+		// copy of old entries that lies behind newer ones in the file. If it truncated too, it would drop those.
 		if !rec.moved {
 			r.truncateFrom(rec.first)
 		}
@@ -166,6 +168,8 @@ func (r *replayedReplica) lastRun() run {
 	if n == 0 {
 		return run{}
 	}
+	// Raft needs a log without gaps. Runs before the last gap can be dropped: only released entries are ever removed,
+	// and the state engine has flushed those and all before them.
 	start := n - 1
 	for start > 0 && r.runs[start-1].end() == r.runs[start].first {
 		start--

@@ -1,4 +1,4 @@
-// Package traces keeps LRU and LFU access statistics in memory: when clients last used each key of a cache, and how
+// Package lrustats keeps LRU and LFU access statistics in memory: when clients last used each key of a cache, and how
 // often. From that a leader chooses which keys to evict.
 //
 //	table.Use(lrustats.Hash(database, key), now, random)   // with each command on the key

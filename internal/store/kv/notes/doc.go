@@ -1,4 +1,4 @@
-// Package notes records a replica's dirty keys: the changed keys that a search index has not seen yet.
+// Package dirtykeys records a replica's dirty keys: the changed keys that a search index has not seen yet.
 //
 // A [Writer] appends dirty keys to the engine batch that makes the changes, so a crash loses both or neither. [Read]
 // returns the dirty keys after a log index, or [ErrGap] unless it can prove that they are complete. Anything that

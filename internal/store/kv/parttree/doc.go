@@ -1,4 +1,4 @@
-// Package parttree sorts the writes of collection subkeys that an engine does not hold yet, and merges them with the
+// Package subkeytree sorts the writes of collection subkeys that an engine does not hold yet, and merges them with the
 // engine's subkeys during an iteration.
 //
 // # Concurrency

@@ -117,8 +117,13 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	return append(all, patches...), records, nil
 }
 
-// stateAfter returns the pending state of a key after a patch, which writes the record r.
+// stateAfter returns what the workspace caches for a key once the patch p is applied, so that the next group can run
+// before any replica has the change. r is the record that p writes, or nil if p deletes the key. The result is pending
+// until [Workspace.Committed] supplies its revision. It takes over the cached subkeys of the old state and changes them
+// in place, so the old state must not be used again.
 func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
+	// A local replica may supply uncached subkeys only if its revision is between base and revision. MaxRevision rules
+	// out all replicas. The shard has not assigned the new revision yet, so the old one stays for now.
 	k := &cachedKey{id: keyOf(p.DB, p.Key), pending: true, base: katakv.MaxRevision}
 	if old := w.cache.keys[k.id]; old != nil {
 		k.revision = old.revision
@@ -132,8 +137,12 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 	}
 	all := k.value().Span()
 	if old := w.cache.owners[k.value()]; p.Kind == patch.KindReplace || old == nil {
+		// The value is new, so the patch has all its subkeys: any other name is absent, and needs no fetch.
 		k.covered = []engine.Span{all}
 	} else {
+		// The patch has only the changed subkeys. The others are in the cache, or else unchanged since old.base, so the
+		// replicas that could supply them before still can. After a rename they cannot: they have the value under
+		// another key.
 		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
 		if !old.record.MayHaveParts() {
 			k.covered = []engine.Span{all}
@@ -141,6 +150,7 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 			k.base = old.base
 		}
 	}
+	// Deleted subkeys are cached as absent. Otherwise a replica that lags would bring them back.
 	for _, c := range p.Parts {
 		if c.Kind == patch.PartDeleteRange {
 			k.forgetRange(engine.Span{Start: slices.Concat(all.Start, c.Name), End: slices.Concat(all.Start, c.Value)})
