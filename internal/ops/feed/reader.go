@@ -63,7 +63,8 @@ type Reader struct {
 	// Query says which changes are wanted, without shard and position.
 	Query    cdc.Query
 	Position session.Position
-	// Strong makes each Read see everything that was written before it. Otherwise changes may arrive a little later.
+	// OneShot is for a caller that stops once it has caught up: each Read then sees everything that was written before
+	// it. Otherwise changes may arrive a little later.
 	Once bool
 	// Pages are the changes that were read last. The caller moves the position behind them; see [Reader.Passed].
 	Pages []Page
