@@ -22,7 +22,7 @@ const (
 	// auditBytesPerSecond is how fast an audit reads. That takes a few hundredths of a processor, and little of what
 	// disks can do.
 	auditBytesPerSecond = 32 << 20
-	// auditPieceBytes is how much it reads between two pauses.
+	// auditChunkBytes is how much it reads between two pauses.
 	auditPieceBytes = 256 << 10
 	// maxAudits limits the audits that run or wait: each prevents the engine from deleting old data.
 	maxAudits = 4
@@ -32,7 +32,7 @@ const (
 type auditor struct {
 	group *group.Group
 	log   *slog.Logger
-	turn  chan struct{} // holds one value while an audit reads
+	turn  chan struct{} // a semaphore: one audit reads at a time
 	count atomic.Int32  // audits that run or wait
 	// verifyIndexes reports whether the search indexes of a replica were damaged.
 	verifyIndexes func(katakv.ShardID) bool
@@ -73,7 +73,7 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 	}
 }
 
-// run waits for its turn, computes a checksum, and verifies the search indexes. It closes the view.
+// run waits until no other audit reads, computes a checksum, and verifies the search indexes. It closes the view.
 func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 	select {
 	case a.turn <- struct{}{}:

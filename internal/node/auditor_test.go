@@ -27,6 +27,6 @@ func TestAuditVerifiesIndexesInItsTurn(t *testing.T) {
 	}
 	result, err := a.run(&replica.Audit{Shard: 1, Replica: 1, Index: 1, View: e.NewSnapshot()})
 	if err != nil || !result.DamagedIndexes || len(a.turn) > 0 {
-		t.Errorf("got %+v, %v, with %d turns held", result, err, len(a.turn))
+		t.Errorf("got %+v, %v, with %d audits still running", result, err, len(a.turn))
 	}
 }

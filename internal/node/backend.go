@@ -58,7 +58,7 @@ func (n *Node) assemble() error {
 		return err
 	}
 	n.boot = boot
-	quietUntil := clock.Boot() + promised // promises of earlier starts may last until then
+	quietUntil := clock.Boot() + promised // lease grants of earlier starts may last until then
 	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
 	n.admission.Load()
 	if err := n.openEngine(m); err != nil {

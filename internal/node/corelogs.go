@@ -20,7 +20,7 @@ type coreLogs struct {
 	writers []*logWriter
 
 	mu sync.Mutex
-	// durable has, for each log, the number of the last batch of which it has made its part durable.
+	// durable has, for each log, the number of the last batch whose updates for that log are synced.
 	durable []uint64
 }
 
@@ -32,7 +32,7 @@ func logsOf(core, cores int, writers []*logWriter) []*logWriter {
 	return writers
 }
 
-// put queues a batch. If the core's shards have several logs, each gets its part, which may be empty.
+// put queues a batch. If the core's shards have several logs, each gets the updates of its shards, which may be empty.
 func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	if len(l.writers) == 1 {
 		l.writers[0].put(core, batch, seq)
@@ -48,8 +48,7 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	}
 }
 
-// synced records that a log has made its parts of the batches up to seq durable. It returns up to which batch all logs
-// have.
+// synced records that a log has synced its share of the batches up to seq. It returns up to which batch all logs have.
 func (l *coreLogs) synced(w *logWriter, seq uint64) uint64 {
 	if len(l.writers) == 1 {
 		return seq

@@ -16,10 +16,10 @@ const (
 	minDiskInterval, maxDiskInterval = 20 * time.Millisecond, 250 * time.Millisecond
 	fillBytesPerSecond               = 2 << 30
 
-	// makeRoom ends the last log message of a node whose disk is full.
+	// freeSpaceAdvice ends the last log message of a node whose disk is full.
 	makeRoom = "free space, then start the node again (nothing acknowledged is lost)"
 
-	// allowFiles ends the last log message of a node that may not open more files.
+	// openFilesAdvice ends the last log message of a node that may not open more files.
 	allowFiles = "allow more open files (ulimit -n), then start the node again (nothing acknowledged is lost)"
 )
 

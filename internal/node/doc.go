@@ -23,7 +23,7 @@
 //	those of the components: see their packages
 //
 // Strong reads of shards that this node leads need neither the router nor the cores: see router.LocalRead. They run on
-// the caller's goroutine, or on that of the transport if another node forwards them, with the read tickets that the
+// the caller's goroutine, or on that of the transport if another node forwards them, with the read leases that the
 // cores store.
 //
 // docs/ARCHITECTURE.md lists the locks and their order.

@@ -22,7 +22,7 @@ type limited struct {
 // DatabaseSize is how much a database with a limit holds, in the shards that a node leads.
 type DatabaseSize struct{ Bytes, Keys int64 }
 
-// note stores reports.
+// record stores the sizes that leaders report, and adds up their evictions.
 func (l *limited) note(reports []replica.DatabaseSizes) {
 	for i := range reports {
 		l.evicted.Add(reports[i].Evicted)
@@ -61,13 +61,14 @@ func (n *Node) SharedBytes() (bytes int64, counted bool) {
 	return bytes, true
 }
 
-// Only a shard's leader knows how the keys of a cache are used. A new leader fetches that history from its predecessor,
-// page by page. The history is a hint, so lost messages are not repeated.
+// Only a shard's leader has the access statistics by which keys are evicted. A new leader fetches them from its
+// predecessor, page by page. They are a hint, so lost messages are not repeated.
 
-// evictionHistoryLife is how long a former leader keeps its history. The successor asks once it has counted its keys.
+// accessStatsLife is how long a former leader keeps its access statistics. The successor asks once it has counted its
+// keys.
 const evictionHistoryLife = time.Minute
 
-// evictionHistory is the table of a shard that this node leads or recently led. The struct is immutable.
+// shardAccessStats is the table of a shard that this node leads or recently led. The struct is immutable.
 type evictionHistory struct {
 	table   *traces.Table
 	retired bool
@@ -75,7 +76,7 @@ type evictionHistory struct {
 
 func (h *evictionHistory) inUse() bool { return h != nil && !h.retired }
 
-// evictionHistories has the histories by shard.
+// accessStats has the access statistics by shard.
 type evictionHistories struct {
 	places[atomic.Pointer[evictionHistory]]
 	group *group.Group
@@ -112,7 +113,7 @@ func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
 	}
 }
 
-// receive handles the messages of a fetch.
+// receive serves a new leader's request for a page of access statistics, or merges a page and asks for the next.
 func (e *evictionHistories) receive(from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
 	case *wire.TracesRequest:

@@ -74,7 +74,7 @@ const fullMemory = time.Minute
 // fullDatabases has, by the number that clients use, the monotonic time until which a database counts as full.
 type fullDatabases [slot.Single]atomic.Int64
 
-// note records the calls that were rejected with OOM.
+// record marks the databases as full that have rejected one of the calls with OOM.
 func (f *fullDatabases) note(calls []router.Call) {
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil && err.Code == katakv.CodeFull {

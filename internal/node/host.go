@@ -94,7 +94,7 @@ func (h host) HistoryRead(shard katakv.ShardID, next katakv.Index) {
 	}})
 }
 
-// Chunk gives a part of a snapshot to the receiver.
+// Chunk gives a chunk of a snapshot to the receiver.
 func (h host) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	h.receiver.Chunk(from, c)
 }
@@ -121,10 +121,10 @@ func (h host) Publish(t *router.Topology) {
 // Answered returns how many operations the replicas of this node have answered.
 func (h host) Answered() uint64 { return h.survey.total() }
 
-// SetPromises stores the promises of other nodes for the cores, and for reads with tickets.
+// SetGrants stores the lease grants of other nodes, for the cores and for reads under read leases.
 func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promises.Store(&promises) }
 
-// Promises returns the promises of other nodes.
+// Grants returns the lease grants of other nodes.
 func (h host) Promises() map[katakv.NodeID]replica.Promise { return *h.promises.Load() }
 
 // ClockChanged logs a step of the wall clock.

@@ -85,7 +85,7 @@ func (b *inbox) putRequests(requests []*replica.Request) bool {
 	return !closed
 }
 
-// noteWritten must be called before a batch is handed to the log, which later puts an event with its number.
+// recordWritten must be called before a batch is handed to the log, which later puts an event with its number.
 func (b *inbox) noteWritten(seq uint64) {
 	now := clock.BootByNow()
 	b.mu.Lock()
@@ -155,7 +155,7 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	return events, since
 }
 
-// close makes the inbox refuse events, and wakes callers of Put that wait for room. It returns the events that are
+// close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that are
 // left.
 func (b *inbox) close() []machine.Event {
 	b.mu.Lock()

@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// TestReadsAtLevels lets callers write through one node and read through the others, all at once: sessions are noted in
-// the router and used outside of it.
+// TestReadsAtLevels lets callers write through one node and read through the others, all at once: sessions are recorded
+// in the router and used outside of it.
 func TestReadsAtLevels(t *testing.T) {
 	c := newCluster(t)
 	c.bootstrap()

@@ -48,7 +48,7 @@ type coreLoop struct {
 	busyUntil atomic.Int64
 }
 
-// noteBusy is [core.Config.Busy].
+// markBusy is [core.Config.Busy]. It starts a grace period in which a slow pass does not count as a hung core.
 func (l *coreLoop) noteBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
 
 // Busy reports whether the core has recently reported large work.
@@ -166,12 +166,12 @@ const maxCounts = 2
 // need not wait for counts, which take longer.
 var counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
 
-// longTurn is how long a request waits for its turn before the node checks whether its client has gone, and may have
+// longQueueWait is how long a long read may be queued before the node checks whether its client has gone, and may have
 // asked again. Before that a client that has closed only its sending side, which counts as gone, gets its answer.
 const longTurn = 500 * time.Millisecond
 
-// Count answers a long read in a goroutine of its own, once it is its turn. If nobody waits for the answer by then, the
-// read is dropped.
+// RunLongRead answers a long read in a goroutine of its own, once fewer than maxCounts of its kind run. If nobody waits
+// for the answer by then, the read is dropped.
 func (l *coreLoop) Count(c *replica.Count) {
 	if c.Request().Searches() {
 		l.node.answerSearch(c)
@@ -225,7 +225,7 @@ func (n *Node) answerSearch(c *replica.Count) {
 	}
 }
 
-// Measure counts what databases hold in a goroutine of its own, once it is its turn.
+// Measure counts what databases hold in a goroutine of its own, once fewer than maxCounts counts run.
 func (l *coreLoop) Measure(m *kv.Measure) {
 	n := l.node
 	started := n.group.Start(func() {

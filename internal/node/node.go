@@ -35,7 +35,7 @@ type Node struct {
 
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
-	// promises are the promises of other nodes to this one.
+	// grants are the lease grants of other nodes to this one.
 	promises  atomic.Pointer[map[katakv.NodeID]replica.Promise]
 	disk      diskWatch
 	expired   atomic.Int64 // keys that have expired in shards that this node led

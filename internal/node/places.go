@@ -8,8 +8,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// places has a T for each shard that has needed one. Readers take no lock: the map never changes, and is replaced by a
-// larger one.
+// shardMap maps each shard that has needed one to a T. Readers take no lock: the map is copied on write.
 type places[T any] struct {
 	all     atomic.Pointer[map[katakv.ShardID]*T]
 	growing sync.Mutex

@@ -53,9 +53,9 @@ func (w *waiter) answered() { w.done <- struct{}{} }
 func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 
 // Run executes a client's batch and fills in its replies. It returns when every call has one, which takes at most the
-// request timeout unless an operation waits for elements or reads much. When ctx ends, writes that still wait for room
-// or for a leader are dropped. The batch's session is used until Run returns. The caller must not change the operations
-// afterwards either: one with an unknown outcome may still be in a queue.
+// request timeout unless an operation waits for elements or reads much. When ctx ends, writes that still wait for
+// capacity or for a leader are dropped. The batch's session is used until Run returns. The caller must not change the
+// operations afterwards either: one with an unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
 		n.execute(ctx, batch)
@@ -166,7 +166,7 @@ func (n *Node) execute(ctx context.Context, batch router.Batch) {
 
 // awaitReplies gives a batch to the router, and waits until it has its replies.
 func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
-	// The time that the batch waits for room below counts.
+	// The time that the batch waits for capacity below counts.
 	if w.batch.Journey != nil {
 		w.batch.Journey.Begin(clock.Monotonic())
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// tickets has the read tickets of a node's replicas. The cores store them, and readers look them up.
+// readLeases has the read leases of a node's replicas. The cores store them, and readers look them up.
 type tickets struct {
 	places places[atomic.Pointer[replica.Ticket]]
 
-	// reading is held for reading while a goroutine reads the engine with tickets. close waits for it, so that the
+	// reading is held for reading while a goroutine reads the engine outside the cores. close waits for it, so that the
 	// engine stays open meanwhile.
 	reading sync.RWMutex
-	closed  atomic.Bool // all tickets are invalid for good
+	closed  atomic.Bool // all read leases are invalid for good
 }
 
-// Put stores the current ticket of a shard. It implements [replica.Tickets].
+// Put stores the current read lease of a shard. It implements [replica.ReadLeases].
 func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) { t.places.of(shard).Store(ticket) }
 
-// Ticket returns the current ticket of a shard, or nil. It implements [router.Tickets].
+// ReadLease returns the current read lease of a shard, or nil. It implements [router.ReadLeases].
 func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
 	place := t.places.find(shard)
 	if place == nil || t.closed.Load() {
@@ -36,14 +36,14 @@ func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
 	return place.Load()
 }
 
-// close invalidates all tickets, and waits for the reads that are under way.
+// close invalidates all read leases, and waits for the reads that are under way.
 func (t *tickets) close() {
 	t.closed.Store(true)
 	t.reading.Lock()
 	defer t.reading.Unlock()
 }
 
-// read answers a batch of strong reads on the caller's goroutine if the read tickets allow that. Else it returns false,
+// read answers a batch of strong reads on the caller's goroutine if the read leases allow that. Else it returns false,
 // and the batch is unchanged; what it needs from the disk was read ahead. wall must have been read after it arrived.
 func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bool) {
 	m := n.backend.Load()
@@ -74,7 +74,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	return true
 }
 
-// Read answers a peer's reads on the goroutine that has received them if the read tickets allow that.
+// Read answers a peer's reads on the goroutine that has received them if the read leases allow that.
 func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	batch := router.ForwardedReads(f)
 	if batch == nil {

@@ -53,9 +53,9 @@ func (n *Node) runClock() {
 	}
 }
 
-// pulse probes the other nodes and ends promises, until the node stops. It must not be delayed by heavy work in the
-// node, or else other nodes look dead, and this one does to them. So it has its own goroutine, a clock that also runs
-// while the computer is suspended, and a lock that is never held for long.
+// pulse probes the other nodes and ends expired lease grants, until the node stops. It must not be delayed by heavy
+// work in the node, or else other nodes look dead, and this one does to them. So it has its own goroutine, a clock that
+// also runs while the computer is suspended, and a lock that is never held for long.
 func (n *Node) pulse() {
 	for {
 		next := n.machine.Pulse()

@@ -39,7 +39,7 @@ type latencies struct {
 	sum    atomic.Int64
 }
 
-// note adds the operations of a batch. Each counts with the time of the whole batch.
+// record adds the operations of a batch. Each counts with the time of the whole batch.
 func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration) {
 	if mode == router.Redirect {
 		t.redirected.Add(uint64(len(calls)))

@@ -90,7 +90,7 @@ func (s *survey) total() uint64 {
 	return sum
 }
 
-// countTicketReads counts reads that were answered by tickets, without the cores.
+// countLeaseReads counts reads that were answered under read leases, without the cores.
 func (s *survey) countTicketReads(calls []router.Call) {
 	for i := 0; i < len(calls); {
 		first, shard := i, calls[i].Served.Shard

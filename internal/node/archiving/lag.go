@@ -26,7 +26,7 @@ type archiveLag struct {
 	problem string
 }
 
-// updateLag notes how far the archive at a URL is behind, and tells the other nodes if that has changed. began is
+// updateLag records how far the archive at a URL is behind, and tells the other nodes if that has changed. began is
 // when this node was told of it.
 func (s *Service) updateLag(url string, began time.Time) {
 	var lag *archiveLag
@@ -153,7 +153,7 @@ func (s *Service) Check(ctx context.Context, url string) error {
 	return nil
 }
 
-// watchVerified notes when the archive was last verified, until the context ends.
+// watchVerified records when the archive was last verified, until the context ends.
 func (s *Service) watchVerified(ctx context.Context, a *archive.Archive) {
 	defer s.verified.Store(nil)
 	for ctx.Err() == nil {

@@ -117,7 +117,7 @@ func (s *Service) stream(
 	return failure
 }
 
-// pacedEmit returns a function that sends frames to pieces at the limited rate.
+// pacedEmit returns a function that sends frames to chunks at the limited rate.
 func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- []byte) func([]byte) error {
 	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
 	return func(frame []byte) error {

@@ -156,8 +156,8 @@ func (s *Service) expirePins(id internode.SnapshotID, taken <-chan struct{}) {
 	s.pins.take(id).close()
 }
 
-// add stores a pin. unused is a view for the caller to close: that of an earlier attempt, or the pin's own if there is
-// no room. added is set for the first pin of a snapshot.
+// add stores a pin. unused is a view for the caller to close: that of an earlier attempt, or the pin's own if
+// maxUnreadSnapshots are stored already. added is set for the first pin of a snapshot.
 func (p *pins) add(pin replica.Pin) (unused engine.Snapshot, added *pinnedSnapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

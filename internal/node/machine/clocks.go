@@ -19,7 +19,7 @@ import (
 // to matter for the expiry of keys.
 const clockTolerance = 2 * time.Second
 
-// walls is what this node knows of wall clocks. The lock of the watch guards it.
+// wallClocks is what this node knows of wall clocks. The lock of the watch guards it.
 type walls struct {
 	// shown has, for each other node, how far its wall clock is ahead of this node's monotonic clock, which never
 	// jumps.
@@ -39,8 +39,8 @@ type walls struct {
 	since time.Duration // when the comparison began
 }
 
-// wallsPatience is how long after the start the node waits for the clocks of a majority. Then it does without: a shard
-// may have a majority although most nodes are gone.
+// majorityClocksTimeout is how long after the start the node waits for the clocks of a majority. Then it does without:
+// a shard may have a majority although most nodes are gone.
 const wallsPatience = time.Second
 
 // ClusterTime returns the time by which this node's leaders expire keys, in milliseconds since 1970, and whether the
@@ -80,7 +80,7 @@ func (s recentStep) at(now time.Duration) time.Duration {
 	return s.distance
 }
 
-// noteShardStep records a step of the time of a local replica.
+// recordShardStep records a step of the time of a local replica.
 func (m *Machine) noteShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
@@ -159,7 +159,7 @@ func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	m.updateWalls()
 }
 
-// updateWalls chooses the wall clock to use, and passes it to the cores if it has changed.
+// compareClocks chooses the wall clock to use, and passes it to the cores if it has changed.
 func (m *Machine) updateWalls() {
 	t := m.host.Topology()
 	if t.Map == nil || len(m.host.Cores()) == 0 {

@@ -8,7 +8,7 @@
 //
 // # Concurrency
 //
-// With [Locks], any goroutine may call any method of [Machine] except Turn, which belongs to the goroutine that drives
-// the core. The lock of the watch is held while the effects of the watch are passed to the cores and the router. While
-// the lock of the router is held, only the router and the fields that it guards are used.
+// With [Locks], any goroutine may call any method of [Machine] except RunPass, which belongs to the goroutine that
+// drives the core. The lock of the watch is held while the effects of the watch are passed to the cores and the router.
+// While the lock of the router is held, only the router and the fields that it guards are used.
 package machine

@@ -55,7 +55,7 @@ var ErrDrained = errors.New("this node is drained: remove it, or run katakv undr
 const maxNamedShards = 5
 
 // Health returns the current state of the cluster. A shard takes writes if a node that answers reports that it leads
-// the shard, and the disks of a majority of its voters have room. A leader without a majority steps down, and reports
+// the shard, and the disks of a majority of its voters have space. A leader without a majority steps down, and reports
 // that.
 func (m *Machine) Health() Health {
 	t := m.host.Topology()
@@ -235,7 +235,7 @@ func nameShards(shards []katakv.ShardID) string {
 	return strings.Join(names, ", ")
 }
 
-// noteTroubles records the troubles of the shards that a core leads.
+// recordTroubles records the troubles of the shards that a core leads.
 func (m *Machine) noteTroubles(troubles []core.Trouble) {
 	if len(troubles) == 0 {
 		return

@@ -27,13 +27,13 @@ type Host interface {
 	// Time reads the clocks for a core.
 	Time() replica.Time
 
-	// Send queues a message for a node; false: there is no room or no connection.
+	// Send queues a message for a node; false: the queue is full, or there is no connection.
 	Send(to katakv.NodeID, message wire.Message) bool
-	// Read answers a peer's forward with [Machine.Reply] if it only reads and read tickets allow that; false: the
-	// caller must give the forward to the router. If Read has accepted a forward and then cannot answer it, it calls
+	// Read answers a peer's forward with [Machine.Reply] if it only reads and read leases allow that; false: the caller
+	// must give the forward to the router. If Read has accepted a forward and then cannot answer it, it calls
 	// [Machine.Forward].
 	Read(from katakv.NodeID, f *wire.Forward) bool
-	// Chunk handles a part of a snapshot that arrives, and Acknowledged the answer to one that was sent.
+	// Chunk handles a chunk of a snapshot that arrives, and Acknowledged the answer to one that was sent.
 	Chunk(from katakv.NodeID, chunk *wire.SnapshotChunk)
 	Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck)
 
@@ -46,7 +46,7 @@ type Host interface {
 	Topology() *router.Topology
 	// Answered returns how many operations the replicas of this node have answered.
 	Answered() uint64
-	// SetPromises stores the promises of other nodes, and Promises returns them.
+	// SetGrants stores the lease grants of other nodes, and Grants returns them.
 	SetPromises(promises map[katakv.NodeID]replica.Promise)
 	Promises() map[katakv.NodeID]replica.Promise
 	// Judged is called when a node becomes suspected, or answers again.
@@ -69,18 +69,18 @@ type Host interface {
 
 // Core is the queue of a core, and the work that is done for it outside.
 type Core interface {
-	// Put queues an event for the next turn; false: the core has ended. For an event from a peer it may wait until
-	// there is room.
+	// Put queues an event for the next pass; false: the core has ended. For an event from a peer it may block until the
+	// queue has capacity.
 	Put(e Event) bool
 	// PutLater puts an event after a time.
 	PutLater(after time.Duration, e Event)
 	// Submit queues requests, in order.
 	Submit(requests []*replica.Request)
-	// WaitingSince returns since when, by Boot, the oldest event waits for a turn; zero: none waits.
+	// WaitingSince returns since when, by Boot, the oldest event waits for a pass; zero: none waits.
 	WaitingSince() time.Duration
 	// Busy reports whether the core has reported large work within the last [replica.BusyGrace].
 	Busy() bool
-	// Wake requests a turn.
+	// Wake requests a pass.
 	Wake()
 
 	// Passed sees the effects of a pass before they are carried out.
@@ -91,7 +91,7 @@ type Core interface {
 	Do(w *Work)
 	// Stream sends a snapshot, and then calls [Sent].
 	Stream(s core.SnapshotSend)
-	// Count answers a request that counts keys, which may take long.
+	// RunLongRead answers a read outside the core, because it may take long.
 	Count(c *replica.Count)
 	// Measure counts what databases hold for [core.Core.Measured].
 	Measure(m *kv.Measure)

@@ -85,7 +85,7 @@ func (m *Machine) Route(f func(*router.Router)) {
 	m.carryRoutes(&fx)
 }
 
-// carryRoutes carries out the router's effects. Frames for which the transport has no room go back to the router.
+// carryRoutes carries out the router's effects. Frames that the transport refuses go back to the router.
 func (m *Machine) carryRoutes(fx *router.Effects) {
 	if fx.Topology != nil {
 		m.host.Publish(fx.Topology)
@@ -242,7 +242,7 @@ func (m *Machine) Awaited(r *replica.Request) bool {
 	return m.router.Awaited(r)
 }
 
-// Clogged reports whether large answers wait for room on the way to other nodes.
+// Clogged reports whether large answers wait for capacity in the send queues to other nodes.
 func (m *Machine) Clogged() bool {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()

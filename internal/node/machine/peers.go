@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Receive handles a message from a peer. The node must have a cluster map. Raft messages may wait until their core has
-// room, which holds up the messages behind them on the same connection.
+// Receive handles a message from a peer. The node must have a cluster map. Raft messages may wait until their core's
+// queue has capacity, which holds up the messages behind them on the same connection.
 func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 	switch msg := message.(type) {
 	case *wire.RaftBatch:
@@ -49,7 +49,7 @@ func (m *Machine) Forward(from katakv.NodeID, f *wire.Forward) {
 	m.Route(func(r *router.Router) { r.Forward(m.host.Monotonic(), from, f) })
 }
 
-// Reply sends a peer an answer that was made without the router. If the transport has no room, the router keeps the
+// Reply sends a peer an answer that was made without the router. If the transport's queue is full, the router keeps the
 // answer and sends it later.
 func (m *Machine) Reply(f router.Frame) {
 	if !m.sendRouted(f) {

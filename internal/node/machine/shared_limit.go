@@ -34,7 +34,7 @@ func (u *usages) takeDue(now time.Duration) bool {
 	return true
 }
 
-// noteUsages records what the leaders on this node report.
+// recordUsages records what the leaders on this node report.
 func (m *Machine) noteUsages(reports []replica.DatabaseSizes) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()

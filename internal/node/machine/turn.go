@@ -63,7 +63,7 @@ func deliverAll(state *core.Core, events []Event) error {
 	return nil
 }
 
-// Turn gives a core all events that wait for it, runs one pass, and carries out the effects. After an error the node
+// RunPass gives a core all events that wait for it, runs one pass, and carries out the effects. After an error the node
 // must stop.
 func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 	if err := deliverAll(state, events); err != nil {

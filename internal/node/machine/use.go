@@ -13,7 +13,7 @@ type use struct {
 	resting bool          // it has not changed for restAfter
 }
 
-// note records how many requests have arrived so far.
+// record takes the number of requests that have arrived so far, and updates resting.
 func (u *use) note(asked uint64, now time.Duration) {
 	if asked != u.asked || u.since == 0 {
 		u.asked, u.since = asked, now

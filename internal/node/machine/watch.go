@@ -39,8 +39,8 @@ func (m *Machine) StopProbing() {
 }
 
 // Watch calls change, which tells the watch over the other nodes some news, such as a probe, gossip or a lost
-// connection. Then it carries out the effects. Order matters: a new promise must be in the queues of the cores before
-// the answer that gives it is in the queue of the connection.
+// connection. Then it carries out the effects. Order matters: a new lease grant must be in the queues of the cores
+// before the answer that gives it is in the queue of the connection.
 func (m *Machine) Watch(change func(*liveness.Watch)) {
 	for _, v := range m.changeWatch(change) {
 		m.host.Judged(v)
@@ -81,8 +81,7 @@ func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 // other leaders; longer while the node is delayed. An idle core has no events, so the check costs it nothing.
 const progressLimit = 500 * time.Millisecond
 
-// Pulse probes the other nodes, and ends promises whose time is over. It returns when, by Boot, it must be called
-// again.
+// Pulse probes the other nodes, and ends expired lease grants. It returns when, by Boot, it must be called again.
 func (m *Machine) Pulse() (next time.Duration) {
 	next = m.host.Boot() + liveness.ProbeInterval
 	m.locks.Router.Lock()
@@ -116,7 +115,7 @@ func (m *Machine) progresses(limit time.Duration) bool {
 	return len(cores) > 0
 }
 
-// applyPromiseChange tells the cores that a promise to another node has begun or ended.
+// applyGrantChange tells the cores that a lease grant to another node has begun or ended.
 func (m *Machine) applyPromiseChange(h liveness.PromiseChange) {
 	m.onEveryCore(func(c *core.Core) {
 		if h.Session == (wire.Session{}) {

@@ -23,8 +23,8 @@ func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 				"it and may still accept writes: retry, and stop them if their disks hang",
 				x.NodesBehind(epoch, x.silentToAll()))
 		}
-		// Each leader confirms that it leads, applies what it has accepted, and ends the transactions whose parts are
-		// logged. So nothing that a silent node has accepted as an earlier leader can be committed later.
+		// Each leader confirms that it leads, applies what it has accepted, and ends the transactions that are
+		// prepared. So nothing that a silent node has accepted as an earlier leader can be committed later.
 		if err := x.awaitLogged(ctx); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (x *Changer) awaitLogged(ctx context.Context) error {
 		// A write that changes nothing is answered when all writes before it are applied.
 		writes[i].Operation = command.New("del", key)
 		writes[i].Operation.Internal = true
-		// A read that may need any key waits for the parts of transactions.
+		// A read that may need any key waits until prepared transactions are decided.
 		s := slot.Of(key)
 		reads[i].Operation = keyspace.ListRange(slot.Range{First: s, Last: s}, []byte("*"), 2*katakv.MaxKeyBytes, 1)
 	}

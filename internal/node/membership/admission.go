@@ -27,7 +27,7 @@ import (
 // there.
 
 // vouchTimeout is how long a start waits for nodes that do not answer. They may be down for long, and the shards may
-// need this node. The promises of its previous run keep it from voting for almost as long anyway.
+// need this node. The lease grants of its previous run keep it from voting for almost as long anyway.
 const vouchTimeout = time.Second
 
 // Admission decides which nodes may connect. It keeps the last known start of each on disk.

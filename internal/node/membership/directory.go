@@ -190,7 +190,7 @@ func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeSta
 	return status, nil
 }
 
-// NoteAddress records the peer address that a member reports for itself.
+// RecordAddress records the peer address that a member reports for itself.
 func (d *Directory) NoteAddress(id katakv.NodeID, peer string) {
 	here, ok := d.Resolve(id)
 	if !ok || here == peer || peer == "" {

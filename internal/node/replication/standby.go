@@ -77,7 +77,8 @@ func Lag(f *link.Status) time.Duration {
 	return max(clock.Wall().Sub(f.Until), 0)
 }
 
-// BetweenCuts reports whether a restore point of this cluster has no part of a primary's cut.
+// BetweenCuts reports whether a restore point of this standby is consistent: no cut of the primary cluster was partly
+// applied at that point.
 func (s *Standby) BetweenCuts(ctx context.Context, point cuts.Cut) bool {
 	return !hasFence(s.cfg.Host.Topology().Map) ||
 		standby.WasOpenAt(point, &s.replicator.Cluster(ctx).Ask([]command.Operation{standby.ReadFenceRecord()})[0])

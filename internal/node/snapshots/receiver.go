@@ -40,7 +40,7 @@ type Receiver struct {
 	}
 }
 
-// incoming is one stream from one peer. Its channel has room for the sender's whole window, so that adding a chunk
+// incoming is one stream from one peer. Its channel has capacity for the sender's whole window, so that adding a chunk
 // never blocks the connection. If a sender exceeds the window, its stream ends.
 type incoming struct {
 	key incomingKey
@@ -64,7 +64,7 @@ func NewReceiver(host Host, cores *machine.Machine, log *slog.Logger) *Receiver 
 // Stop ends all streams, and waits for them.
 func (r *Receiver) Stop() { r.group.Stop() }
 
-// Chunk handles a part of a snapshot. The first one opens the stream.
+// Chunk handles a chunk of a snapshot. The first one opens the stream.
 func (r *Receiver) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	in, err := r.stream(from, c)
 	if err != nil {

@@ -26,7 +26,7 @@ const (
 	snapshotWindow = 8
 	// snapshotTimeout is how long a sender waits for an acknowledgement before it gives up.
 	snapshotTimeout = 30 * time.Second
-	// snapshotRetry is how long a sender waits when the transport has no room.
+	// snapshotRetry is how long a sender waits when the transport's queue is full.
 	snapshotRetry = 20 * time.Millisecond
 )
 
@@ -206,7 +206,7 @@ func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 	}
 }
 
-// push waits as long as the rate limit demands, and gives a chunk to the transport once that has room.
+// push waits as long as the rate limit demands, and gives a chunk to the transport once its queue has capacity.
 func (s *Sender) push(o *outgoing, chunk *wire.SnapshotChunk) error {
 	if wait := s.reserve(o, len(chunk.Data)); wait > 0 && !clock.SleepUnless(s.group.Stopped(), wait) {
 		return group.ErrStopping

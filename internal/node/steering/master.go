@@ -24,7 +24,7 @@ func (d *Director) Members() (*placement.Map, []affinity.Report) {
 	return m, d.cfg.Machine.Living(m).Reports
 }
 
-// NoteFailover lets the sentinel name the master of a received map even if the disk hangs or fails, which may be why
+// RecordFailover lets the sentinel name the master of a received map even if the disk hangs or fails, which may be why
 // this node has lost the role. The delay lets a healthy node adopt the whole map first.
 func (d *Director) NoteFailover(received *placement.Map) {
 	known, next := d.withLatestMaster(d.cfg.Topology().Map), received.Affinity
@@ -41,7 +41,7 @@ func (d *Director) NoteFailover(received *placement.Map) {
 	})
 }
 
-// withLatestMaster returns a map, or a copy of it with the master that NoteFailover has recorded.
+// withLatestMaster returns a map, or a copy of it with the master that RecordFailover has recorded.
 func (d *Director) withLatestMaster(m *placement.Map) *placement.Map {
 	latest := d.failover.Load()
 	if m == nil || latest == nil || latest.MasterEpoch <= m.Epoch || m.Node(latest.Master) == nil {

@@ -11,7 +11,7 @@ import (
 // wallAlarm is the error of the node's wall clock from which the core warns.
 const wallAlarm = time.Minute
 
-// walls is what the node knows of the wall clocks of a majority of nodes.
+// wallClocks is what the node knows of the wall clocks of a majority of nodes.
 type walls struct {
 	judged replica.Walls
 	// ahead is how far the accepted wall clock is ahead of this node's monotonic clock.
@@ -37,9 +37,9 @@ func (c *Core) SetTime(now replica.Time) {
 	}
 }
 
-// SetWalls sets what this node knows of the wall clocks of a majority, and how far the accepted wall clock is ahead of
-// this node's monotonic clock. Both take effect at the next SetTime. Leaders may wait for this call; see
-// Config.AwaitWalls.
+// SetClockAgreement sets what this node knows of the wall clocks of a majority, and how far the accepted wall clock is
+// ahead of this node's monotonic clock. Both take effect at the next SetTime. Leaders may wait for this call; see
+// Config.AwaitClocks.
 func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
 	c.walls.judged, c.walls.ahead = judged, ahead
 	for _, m := range c.ordered {

@@ -54,7 +54,8 @@ type Config struct {
 	WindowBytes int
 	// Cores is the number of the node's cores. They pool their WindowBytes, and divide them by slots. Zero means one.
 	Cores int
-	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
+	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
+	// [subkeycache.MaxBytes].
 	PartCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
@@ -62,16 +63,16 @@ type Config struct {
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// QuietUntil is the monotonic time until which promises from earlier runs of the node may last. Before it, the
+	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may last. Before it, the
 	// node's replicas neither vote nor campaign.
 	QuietUntil time.Duration
-	// AwaitWalls makes leaders evaluate no writes until SetWalls has reported what a majority's wall clocks show. After
-	// a restart, leaders cannot tell by themselves how long the node was down, and keys written then would expire too
-	// early.
+	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
+	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
+	// expire too early.
 	AwaitWalls bool
-	// Leases lets leaders answer strong reads without asking a majority, as long as the promises of other nodes last.
+	// Leases lets leaders answer strong reads without asking a majority, as long as the grants of other nodes last.
 	Leases bool
-	// Tickets receives the read tickets of replicas, during Pass and other calls. Tickets let readers use the engine
+	// ReadLeases receives the read leases of replicas, during Pass and other calls. They let readers use the engine
 	// without the core; nil means that no reader does.
 	Tickets replica.Tickets
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.

@@ -12,7 +12,7 @@ import (
 )
 
 // SetDisk sets the status of the disk of a node, perhaps this one. A node whose disk is nearly full leads a shard only
-// if no node with room can. It still follows as long as possible.
+// if no node with space can. It still follows as long as possible.
 func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	if status.NearlyFull {
 		c.reserves[node] = status.Reserve
@@ -45,12 +45,11 @@ func (c *Core) historyBytes(s *placement.Shard) uint64 {
 	return limit
 }
 
-// hasRoom reports whether the disk of a member's node is not nearly full.
+// hasSpace reports whether the disk of a member's node is not nearly full.
 func (c *Core) hasRoom(id katakv.ReplicaID) bool { return !c.full[c.nodeOf[id]] }
 
 // shouldLeaveFullDisk reports whether this leader should give up its shard because this node's disk is nearly full and
-// another member can take over that has room. Members that need a snapshot first do not count: they would take too
-// long.
+// a member with disk space can take over. Members that need a snapshot first do not count: they would take too long.
 func (c *Core) shouldLeaveFullDisk(m *member) bool {
 	return c.full[c.cfg.Self] && slices.ContainsFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
 		return c.hasRoom(id) && m.CanCatchUpByLog(id)
@@ -120,7 +119,7 @@ func (c *Core) shortageOf(m *member) *kv.Shortage {
 			withRoom++
 		}
 	}
-	// Writes may go on while the replicas with room form a quorum: the shard survives when the others have to stop. A
+	// Writes may go on while the replicas with space form a quorum: the shard survives when the others have to stop. A
 	// leader that is about to transfer its shard accepts them too, as a follower would.
 	if len(reserves) == 0 || withRoom > len(voters)/2 && (c.hasRoom(m.ID()) || c.shouldLeaveFullDisk(m)) {
 		return nil

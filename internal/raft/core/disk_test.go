@@ -32,8 +32,8 @@ func (h *harness) leaderNow(shard katakv.ShardID) int {
 	return -1
 }
 
-// write increments a counter in each shard, through its leader, and returns how many writes were refused for want of
-// room.
+// write increments a counter in each shard, through its leader, and returns how many writes were refused for lack of
+// disk space.
 func (h *harness) write() (refused int) {
 	h.t.Helper()
 	h.done = nil
@@ -67,7 +67,7 @@ func TestNodeWithANearlyFullDiskLeadsNothing(t *testing.T) {
 	h.nearlyFull(0, true)
 	for tick := range balance {
 		if refused := h.write(); refused > 0 {
-			t.Fatalf("tick %d: %d writes were refused although two nodes have room", tick, refused)
+			t.Fatalf("tick %d: %d writes were refused although two nodes have space", tick, refused)
 		}
 		h.tick(1)
 		if n := h.leads()[0]; n > 0 && tick > 0 {
@@ -77,7 +77,7 @@ func TestNodeWithANearlyFullDiskLeadsNothing(t *testing.T) {
 	h.nearlyFull(0, false)
 	h.tick(balance)
 	if n := h.leads()[0]; n != share {
-		t.Errorf("once its disk has room again it leads %d shards, want %d", n, share)
+		t.Errorf("once its disk has space again it leads %d shards, want %d", n, share)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 	h.tick(balance)
 	for i, n := range h.leads() {
 		if n != before[i] {
-			t.Errorf("node %d leads %d shards, %d before: nobody has more room", i, n, before[i])
+			t.Errorf("node %d leads %d shards, %d before: nobody has more space", i, n, before[i])
 		}
 	}
 	if refused := h.write(); refused != len(h.m.Shards)-1 {
@@ -152,11 +152,11 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 		h.among(others)
 	}
 	if after := h.leads(); after[2] != len(h.m.Shards) {
-		t.Errorf("the only node with room leads %d of %d shards", after[2], len(h.m.Shards))
+		t.Errorf("the only node with space leads %d of %d shards", after[2], len(h.m.Shards))
 	}
 }
 
-// TestWritesNeedAQuorumWithRoom: further writes would stop two of the three nodes.
+// TestWritesNeedAQuorumWithSpace: further writes would stop two of the three nodes.
 func TestWritesNeedAQuorumWithRoom(t *testing.T) {
 	h := newHarness(t, 3, 6)
 	h.elect()
@@ -168,11 +168,11 @@ func TestWritesNeedAQuorumWithRoom(t *testing.T) {
 	}
 	h.nearlyFull(1, false)
 	if refused := h.write(); refused > 0 {
-		t.Errorf("%d writes were refused although two nodes have room", refused)
+		t.Errorf("%d writes were refused although two nodes have space", refused)
 	}
 }
 
-// TestSuccessorsHaveRoom: of those who could follow a leader that is lost, one with room does.
+// TestSuccessorsHaveSpace: of those who could follow a leader that is lost, one with disk space does.
 func TestSuccessorsHaveRoom(t *testing.T) {
 	h := newHarness(t, 3, 6)
 	h.elect()
@@ -189,6 +189,6 @@ func TestSuccessorsHaveRoom(t *testing.T) {
 		h.among(others)
 	}
 	if after := h.leads(); after[1] != 0 || after[2] != len(h.m.Shards) {
-		t.Errorf("the node with little room leads %d shards, the other one %d of %d", after[1], after[2], len(h.m.Shards))
+		t.Errorf("the node with little space leads %d shards, the other one %d of %d", after[1], after[2], len(h.m.Shards))
 	}
 }

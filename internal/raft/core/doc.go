@@ -18,6 +18,6 @@
 // # Concurrency
 //
 // A Core is plain data with one caller. Its only synchronous calls out are to the engine (batch writes, point reads,
-// and opening a view of it), to Config.Tickets, which stores read tickets, and to the functions of [Config]. What it
+// and opening a view of it), to Config.ReadLeases, which stores read leases, and to the functions of [Config]. What it
 // returns in [Effects] belongs to the receiver.
 package core

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// once is a request with an id, which adds one to the key.
+// idempotent returns a request with an id, which adds one to the key.
 func (h *harness) once() *replica.Request {
 	r := h.request(1, "incr")
 	r.Operations[0].Once = &command.Once{ID: []byte("id"), Retention: katakv.DefaultRequestRetention}

@@ -166,7 +166,7 @@ func TestHistoryLeavesRoomOnNearlyFullDisks(t *testing.T) {
 	}
 	h.take(30)
 	if _, changes := h.history(leader); changes != 30 {
-		t.Fatalf("%d changes are kept while there is room, want all 30", changes)
+		t.Fatalf("%d changes are kept while the disk has space, want all 30", changes)
 	}
 	h.nearlyFull((leader+1)%len(h.cores), true)
 	h.settle()

@@ -34,8 +34,8 @@ const (
 	// campaign against each other, and if they do, the next attempt follows sooner than after another one to two
 	// seconds.
 	succeedTicks = 5
-	// suspectTicks is how long the successor gives its first campaign when the leader's node is suspected, or the
-	// promise to that node has ended. The other members may learn of it a moment later, and do not vote until then, so
+	// suspectTicks is how long the successor gives its first campaign when the leader's node is suspected, or the lease
+	// grant to that node has ended. The other members may learn of it a moment later, and do not vote until then, so
 	// the successor soon asks again. Once a majority has answered the pre-vote, only disks can delay the votes, and the
 	// campaign gets succeedTicks: a new one would void the votes under way.
 	suspectTicks = 1
@@ -252,7 +252,7 @@ func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || 
 
 // successors returns the voters that may lead a shard after replica last, by ascending id. The order of the nodes
 // differs from shard to shard, so the shards of a node that stops are spread over several others. If some of the voters
-// are on disks with room, only those are returned. Among the rest, the same goes for nodes that are not slow, and then
+// are on disks with space, only those are returned. Among the rest, the same goes for nodes that are not slow, and then
 // for those that have their search indexes.
 func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
 	var all []katakv.ReplicaID

@@ -53,7 +53,7 @@ func TestLeadersWithoutAMajorityProposeNothing(t *testing.T) {
 	write(katakv.CodeTryAgain)
 	leader.ClearSuspicion(first)
 	write(0)
-	// Before anybody is suspected, that the others promise nothing any more says the same.
+	// Expired lease grants have the same effect, before anybody is suspected.
 	promises := map[katakv.NodeID]replica.Promise{first: {Until: 10 * time.Second}, second: {Until: 10 * time.Second}}
 	leader.ClearSuspicion(second)
 	leader.SetPromises(promises)

@@ -6,20 +6,20 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// promises are those between this node and others: not to vote against the leaders on a node. A promise covers all
-// shards of a pair of nodes, so all replicas share this struct.
+// grants are the lease grants between this node and others. The granting node does not vote against leaders on the
+// other one. A grant covers all shards of a pair of nodes, so all replicas share this struct.
 type promises struct {
 	core *Core
-	// given holds, by node, the session of the promise that this node has given and that still lasts.
+	// given holds, by node, the session of the grant that this node has given and that still lasts.
 	given map[katakv.NodeID]wire.Session
-	// received holds the promises of other nodes. The map is never changed, only replaced.
+	// received holds the grants of other nodes. The map is never changed, only replaced.
 	received map[katakv.NodeID]replica.Promise
 }
 
-// Given returns the session of the promise that this node has given to the node of a member; zero: there is none.
+// Given returns the session of the grant that this node has given to the node of a member; zero: there is none.
 func (p *promises) Given(member katakv.ReplicaID) wire.Session { return p.given[p.core.nodeOf[member]] }
 
-// Received returns the newest promises of other nodes.
+// Received returns the newest grants of other nodes.
 func (p *promises) Received() map[katakv.NodeID]replica.Promise { return p.received }
 
 // Node returns the node of a member, according to the map.
@@ -30,10 +30,10 @@ func (p *promises) Suspects(member katakv.ReplicaID) bool {
 	return len(p.core.suspects) > 0 && p.core.suspects[p.core.nodeOf[member]]
 }
 
-// Quiet reports whether promises from an earlier run of this node may still last.
+// Quiet reports whether lease grants from an earlier run of this node may still last.
 func (p *promises) Quiet() bool { return p.core.now.Monotonic < p.core.cfg.QuietUntil }
 
-// SetPromises sets the promises of other nodes. Call it before SetTime. The core keeps the map, which must not change
+// SetGrants sets the lease grants of other nodes. Call it before SetTime. The core keeps the map, which must not change
 // any more. A new session means that the other node was cut off or has restarted, so leaders here check their followers
 // there.
 func (c *Core) SetPromises(received map[katakv.NodeID]replica.Promise) {
@@ -49,14 +49,13 @@ func (c *Core) SetPromises(received map[katakv.NodeID]replica.Promise) {
 	}
 }
 
-// BeginPromise records that this node promises another one, in a session that has just begun, not to vote against
-// leaders there. Replicas that follow such a leader then neither vote nor campaign. Call BeginPromise before the
-// promise is sent.
+// BeginGrant records that this node has begun a session of lease grants to another one. Replicas that follow a leader
+// on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
 func (c *Core) BeginPromise(node katakv.NodeID, session wire.Session) {
 	c.promises.given[node] = session
 }
 
-// EndPromise reports that the promise to a node has ended, together with its session. If suspect is set, the node may
+// EndGrant reports that the lease grant to a node has ended, together with its session. If suspect is set, the node may
 // be dead, and the shards that it led get other leaders.
 func (c *Core) EndPromise(node katakv.NodeID, suspect bool) {
 	delete(c.promises.given, node)

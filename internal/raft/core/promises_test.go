@@ -10,13 +10,13 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// promiseHarness is three cores with one shard whose leaders may have leases.
+// grantHarness is three cores with one shard whose leaders may have leases.
 type promiseHarness struct {
 	*harness
 	lead, peer, other int // cores: of the leader, and of its followers
 }
 
-// aSession is one in which a follower's node promises.
+// aSession is a session in which a follower's node gives lease grants.
 var aSession = wire.Session{Boot: 1, Count: 1}
 
 func newPromiseHarness(t *testing.T) *promiseHarness {
@@ -33,7 +33,7 @@ func (h *promiseHarness) leads(i int) bool { return h.cores[i].Status()[1].Leads
 
 func (h *promiseHarness) node(i int) katakv.NodeID { return h.m.Nodes[i].ID }
 
-// hold lets a follower promise to the leader's node, and acknowledge a write in that session.
+// hold lets a follower give a lease grant to the leader's node, and acknowledge a write in that session.
 func (h *promiseHarness) hold(follower int, s wire.Session) {
 	h.t.Helper()
 	h.cores[follower].BeginPromise(h.node(h.lead), s)
@@ -49,7 +49,7 @@ func (h *promiseHarness) write() {
 	}
 }
 
-// promised tells the leader's core what a follower's node has promised.
+// granted passes the lease grant of a follower's node to the leader's core.
 func (h *promiseHarness) promised(follower int, s wire.Session, until time.Duration) {
 	h.cores[h.lead].SetPromises(map[katakv.NodeID]replica.Promise{h.node(follower): {Session: s, Until: until}})
 }
@@ -71,7 +71,7 @@ func TestLeaderWithALeaseReadsAlone(t *testing.T) {
 	h := newPromiseHarness(t)
 	h.promised(h.peer, aSession, 10)
 	if h.readsAlone(1) {
-		t.Error("the promise counts although the peer has acknowledged nothing in its session")
+		t.Error("the grant counts although the peer has acknowledged nothing in its session")
 	}
 	h.hold(h.peer, aSession)
 	if !h.readsAlone(9) {
@@ -82,7 +82,7 @@ func TestLeaderWithALeaseReadsAlone(t *testing.T) {
 	}
 	h.promised(h.peer, wire.Session{Boot: 1, Count: 2}, 30)
 	if h.readsAlone(11) {
-		t.Error("a promise of another session than that of the acknowledgement counts")
+		t.Error("a grant of another session than that of the acknowledgement counts")
 	}
 	// The question of that read made the peer acknowledge anew, in the session that runs.
 	h.cores[h.peer].BeginPromise(h.node(h.lead), wire.Session{Boot: 1, Count: 2})
@@ -113,7 +113,7 @@ func TestLeaseIsGivenUpForTheRestOfTheTerm(t *testing.T) {
 	}
 }
 
-// One follower keeps a promise to a leader that is gone, while the other one campaigns in vain. At its end a first
+// One follower honors a lease grant to a leader that is gone, while the other one campaigns in vain. At its end a first
 // campaign is enough, whichever of the two is next in turn to lead.
 func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 	for _, swapped := range []bool{false, true} {
@@ -131,12 +131,12 @@ func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 			}
 		}
 		if h.leads(h.peer) || h.leads(h.other) {
-			t.Fatalf("swapped %v: the others elected a leader under a promise", swapped)
+			t.Fatalf("swapped %v: the others elected a leader under a grant", swapped)
 		}
 		h.cores[h.peer].EndPromise(h.node(h.lead), true)
 		h.abreast(followers)
 		if !h.leads(h.peer) && !h.leads(h.other) {
-			t.Errorf("swapped %v: the others have no leader at the end of the promise", swapped)
+			t.Errorf("swapped %v: the others have no leader at the end of the grant", swapped)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func TestLeaderThatStepsDownSaysSo(t *testing.T) {
 		h.settle()
 	}
 	if !h.leads(h.lead) && !h.leads(h.peer) && !h.leads(h.other) {
-		t.Error("no leader, under promises to one that said it leads no more")
+		t.Error("no leader, under lease grants to one that said it leads no more")
 	}
 }
 
@@ -201,7 +201,7 @@ func TestRestartedNodeIsQuiet(t *testing.T) {
 		h.settle()
 	}
 	if c.Leading() != 0 {
-		t.Fatal("it campaigned while promises of an earlier run may run")
+		t.Fatal("it campaigned while grants of an earlier run may be in force")
 	}
 	c.SetTime(replica.Time{Monotonic: 5})
 	h.elect()

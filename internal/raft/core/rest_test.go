@@ -12,7 +12,7 @@ import (
 // enoughToSleep is how many ticks of nothing send an idle leader to sleep.
 const enoughToSleep = 10
 
-// newRestHarness is three cores whose followers keep their promises to whoever leads.
+// newRestHarness is three cores whose followers give lease grants to whoever leads.
 func newRestHarness(t *testing.T) *promiseHarness {
 	t.Helper()
 	h := newPromiseHarness(t)
@@ -129,9 +129,9 @@ func TestLeaderSleepsOnlyWhenTheCommitIndexIsKnown(t *testing.T) {
 
 func TestWhatWakesALeader(t *testing.T) {
 	for name, disturb := range map[string]func(*promiseHarness){
-		"a node is suspected":        func(h *promiseHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
-		"a connection breaks":        func(h *promiseHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
-		"a promise in a new session": func(h *promiseHarness) { h.promised(h.peer, wire.Session{Boot: 9, Count: 9}, 1000) },
+		"a node is suspected":      func(h *promiseHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
+		"a connection breaks":      func(h *promiseHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
+		"a grant in a new session": func(h *promiseHarness) { h.promised(h.peer, wire.Session{Boot: 9, Count: 9}, 1000) },
 		"somebody campaigns": func(h *promiseHarness) {
 			m, s := h.m.Shard(1), h.cores[h.lead].Status()[1]
 			from, _ := m.ReplicaOn(h.node(h.peer))

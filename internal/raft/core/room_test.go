@@ -9,7 +9,7 @@ import (
 )
 
 // The large values that one client reads between its writes are answered a few at a time, and no other client has less
-// room for them.
+// capacity for them.
 func TestLargeRepliesToWritesAreBounded(t *testing.T) {
 	const many = 30
 	value := make([]byte, 4<<20)

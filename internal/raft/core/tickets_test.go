@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// ticketBox keeps the tickets of a core, and holds each against what the engine has.
+// readLeaseChecker stores the read leases of a core, and checks each against the engine's state.
 type ticketBox struct {
 	t       *testing.T
 	engine  engine.Engine
@@ -20,20 +20,20 @@ type ticketBox struct {
 	puts    int
 }
 
-// Put implements [replica.Tickets]: when a ticket comes, and still when it goes, the engine holds the state that it
-// tells.
+// Put implements [replica.ReadLeases]. The engine must hold the state that a read lease describes, both when that is
+// published and when it is withdrawn.
 func (b *ticketBox) Put(shard katakv.ShardID, ticket *replica.Ticket) {
 	b.puts++
 	meta, err := layout.ReadMeta(b.engine, shard)
 	for _, t := range []*replica.Ticket{b.tickets[shard], ticket} {
 		if err != nil || t != nil && t.Applied() != meta.Applied {
-			b.t.Errorf("a ticket tells index %d, and the engine holds %d (%v)", t.Applied(), meta.Applied, err)
+			b.t.Errorf("a read lease names index %d, and the engine holds %d (%v)", t.Applied(), meta.Applied, err)
 		}
 	}
 	b.tickets[shard] = ticket
 }
 
-// newTicketHarness is newPromiseHarness with the ticket of the shard, by core.
+// newReadLeaseHarness is newGrantHarness with the read lease of the shard, by core.
 func newTicketHarness(t *testing.T) (h *promiseHarness, ticket func(core int) *replica.Ticket) {
 	t.Helper()
 	boxes := make(map[katakv.NodeID]*ticketBox)
@@ -61,14 +61,14 @@ func TestTicketHoldsAsLongAsTheLease(t *testing.T) {
 		t.Errorf("until %d, want 10", until)
 	}
 	if until := ticket(h.lead).LeaseUntil(promises(2, 30)); until != 0 {
-		t.Errorf("until %d by a promise of another session than that of the acknowledgement", until)
+		t.Errorf("until %d by a grant of another session than that of the acknowledgement", until)
 	}
 	h.hold(h.peer, wire.Session{Boot: 1, Count: 2})
 	if until := ticket(h.lead).LeaseUntil(promises(2, 30)); until != 30 {
 		t.Errorf("until %d in the new session, want 30", until)
 	}
 	if ticket(h.peer) != nil || ticket(h.other) != nil {
-		t.Error("followers have tickets")
+		t.Error("followers have read leases")
 	}
 }
 
@@ -77,7 +77,7 @@ func TestEachWriteReplacesTheTicket(t *testing.T) {
 	before := ticket(h.lead)
 	h.write()
 	if after := ticket(h.lead); after == before || after.Applied() != before.Applied()+1 {
-		t.Errorf("after a write the ticket tells index %d, and before it %d", after.Applied(), before.Applied())
+		t.Errorf("after a write the read lease names index %d, and before it %d", after.Applied(), before.Applied())
 	}
 }
 
@@ -88,7 +88,7 @@ func TestTicketEndsWithTheLeadership(t *testing.T) {
 		_ = h.pass(h.lead)
 	}
 	if h.leads(h.lead) || ticket(h.lead) != nil {
-		t.Error("a ticket of a leader that has stepped down")
+		t.Error("a read lease of a leader that has stepped down")
 	}
 }
 
@@ -99,7 +99,7 @@ func TestTicketIsGivenUpBeforeATransfer(t *testing.T) {
 	c.Tick()
 	for now := time.Duration(2); now < 30; now++ {
 		if ticket(h.lead) != nil {
-			t.Fatal("a ticket while, or after, the leadership is handed over")
+			t.Fatal("a read lease while, or after, the leadership is handed over")
 		}
 		_ = h.pass(h.lead) // nobody hears that
 		c.SetTime(replica.Time{Monotonic: now})
@@ -111,7 +111,7 @@ func TestClosedCoreHasNoTickets(t *testing.T) {
 	h, ticket := newTicketHarness(t)
 	_ = h.cores[h.lead].Close()
 	if ticket(h.lead) != nil {
-		t.Error("a ticket of a core that gave up")
+		t.Error("a read lease of a core that gave up")
 	}
 }
 
@@ -129,11 +129,11 @@ func TestNoTicketBehindTheCommitIndex(t *testing.T) {
 		t.Fatalf("the leader has committed %d and applied %d, want %d and %d", s.Commit, s.Applied, before+1, before)
 	}
 	if ticket(h.lead) != nil {
-		t.Error("a ticket that tells less than others may show")
+		t.Error("a read lease for an older state than other replicas may expose")
 	}
 	h.releaseDisks()
 	h.settle()
 	if now := ticket(h.lead); now == nil || now.Applied() != before+1 {
-		t.Error("no ticket of the new state")
+		t.Error("no read lease of the new state")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// TestPromisesCostNoMoreInLargeClusters: an idle node gets promises all the time, from its few partners.
+// TestGrantsCostNoMoreInLargeClusters: an idle node gets grants all the time, from its few partners.
 func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
 	allocations := func(size int) float64 {
 		nodes := make([]katakv.NodeID, size)
@@ -24,11 +24,11 @@ func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
 				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Promise: liveness.FirmPromise,
 			})
 			if w.Promises()[nodes[0]].Until <= now {
-				t.Fatal("the promise was not accepted")
+				t.Fatal("the grant was not accepted")
 			}
 		})
 	}
 	if few, many := allocations(3), allocations(1000); many > few {
-		t.Errorf("%v allocations for a promise among 1,000 nodes, %v among 3", many, few)
+		t.Errorf("%v allocations for a grant among 1,000 nodes, %v among 3", many, few)
 	}
 }

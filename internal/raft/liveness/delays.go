@@ -7,7 +7,7 @@ import (
 
 const (
 	// delayFactor is how many times its own recent delay a node waits for signs of life from others. It is about the
-	// number of probes in a firm promise, so that one late wake-up counts like one lost probe.
+	// number of probes in the firm period of a lease grant, so that one late wake-up counts like one lost probe.
 	delayFactor = 6
 	// longestTimeout bounds the extended timeout: a node that hangs must be replaced even if others are delayed. On two
 	// processors that thirty threads wanted, one value of 8 MiB kept a core busy for up to 8 s.

@@ -10,7 +10,7 @@
 //
 // A verdict is a suspicion, not a proof: a firewall refuses connections to living nodes, too. Whoever acts on a verdict
 // must stay correct when it is wrong. Verdicts start elections early, which Raft allows at any time; they never shorten
-// a lease or a promise.
+// a lease or the firm period of a lease grant.
 //
 // Answers to probes also confirm which version of a node's gossip the other has received (SetGossipVersion,
 // GossipReceived). So gossip is sent again only to nodes that missed it.
@@ -19,8 +19,8 @@
 // any. A process that keeps waiting for a processor uses a longer timeout: on an overloaded machine all nodes answer
 // late, although they are alive. Isolated pauses do not extend the timeout.
 //
-// A node that answers a probe promises not to vote against leaders on the probing node for as long as its timeout.
-// Leases rest on the first part of the promise, FirmPromise. A refused connection ends the rest.
+// The answer to a probe carries a lease grant: the answering node will not vote against leaders on the probing node for
+// as long as its timeout. Leases rely only on the first FirmGrant of that time. A refused connection ends the rest.
 //
 // # Concurrency
 //

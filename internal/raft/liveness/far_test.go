@@ -168,7 +168,7 @@ func TestGossipReachesThoseWhoNeedIt(t *testing.T) {
 	}
 }
 
-// TestPromisesAreForPartners: other nodes lead nothing on which this one votes.
+// TestGrantsAreForPartners: other nodes lead nothing on which this one votes.
 func TestPromisesAreForPartners(t *testing.T) {
 	c := newCrowd(t, 5)
 	for id := katakv.NodeID(2); id <= 3; id++ {

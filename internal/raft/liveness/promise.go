@@ -10,41 +10,41 @@ import (
 )
 
 const (
-	// FirmPromise is the firm part of a promise, if leases rest on it: only time ends it. When a leader dies, its
-	// shards take no writes mostly for as long as the firm part still lasts. If probes are answered later than that on
-	// a busy machine, the lease ends, and reads from the leader cost a round trip until the next answer. The rest of
-	// the promise lasts as long as the timeout, and a refused connection ends it.
+	// FirmGrant is the firm period at the start of a lease grant. Leases rely on it, so a suspicion cannot shorten it.
+	// When a leader dies, the rest of this period is most of the failover time. If a busy machine answers probes later
+	// than this, the lease expires, and the leader's reads cost a round trip until the next answer. After the firm
+	// period the grant lasts until the timeout, or until the peer refuses a connection.
 	FirmPromise = 140 * time.Millisecond
 	// clockDriftAllowance is the inverse of how much the rates of two nodes' clocks may differ: ten times what crystals
 	// and slewing cause.
 	clockDriftAllowance = 100
 	// lateTick is the time between two Ticks from which this process counts as delayed: probes may have arrived that it
 	// has not handled yet. It then waits for recoveryTime, a round trip on a busy machine, before it suspects nodes
-	// whose promises have ended meanwhile.
+	// whose grants have ended meanwhile.
 	lateTick     = 2 * ProbeInterval
 	recoveryTime = 60 * time.Millisecond
 )
 
-// PromiseChange says that this node's promise to another node has begun or ended.
+// GrantChange says that this node's lease grant to another node has begun or ended.
 type PromiseChange struct {
 	Node katakv.NodeID
-	// Session identifies the new promise; zero: the promise has ended.
+	// Session identifies the new grant; zero: the grant has ended.
 	Session wire.Session
-	// Suspect says that the promise ended because the node may be dead.
+	// Suspect says that the grant ended because the node may be dead.
 	Suspect bool
 }
 
-// promiseGiven is this node's promise to a peer.
+// grantGiven is this node's lease grant to a peer: while it lasts, replicas here do not vote against leaders there.
 type promiseGiven struct {
-	session wire.Session // zero: there is no promise
-	// firm is when the firm part ends, and until when the whole promise ends.
+	session wire.Session // zero: there is no grant
+	// firm is when the firm period ends, and until when the whole grant ends.
 	firm, until time.Duration
-	// suspectAt is set when a promise ended while this process was delayed. If there is no new probe until then, the
-	// peer is suspected. Zero: not set.
+	// suspectAt is set when a grant ended while this process was delayed. If there is no new probe until then, the peer
+	// is suspected. Zero: not set.
 	suspectAt time.Duration
 }
 
-// renewPromise extends the promise to a peer, or begins a new one. It is called for each probe.
+// renewGrant extends the grant to a peer, or begins a new one. It is called for each probe.
 func (w *Watch) renewPromise(now time.Duration, p *peer) {
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
 		w.endPromise(p, false)
@@ -57,7 +57,8 @@ func (w *Watch) renewPromise(now time.Duration, p *peer) {
 	p.given.firm, p.given.until = now+LongestFirm(w.cfg.Firm), now+w.timeout()
 }
 
-// endLoosePromise ends the promise to a peer, but not before its firm part is over.
+// endGrantEarly ends the lease grant to a peer that seems dead, but not before the firm period is over: the peer may be
+// alive and serve reads under its lease.
 func (w *Watch) endLoosePromise(now time.Duration, p *peer) {
 	if now >= p.given.firm {
 		w.endPromise(p, true)
@@ -66,7 +67,7 @@ func (w *Watch) endLoosePromise(now time.Duration, p *peer) {
 	p.given.until = min(p.given.until, p.given.firm)
 }
 
-// endPromise ends the promise to a peer. Its session is never used again.
+// endGrant ends the grant to a peer. Its session is never used again.
 func (w *Watch) endPromise(p *peer, suspect bool) {
 	if p.given.session == (wire.Session{}) {
 		return
@@ -75,7 +76,7 @@ func (w *Watch) endPromise(p *peer, suspect bool) {
 	w.out.PromiseChanges = append(w.out.PromiseChanges, PromiseChange{Node: p.node, Suspect: suspect})
 }
 
-// checkPromiseEnd ends the promise to a peer when its time is over. A delayed process cannot tell a dead peer from
+// checkGrantExpiry ends the grant to a peer when its time is over. A delayed process cannot tell a dead peer from
 // probes that it has not handled yet, so it suspects the peer only later.
 func (w *Watch) checkPromiseEnd(now time.Duration, p *peer) {
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
@@ -91,8 +92,8 @@ func (w *Watch) checkPromiseEnd(now time.Duration, p *peer) {
 	}
 }
 
-// LongestFirm returns how long a lease may rest on the promises of a node, which is also how long a node must wait
-// after a restart. It is zero if promises have no firm part.
+// LongestFirm returns how long a lease may rely on a node's grant, which is also how long the node must not vote after
+// a restart. It is zero if the cluster uses no leases.
 func LongestFirm(firm bool) time.Duration {
 	if firm {
 		return FirmPromise
@@ -100,7 +101,7 @@ func LongestFirm(firm bool) time.Duration {
 	return 0
 }
 
-// acceptPromise stores the promise in a peer's answer, unless a later or longer one is known. It replaces the map,
+// acceptGrant stores the lease grant in a peer's answer, unless a later or longer one is known. It replaces the map,
 // which readers share.
 func (w *Watch) acceptPromise(p *peer, m *wire.ProbeAnswer) {
 	if m.Promise <= 0 {
@@ -119,18 +120,18 @@ func (w *Watch) acceptPromise(p *peer, m *wire.ProbeAnswer) {
 	w.promises = table
 }
 
-// dropPromisesOfRemoved forgets the promises of nodes that are no peers any more.
+// dropGrantsOfRemoved forgets the grants of nodes that are no peers any more.
 func (w *Watch) dropPromisesOfRemoved() {
 	w.promises = maps.Clone(w.promises)
 	maps.DeleteFunc(w.promises, func(node katakv.NodeID, _ replica.Promise) bool { return w.peer(node) == nil })
 }
 
-// leaseLength returns how long a leader may rely on a promise, counted from when it sent the probe. It is shorter than
-// the promise, so that the lease ends first even if the leader's clock is the slower one.
+// leaseLength returns how long a leader may rely on a grant, counted from when it sent the probe. It is shorter than
+// the grant, so that the lease ends first even if the leader's clock is the slower one.
 func leaseLength(promise time.Duration) time.Duration {
 	return (promise - promise/clockDriftAllowance).Truncate(time.Millisecond)
 }
 
-// Promises returns the other nodes' promises to this one on which a lease may rest, by node. The map is never changed,
-// only replaced.
+// Grants returns the latest lease grant that each other node has given to this one. The map is never changed, only
+// replaced.
 func (w *Watch) Promises() map[katakv.NodeID]replica.Promise { return w.promises }

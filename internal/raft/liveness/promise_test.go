@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// promiser is node 1 in boot 7, which promises to node 2.
+// grantor is node 1 in boot 7, which gives lease grants to node 2.
 type promiser struct {
 	t     *testing.T
 	watch *liveness.Watch
@@ -71,7 +71,7 @@ func TestPromisesBeginAnewWithEachProbe(t *testing.T) {
 	p.idle(late, end)
 	p.holds(func() { p.watch.Tick(end) }, liveness.PromiseChange{Node: 2, Suspect: true})
 	if got := p.probe(end, 3); got.Session != session(2) {
-		t.Errorf("after the end of a promise: session %v, want a new one", got.Session)
+		t.Errorf("after the end of a grant: session %v, want a new one", got.Session)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestOnlyANewBootEndsAFirmPromise(t *testing.T) {
 func TestRefusalEndsALoosePromise(t *testing.T) {
 	p := newPromiser(t, false)
 	if got := p.probe(0, 3); got.Promise != 0 {
-		t.Errorf("a lease may rest on a promise that is not firm for %v", got.Promise)
+		t.Errorf("a lease may rest on a grant that is not firm for %v", got.Promise)
 	}
 	p.holds(func() { p.watch.Refused(1, 2) }, liveness.PromiseChange{Node: 2, Suspect: true})
 }

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// ProbeInterval is the time between two probes to a node. It is short, so that a few lost probes end no promise.
+	// ProbeInterval is the time between two probes to a node. It is short, so that a few lost probes do not let a lease
+	// grant expire.
 	ProbeInterval = 40 * time.Millisecond
 	// RestInterval replaces ProbeInterval while no client reads from this node's replicas. Leases expire then; the next
 	// read asks a majority instead, and frequent probes resume. More than seven such intervals fit into DefaultTimeout.
@@ -21,7 +22,7 @@ const (
 	restForPartner = 8 * time.Millisecond
 	longestRest    = 2 * RestInterval
 	// DefaultTimeout is how long a node may be silent before it is suspected: no answers from it, or no probes to nodes
-	// that have given it a promise. Followers then start an election, and a shard whose leader hangs or is cut off
+	// that have given it a lease grant. Followers then start an election, and a shard whose leader hangs or is cut off
 	// takes writes again within 1.5 s. The timeout is longer if this process was delayed itself, see delays.
 	DefaultTimeout = 900 * time.Millisecond
 	// farInterval is the time between two probes to nodes that are not partners and of which nothing is awaited: one of
@@ -39,8 +40,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Timeout is how long a node may be silent before it is suspected; zero means the default.
 	Timeout time.Duration
-	// Firm says that leases rest on this node's promises. A promise then lasts for at least FirmPromise, unless the
-	// process that it was given to ends.
+	// Firm says that leases rely on this node's grants. A grant then lasts for at least FirmGrant, unless the process
+	// that it was given to ends.
 	Firm bool
 }
 
@@ -56,7 +57,7 @@ type Verdict struct {
 	Suspect bool
 }
 
-// Effects are what the caller must do, in this order: cores must know of a promise before it is sent.
+// Effects are what the caller must do, in this order: cores must know of a lease grant before it is sent.
 type Effects struct {
 	PromiseChanges []PromiseChange
 	Verdicts       []Verdict
@@ -74,7 +75,8 @@ type Watch struct {
 	lastTick, nextProbes, recovered time.Duration
 	resting                         bool // probes may be rare
 	delays                          delays
-	// farTurn is the position in peers of the node that was last probed in its turn, and nextFar when the next one is.
+	// farCursor is the position in peers of the last node that was probed round-robin, and nextFar when the next one
+	// is.
 	farTurn       int
 	nextFar       time.Duration
 	sessions      uint64 // opened so far
@@ -111,9 +113,9 @@ func New(cfg Config) *Watch {
 }
 
 // SetPeers sets the nodes to watch. New nodes get the whole timeout; verdicts about the others stay. A node that is no
-// longer named stays while there is a promise to it, until the next call after that. Partners are the nodes with which
-// this one shares shards: leases and elections depend on fast probes to them. The others are asked when there is a
-// reason, see [Watch.Ask].
+// longer named stays while it holds a lease grant of this node, until the next call after that. Partners are the nodes
+// with which this one shares shards: leases and elections depend on fast probes to them. The others are asked when
+// there is a reason, see [Watch.Ask].
 func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	peers := make([]*peer, 0, len(nodes))
 	for _, id := range nodes {
@@ -179,8 +181,8 @@ func (w *Watch) peer(id katakv.NodeID) *peer {
 // SetResting says whether nobody needs this node's leases, so that probes may be rare.
 func (w *Watch) SetResting(resting bool) { w.resting = resting }
 
-// Tick ends promises whose time is over, suspects nodes that have been silent for too long, and sends probes when they
-// are due. It must be called again at the time that Next returns. now must never decrease.
+// Tick ends expired lease grants, suspects nodes that have been silent for too long, and sends probes when they are
+// due. It must be called again at the time that Next returns. now must never decrease.
 func (w *Watch) Tick(now time.Duration) {
 	w.noteOwnPause(now)
 	w.delays.record(now)
@@ -220,7 +222,7 @@ func (w *Watch) interval() time.Duration {
 	return min(max(RestInterval, partners*restForPartner), longestRest)
 }
 
-// askNextInTurn asks the next node of which nothing is awaited.
+// askNextRoundRobin schedules a probe to the next peer that gets no regular ones, once in each farInterval.
 func (w *Watch) askNextInTurn(now time.Duration) {
 	if now < w.nextFar {
 		return
@@ -235,7 +237,8 @@ func (w *Watch) askNextInTurn(now time.Duration) {
 	}
 }
 
-// noteOwnPause checks whether this process was delayed or paused since the last Tick.
+// detectOwnPause checks whether this process was delayed or paused since the last Tick. Peers that were silent
+// meanwhile are not to blame: it postpones their suspicion, and after a long pause restarts their timeouts.
 func (w *Watch) noteOwnPause(now time.Duration) {
 	gap := min(now-w.lastTick, now-w.delays.due+ProbeInterval)
 	if w.lastTick == 0 || gap <= lateTick {
@@ -250,7 +253,7 @@ func (w *Watch) noteOwnPause(now time.Duration) {
 	}
 }
 
-// Next returns when Tick has something to do: to send probes, or to end a promise.
+// Next returns when Tick has something to do: to send probes, or to end a lease grant.
 func (w *Watch) Next() time.Duration {
 	next := w.nextProbes
 	for _, p := range w.peers {
@@ -302,8 +305,8 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	p.asked = !w.gossipConfirmed(now, p, m.GossipVersion)
 }
 
-// noteBoot records a peer's boot id. A new one proves that the previous process has ended and leads nothing any more,
-// so the promise to it ends.
+// recordBoot records a peer's boot id. A new one proves that the previous process has ended and leads nothing any more,
+// so the lease grant to it ends, even within its firm period.
 func (w *Watch) noteBoot(p *peer, boot katakv.BootID) {
 	if p.boot != 0 && boot > p.boot {
 		p.lastAnswered = 0

@@ -98,7 +98,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		return err
 	}
 	if r.raft.slots() != slots {
-		r.Lease.RenewTicket() // the old ticket would allow reads of slots that another shard has now
+		r.Lease.RenewTicket() // the old read lease would allow reads of slots that another shard has now
 		r.writes.answered = r.writes.refuseWaits(
 			katakv.Errorf(katakv.CodeTryAgain,
 				"%v was split while the command was blocked: retry", r.raft.shard), r.writes.answered)

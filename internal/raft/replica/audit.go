@@ -104,7 +104,7 @@ func (a *Auditor) SetChecksum(index katakv.Index, sum internode.AuditSum) {
 	a.sendChecksum()
 }
 
-// noteChecksum records the checksum of a member, which may have applied more than this replica.
+// recordChecksum records the checksum of a member, which may have applied more than this replica.
 func (a *Auditor) noteChecksum(index katakv.Index, sum internode.AuditSum) {
 	a.advance(index)
 	if index == a.index && slices.Contains(a.voters, sum.Replica) {
@@ -140,7 +140,7 @@ func (a *Auditor) report() internode.AuditReport {
 }
 
 // sumMark begins the context of a message that sends a checksum to the leader. The index and the checksum follow, and
-// one more byte if search indexes were damaged. The message has the type of an answer to a question (see questions.go),
+// one more byte if search indexes were damaged. The message has the type of a read index response (see read_index.go),
 // which Raft never sees.
 const (
 	sumMark         = "audit"

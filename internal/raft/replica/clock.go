@@ -15,7 +15,7 @@ type Time struct {
 	Monotonic time.Duration
 	// Wall is the wall clock in milliseconds since 1970. It can jump, and be wrong.
 	Wall int64
-	// Walls says how far Wall can be trusted.
+	// Agreement says how far Wall can be trusted.
 	Walls Walls
 	// Latest is set if the nodes' wall clocks differ: it is the highest time among those that may be right, in
 	// milliseconds. Zero means the same as Wall.
@@ -36,7 +36,7 @@ func (t Time) WallAhead() time.Duration {
 // WallStep is by how much the wall clock may be set before earlier comparisons with other nodes are void.
 const WallStep = time.Second
 
-// Walls is the result of comparing the wall clocks of a majority of nodes.
+// ClockAgreement is the result of comparing the wall clocks of a majority of nodes.
 type Walls uint8
 
 // Results of the comparison.
@@ -86,7 +86,7 @@ type clocks struct {
 	stepped *layout.ClockStep
 }
 
-// note records the shard's clocks after an entry was applied.
+// record stores the shard's clocks after an entry was applied.
 func (c *clocks) note(meta *layout.Meta, now Time) {
 	c.requests.note(meta.Clock, now)
 	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
@@ -95,7 +95,7 @@ func (c *clocks) note(meta *layout.Meta, now Time) {
 	c.noteHold(meta.Applied, now)
 }
 
-// noteHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
+// recordHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
 func (c *clocks) noteHold(index katakv.Index, now Time) {
 	switch {
 	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
@@ -155,7 +155,7 @@ type moment struct {
 	since time.Duration
 }
 
-// note records the shard's clock after an entry was applied.
+// record stores the shard's clock after an entry was applied.
 func (p *pace) note(clock int64, now Time) {
 	p.seen = moment{clock, now.Monotonic}
 	if !p.own || clock > p.last.clock {

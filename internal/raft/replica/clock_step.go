@@ -106,7 +106,7 @@ func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 }
 
 // wantsShift reports whether a step is wanted that shifts expiry times. It has to wait until no transaction has locked
-// a key, because a prepared part is applied with the time of its trial.
+// a key, because a prepared participant commits with the time at which it was prepared.
 func (w *writePath) wantsShift() bool {
 	step, wanted := w.wantedStep()
 	return wanted && step.Shift != 0 && step != w.raft.state.Meta().Step
@@ -166,7 +166,7 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	}
 }
 
-// NoteHeldLeap must be called when [Time.Holding] becomes set. It tells the leap from downtime if the shard is idle.
+// RecordHeldLeap must be called when [Time.Holding] becomes set. It tells the leap from downtime if the shard is idle.
 func (r *Replica) NoteHeldLeap() { r.clocks.noteHold(r.raft.applied()+1, r.cfg.now()) }
 
 // countingTime returns the time by which this leader counts keys without an entry.

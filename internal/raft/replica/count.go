@@ -13,7 +13,7 @@ import (
 // take some 5 ms.
 const maxQuickArguments = 2000
 
-// Count is a request that counts keys, or reads very many keys or a large collection. That would delay the other
+// LongRead is a request that counts keys, or reads very many keys or a large collection. That would delay the other
 // requests of the core. So the request leaves the core with a snapshot of the engine, and another goroutine answers it.
 type Count struct {
 	done        Completion // without the replies
@@ -36,8 +36,8 @@ func Long(ops []command.Operation) bool {
 	return arguments > maxQuickArguments
 }
 
-// count returns the Count for a request. A request that counts keys takes too long to be repeated by a later clock. So
-// a leader lets it count by the lowest time that its next entry would have.
+// longRead returns the LongRead for a request. A request that counts keys takes too long to be repeated by a later
+// clock. So a leader lets it count by the lowest time that its next entry would have.
 func (r *readPath) count(q read, done Completion) *Count {
 	if q.Searches() {
 		return &Count{done: done, latest: r.clocks.keys.highest(r.cfg.now())}

@@ -22,7 +22,7 @@
 //	maintenance  membership, splitter, Snapshots, History, Auditor
 //	below all    raftNode: Raft, the log in memory, and the shard's state
 //
-// # Promises
+// # Guarantees
 //
 //   - The operations of a completion without an error were applied, and their entry is durable on a majority.
 //   - CodeNotLeader and CodeTryAgain mean that the operations were not and will not be applied.
@@ -32,8 +32,8 @@
 //   - Reads at LevelStrong reflect every write acknowledged before they were submitted. A quorum confirms the leader's
 //     commit index (Raft thesis 6.4) with a context that was never used before, in a term in which the leader has
 //     committed an entry. A follower asks the leader for that index, and waits until it has applied it.
-//   - A [Ticket] published in Config.Tickets describes the state that the engine holds. Reads with a ticket, under its
-//     lease, reflect every write acknowledged before the lease was compared with the clock.
+//   - A [ReadLease] published in Config.ReadLeases describes the state that the engine holds. Reads under it
+//     reflect every write acknowledged before its expiry was compared with the clock.
 //   - Reads at LevelSession reflect the index that they name. Reads at LevelBounded reflect everything acknowledged
 //     longer ago than their bound. What this replica cannot answer in time it refuses with CodeNotLeader.
 //   - The age in a completion is never lower than the real age of its replies.

@@ -60,7 +60,7 @@ func (w *writePath) hasWork() bool {
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
 // have committed, no split or clock step is about to be applied, writes are not held back for a moment of all shards,
-// no very large entry waits to be applied, and there is room for more replies.
+// no very large entry waits to be applied, and the replies that it holds are below maxHeldReplyBytes.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
 		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
@@ -83,8 +83,8 @@ func (w *writePath) beginEvaluating() {
 	w.evaluator.Applied(w.raft.applied())
 }
 
-// knowsWalls reports whether this node has compared its wall clock with others. If the shard has other voters, it is
-// not enough that no other node has answered: the leader is about to hear from them.
+// comparedClocks reports whether this node has compared its wall clock with others. If the shard has other voters, it
+// is not enough that no other node has answered: the leader is about to hear from them.
 func (w *writePath) knowsWalls() bool {
 	walls := w.cfg.now().Walls
 	return walls != WallsUnknown && (walls != WallsAlone || len(w.raft.voters()) == 1)
@@ -242,8 +242,9 @@ type prepared struct {
 	index   katakv.Index
 }
 
-// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
-// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
+// hasCapacityFor reports whether an entry may be proposed within maxUncommittedBytes. A very large entry counts as half
+// of that limit. Otherwise any small entry before it would have it discarded, and its commands evaluated again and
+// again.
 func (w *writePath) hasRoomFor(entry []byte) bool {
 	return w.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

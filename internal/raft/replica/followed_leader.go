@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Election decides when a replica votes and campaigns, so that it keeps its node's promises.
+// Election decides when a replica votes and campaigns, so that it honors its node's lease grants.
 type Election struct {
 	cfg    *Config
 	raft   *raftNode
@@ -22,12 +22,12 @@ type Election struct {
 	revoking katakv.Term
 }
 
-// followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's promise to that leader's
-// node holds, this replica neither campaigns nor votes: leases depend on that. Raft cannot be asked for this leader,
-// since it forgets its leader with any message of a later term.
+// followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's lease grant to that
+// leader's node holds, this replica neither campaigns nor votes: leases depend on that. Raft cannot be asked for this
+// leader, since it forgets its leader with any message of a later term.
 //
-// It is replaced by a leader of a later term. It ends with the promise, or when that leader itself says that it no
-// longer leads.
+// It is replaced by a leader of a later term. It ends with the grant, or when that leader itself says that it no longer
+// leads.
 type followedLeader struct {
 	leader katakv.ReplicaID // zero: none
 	term   katakv.Term
@@ -40,7 +40,7 @@ type followedLeader struct {
 // campaignTransfer is the context by which Raft marks requests for votes from the target of a transfer.
 const campaignTransfer = "CampaignTransfer"
 
-// stamp says for which leader and term an acknowledgement counts, and in which session of this node's promise.
+// stamp says for which leader and term an acknowledgement counts, and in which session of this node's lease grant.
 type stamp struct {
 	leader  katakv.ReplicaID
 	term    katakv.Term
@@ -56,8 +56,7 @@ func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
 	return s.session
 }
 
-// noteLeaderMessage records the sender of an append or heartbeat as the followed leader, after Raft has handled the
-// message.
+// recordLeader records the sender of an append or heartbeat as the followed leader, after Raft has handled the message.
 func (e *Election) noteLeaderMessage(m *raftpb.Message) {
 	leader, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	if e.followed.leader != leader || e.followed.term != term {
@@ -72,7 +71,7 @@ func (e *Election) noteLeaderMessage(m *raftpb.Message) {
 // stopFollowing forgets the followed leader, so that this replica may vote and campaign again.
 func (e *Election) stopFollowing() { e.followed.leader, e.followed.term = 0, 0 }
 
-// Release makes this replica stop following a leader, because the promise to its node or its leadership has ended. It
+// Release makes this replica stop following a leader, because the grant to its node or its leadership has ended. It
 // reports whether the replica followed that leader. Raft still remembers the leader; see [Election.ForgetLeader].
 func (e *Election) Release(leader katakv.ReplicaID) bool {
 	if e.followed.leader != leader {
@@ -82,17 +81,17 @@ func (e *Election) Release(leader katakv.ReplicaID) bool {
 	return true
 }
 
-// WithholdsVote reports whether a promise forbids this replica to vote and to campaign: that to the followed leader's
-// node or, for a while after a start, any that this node gave before.
+// WithholdsVote reports whether a lease grant forbids this replica to vote and to campaign: the grant to the followed
+// leader's node or, for a while after a start, any that the previous process may have given.
 func (e *Election) WithholdsVote() bool { return e.cfg.Promises.Quiet() || e.keepsPromise() }
 
-// keepsPromise reports whether this node's promise to the followed leader's node holds.
+// boundByGrant reports whether this node's lease grant to the followed leader's node is in force.
 func (e *Election) keepsPromise() bool {
 	return e.followed.leader != 0 && e.cfg.Promises.Given(e.followed.leader) != (wire.Session{})
 }
 
-// isFollowedWithPromise reports whether a message is from the followed leader, in its term, while the promise to its
-// node holds.
+// fromGrantedLeader reports whether a message is from the followed leader, in its term, while the grant to its node
+// holds.
 func (e *Election) isFollowedWithPromise(m *raftpb.Message) bool {
 	f := &e.followed
 	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.keepsPromise()
@@ -125,7 +124,7 @@ func (e *Election) stepVote(m *raftpb.Message) {
 	if m.GetTerm() > uint64(e.followed.term) && e.Release(from) {
 		e.ForgetLeader()
 	}
-	// The target of a transfer may be answered in spite of the promise: the former leader has given up its lease.
+	// The target of a transfer may be answered in spite of the grant: the former leader has given up its lease.
 	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Promises.Quiet()
 	if e.WithholdsVote() && !transfer {
 		e.withhold(m)
@@ -149,7 +148,7 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	}
 }
 
-// outruns reports whether this replica's log goes further than a candidate's.
+// logIsAheadOf reports whether this replica's log is more up to date than a candidate's.
 func (e *Election) outruns(candidate *raftpb.Message) bool {
 	last := e.raft.window.last()
 	term, err := e.raft.window.Term(last)
@@ -179,15 +178,15 @@ func (e *Election) stepTimeoutNow(m *raftpb.Message) {
 	if e.cfg.Promises.Quiet() {
 		return
 	}
-	// The followed leader has given up its lease for the rest of the term, so the promise to it ends.
+	// The followed leader has given up its lease for the rest of the term, so the grant to it ends.
 	if katakv.ReplicaID(m.GetFrom()) == e.followed.leader && m.GetTerm() == uint64(e.followed.term) {
 		e.stopFollowing()
 	}
 	e.raft.step(m)
 }
 
-// A leader that steps down while its node lives tells the other members. Otherwise they would keep their promise to its
-// node, and elect nobody. The message is a MsgForgetLeader with the term that has ended. Raft never sees it.
+// A leader that steps down while its node lives tells the other members. Otherwise they would honor their lease grant
+// to its node, and elect nobody. The message is a MsgForgetLeader with the term that has ended. Raft never sees it.
 
 // revoke tells all voters that this replica no longer leads. It does so with every tick until there is another leader.
 // After a transfer there usually is one before the first tick.
@@ -220,7 +219,7 @@ func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
 	return true, e.raft.BasicStatus().GetTerm() <= m.GetTerm()
 }
 
-// Campaign starts an election now, unless it cannot be won or a promise forbids it.
+// Campaign starts an election now, unless it cannot be won or a grant forbids it.
 func (e *Election) Campaign() {
 	if e.WithholdsVote() {
 		return
@@ -277,9 +276,9 @@ func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 	return true
 }
 
-// mayConfirmCommit removes the question from a leader's heartbeat, so that the answer confirms nothing, unless this
-// replica keeps its promise to that leader's node. Without a promise its timers run, and it would campaign against a
-// leader that sleeps.
+// filterQuiesceRequest removes a leader's request to confirm the commit index (see quiesce.go) from its heartbeat,
+// unless this node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader
+// stays awake. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
 func (e *Election) mayConfirmCommit(m *raftpb.Message) {
 	if len(m.GetContext()) > contextBytes && !e.isFollowedWithPromise(m) {
 		m.Context = nil

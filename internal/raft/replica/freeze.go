@@ -12,8 +12,8 @@ import (
 )
 
 // A leader's side of a consistent snapshot of all shards (docs/decisions/0034). While the shard is frozen, the leader
-// rejects new transaction parts and, from the second round on, holds back all writes. The freeze only makes an attempt
-// likely to succeed. Correctness rests on the replies, so a freeze may end at any time.
+// rejects new participants of transactions and, from the second round on, holds back all writes. The freeze only makes
+// an attempt likely to succeed. Correctness rests on the replies, so a freeze may end at any time.
 
 // thawMargin is how long before a waiting write's deadline a freeze ends. It covers a tick of this replica, and the
 // pause and tick before a coordinator retries a rejected transaction.

@@ -49,7 +49,7 @@ func TestSnapshotRounds(t *testing.T) {
 	a.sync()
 	if a.partOutcome(open) != txn.PartLogged || a.partOutcome(rejected) != txn.PartConflict ||
 		!a.answered(plain) || a.answered(drain) {
-		t.Fatalf("while a part is open: got %+v; want only new parts rejected, and no reply to the drain", a.done)
+		t.Fatalf("while a participant is prepared: got %+v; want only new participants rejected, and no reply to the drain", a.done)
 	}
 	a.submit(txn.StepOf(txn.ID{Node: 1, Number: 1}, 0, txn.StepCommit))
 	a.sync()

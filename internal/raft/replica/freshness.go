@@ -14,7 +14,7 @@ type freshness struct {
 	known bool
 }
 
-// note records that the state reflects everything that was acknowledged before sent.
+// record must be called when the state is known to reflect everything that was acknowledged before sent.
 func (f *freshness) note(sent time.Duration) {
 	if !f.known || sent > f.since {
 		f.since, f.known = sent, true

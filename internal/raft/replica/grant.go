@@ -10,10 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// grant lists the voters whose promises make up a leader's lease. The leader and all its tickets share one grant, until
-// the voters change or the sessions in which they acknowledge.
+// leaseQuorum lists the voters whose lease grants can make up a leader's lease. It is immutable: the leader and all its
+// read leases share one, until the voters change or the sessions in which they acknowledge.
 type grant struct {
-	state  *kv.ShardState // for reads with tickets; only its shard and slots are up to date
+	state  *kv.ShardState // for reads under a read lease; only its shard and slots are up to date
 	term   katakv.Term
 	halves [2][]voter // of the configuration; the second is empty unless it is joint
 }
@@ -25,11 +25,11 @@ type voter struct {
 	session wire.Session
 }
 
-// forever is the end of the leader's promise to itself.
+// forever is the expiry of the leader's grant to itself.
 const forever = time.Duration(math.MaxInt64)
 
-// LeaseUntil returns until when reads may begin, by the clock that includes suspend, given the promises of other nodes.
-// Each half of a joint configuration needs a majority; an empty half needs none.
+// LeaseUntil returns until when reads may begin, by the clock that includes suspend, given the lease grants of other
+// nodes. Each half of a joint configuration needs a majority; an empty half needs none.
 func (g *grant) LeaseUntil(promises map[katakv.NodeID]Promise) time.Duration {
 	until := forever
 	for _, half := range g.halves {
@@ -40,7 +40,7 @@ func (g *grant) LeaseUntil(promises map[katakv.NodeID]Promise) time.Duration {
 	return until
 }
 
-// promisedBy returns the time until which a majority of the voters promises.
+// majorityGrantedUntil returns the latest time that the lease grants of a majority of the voters reach.
 func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duration {
 	if len(voters) == 3 { // the usual case, which a pipeline of reads meets once for each shard
 		a, b := voters[0].promisedUntil(promises), voters[1].promisedUntil(promises)
@@ -55,8 +55,7 @@ func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duratio
 	return until[(len(until)-1)/2]
 }
 
-// promisedUntil returns the time until which the voter promises; zero: it does not, in the session of its
-// acknowledgement.
+// grantedUntil returns when the voter's lease grant expires; zero if it has none in the session of its acknowledgement.
 func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration {
 	if v.self {
 		return forever
@@ -68,7 +67,7 @@ func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration 
 	return p.Until
 }
 
-// currentGrant returns the grant of a leader, for which a lease is possible.
+// currentQuorum returns the leaseQuorum of this leader, and builds it if necessary. A lease must be possible.
 func (l *Lease) currentGrant() *grant {
 	if l.grant == nil {
 		conf := l.raft.conf()

@@ -28,7 +28,8 @@ type largeEntry struct {
 	until time.Duration
 }
 
-// noteSize must be called before an entry is applied.
+// markBusyIfLarge must be called before an entry is applied. A large entry starts a grace period, in which neither this
+// core nor its followers count as hung.
 func (r *Replica) noteSize(e *raftpb.Entry) {
 	if len(e.GetData()) >= largeEntryBytes && r.cfg.Busy != nil {
 		r.cfg.Busy()

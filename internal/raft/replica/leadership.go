@@ -14,7 +14,7 @@ func (r *Replica) Leadership() Leadership {
 	return Leadership{Shard: r.raft.shard, Term: r.raft.term, Leader: r.raft.leader, Leads: r.raft.leads}
 }
 
-// noteLeadership takes over what Raft knows of the leader. If this replica has lost its leadership, it refuses the
+// updateLeadership adopts the term and leader that Raft knows. If this replica has lost its leadership, it refuses the
 // requests that only a leader may answer.
 func (r *Replica) noteLeadership(out *Output) {
 	s := r.raft.BasicStatus()

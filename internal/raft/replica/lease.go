@@ -10,45 +10,45 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Promise is the promise of another node not to vote, until some time by this node's clock, against leaders on this
-// node. It holds for leaders whose appends that node has acknowledged in the same session.
+// Grant is a lease grant from another node: until a time by this node's clock, it does not vote against leaders on this
+// node. It covers only leaders whose appends that node has acknowledged in the same session.
 type Promise struct {
 	Session wire.Session
 	Until   time.Duration
 }
 
-// Promises gives access to the promises between this node and the nodes of other members. The core keeps them.
+// Grants gives access to the lease grants between this node and the nodes of other members. The core keeps them.
 type Promises interface {
-	// Given returns the session in which this node's promise to the node of a member holds; zero: there is none.
+	// Given returns the session in which this node's grant to the node of a member holds; zero: there is none.
 	Given(member katakv.ReplicaID) wire.Session
-	// Received returns the newest promise of each other node. The map never changes.
+	// Received returns the newest grant of each other node. The map never changes.
 	Received() map[katakv.NodeID]Promise
 	// Node returns the node of a member; zero: unknown.
 	Node(member katakv.ReplicaID) katakv.NodeID
 	// Suspects reports whether the node of a member seems to be down or cut off.
 	Suspects(member katakv.ReplicaID) bool
-	// Quiet reports whether promises that this node gave before its last start may still hold.
+	// Quiet reports whether grants that this node gave before its last start may still hold.
 	Quiet() bool
 }
 
-// Lease records what gives a leader the right to answer strong reads without asking a quorum: a majority of voters has
-// acknowledged an append of its term, each in the session in which its node still promises. It publishes the tickets
-// that extend this right to other goroutines.
+// Lease is a leader's right to answer strong reads without asking a quorum. The leader has it while a majority of
+// voters has acknowledged an append of its term, each in a session whose lease grant has not expired. Lease also
+// publishes the [ReadLease], which extends this right to other goroutines.
 type Lease struct {
 	cfg        *Config
 	raft       *raftNode
 	quiescence *quiescence
 
 	// givenUp is the last term in which this replica began to transfer its leadership. Voters vote for the target of a
-	// transfer in spite of their promises.
+	// transfer in spite of their grants.
 	givenUp katakv.Term
 	// acknowledged holds, for each member, the term and session of its latest acknowledgement.
 	acknowledged map[katakv.ReplicaID]acknowledgement
 	// requested holds, for each member, the session in which it was last asked for an acknowledgement.
 	requested map[katakv.ReplicaID]wire.Session
 
-	grant     *grant // for the next tickets; nil: it must be built anew
-	published bool   // a ticket is published, and valid
+	grant     *grant // for the next read leases; nil: it must be built anew
+	published bool   // a read lease is published, and valid
 }
 
 // acknowledgement is the term of an acknowledged append, and the session in which it was acknowledged.
@@ -64,7 +64,7 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// noteAcknowledgement records the session in which a member acknowledges an append.
+// recordAcknowledgement records the session in which a member acknowledges an append.
 func (l *Lease) noteAcknowledgement(m *raftpb.Message, session wire.Session) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
@@ -89,8 +89,8 @@ func (l *Lease) Until() time.Duration {
 	return l.currentGrant().LeaseUntil(l.cfg.Promises.Received())
 }
 
-// possible reports whether this replica has a lease once enough nodes promise. It need not check for the installation
-// of a snapshot, since a leader never installs one.
+// possible reports whether this replica has a lease once it has the grants of a majority. It need not check for the
+// installation of a snapshot, since a leader never installs one.
 func (l *Lease) possible() bool {
 	return l.cfg.Leases && l.raft.mayConfirm() && l.givenUp != l.raft.term && !l.raft.quarantined
 }

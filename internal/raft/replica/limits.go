@@ -16,7 +16,8 @@ type DatabaseSizes struct {
 	Databases []kv.DatabaseSize
 	// Evicted is how many keys were evicted since the last report.
 	Evicted uint64
-	// Traces is the leader's eviction history. It is nil until the first count has determined its size.
+	// AccessStats has the leader's access statistics for eviction. It is nil until the first count has determined its
+	// size.
 	Traces *traces.Table
 	// Usage is what counts toward a limit that all databases share. Without one it has no databases.
 	Usage quota.Usage
@@ -41,7 +42,7 @@ func (w *writePath) followLimits(out *Output) {
 		w.evaluator.SetUsages(w.limits.usages)
 		w.evaluator.GrowTraces()
 		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.Traces() != before {
-			w.lease.RenewTicket() // readers leave their traces where the ticket says
+			w.lease.RenewTicket() // readers record key accesses in the tables that the read lease names
 		}
 		if m := w.evaluator.BeginMeasure(w.cfg.Engine.NewSnapshot); m != nil {
 			out.Measures = append(out.Measures, m)

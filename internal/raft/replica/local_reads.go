@@ -107,8 +107,8 @@ func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 	}
 }
 
-// answerRead answers a read from the present state. A read that takes long leaves the core as a [Count], and one that
-// needs a later clock is evaluated like a write.
+// answerRead answers a read from the present state. A read that takes long leaves the core as a [LongRead], and one
+// that needs a later clock is evaluated like a write.
 func (r *readPath) answerRead(q read, out *Output) {
 	done := Completion{Request: q.Request, Index: r.raft.applied(), Consistency: q.Read.Level}
 	if q.prepared != nil {
@@ -225,8 +225,8 @@ func (r *readPath) referToLeader(q read) Completion {
 		r.raft.id, r.raft.shard, q.Read, r.raft.leader)}
 }
 
-// awaitParts makes a read that needs all keys of some slots wait for the decisions on the parts that were logged before
-// it, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
+// awaitDecisions makes a read that needs all keys of some slots wait until the transactions that were prepared before
+// it are decided, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
 func (r *readPath) awaitParts(q read, out *Output) bool {
 	if r.raft.state.Meta().Transactions == 0 || !slices.ContainsFunc(q.Operations, usesKeyspace) {
 		return false

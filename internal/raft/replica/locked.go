@@ -6,10 +6,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Between the log entry of a transaction's part and its decision, the keys of the part are locked. Requests that use
-// one of them wait here, and are evaluated again whenever a transaction has released its keys. Parts of transactions
-// that may wait do the same. Another leader would not know of them, so the end of a leadership refuses them like
-// everything that was not proposed.
+// A participant in a cross-shard transaction locks its keys from the entry that prepares it until the decision.
+// Requests that use a locked key wait here, and are evaluated again whenever a transaction releases keys. So do
+// participants of other transactions that are allowed to wait. Another leader would not know of these requests, so the
+// end of a leadership refuses them like everything that was not proposed.
 
 // blocked holds the requests that wait for locked keys.
 type blocked struct {
@@ -19,14 +19,14 @@ type blocked struct {
 	tried []*Request
 	// releases is the number of [kv.Evaluator.Releases] at which all requests were blocked.
 	releases int
-	// allKeys is set while one of the requests waits for all parts.
+	// allKeys is set while one of the requests waits for all prepared participants.
 	allKeys bool
-	// scheduled is set if a blocked or queued request may be a scheduled part.
+	// scheduled is set if a blocked or queued request may be a scheduled participant.
 	scheduled bool
 }
 
-// block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
-// further part is accepted until it was executed.
+// block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
+// is prepared until it was executed: it could starve otherwise.
 func (w *writePath) block(req *Request) {
 	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
 	req.scheduledAt = w.evaluator.BlockedUntil()
@@ -36,8 +36,8 @@ func (w *writePath) block(req *Request) {
 	w.refuseParts()
 }
 
-// refuseParts tells the evaluator whether to reject new parts: while a request, a snapshot or a clock step waits for
-// all open ones.
+// refuseParticipants tells the evaluator whether to reject new participants of cross-shard transactions. It must while
+// a request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
 func (w *writePath) refuseParts() {
 	if w.evaluator != nil {
 		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen() ||

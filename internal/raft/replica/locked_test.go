@@ -16,7 +16,7 @@ var (
 	payment = txn.ID{Node: 2, Number: 7}
 )
 
-// lock logs a part of a transaction that writes to a key in the slot of a.
+// lock prepares a participant of a transaction that writes to a key in the slot of a.
 func (a *alone) lock(id txn.ID, commands ...command.Operation) *Request {
 	a.t.Helper()
 	part := txn.Part{
@@ -60,7 +60,7 @@ func TestRequestsWaitForLockedKeys(t *testing.T) {
 	}
 }
 
-// TestReadsOfAllKeysWaitForEarlierParts has a part logged while a listing waits for another one.
+// TestReadsOfAllKeysWaitForEarlierParticipants has a participant prepared while a listing waits for another one.
 func TestReadsOfAllKeysWaitForEarlierParts(t *testing.T) {
 	a := newAlone(t)
 	a.lock(payment, do("set", "a", "1"))

@@ -176,7 +176,7 @@ func (m *membership) propose() {
 	}
 }
 
-// noteChange records the highest index that a proposed change can have, once Raft has handed out its log.
+// recordChangeIndex records the highest index that a proposed change can have, once Raft has handed out its log.
 func (m *membership) noteChange() {
 	if m.proposed {
 		m.proposed, m.decided, m.ticksSinceChange = false, m.raft.window.last(), 0

@@ -43,7 +43,7 @@ type Effects struct {
 	Expired int
 	// ClockStep is a step that a replica has just applied because a wall clock was wrong, or nil.
 	ClockStep *layout.ClockStep
-	// Counts are requests to answer outside the core, because they take long.
+	// LongReads are requests to answer outside the core, because they take long.
 	Counts []*Count
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
 	Measures []*kv.Measure
@@ -91,7 +91,7 @@ type Awaiting struct {
 type Outgoing struct {
 	Shard   katakv.ShardID
 	Message *raftpb.Message
-	// Session is the session of the promise that covers the append which Message acknowledges; zero: none.
+	// Session is the session of the lease grant that covers the append which Message acknowledges; zero: none.
 	Session wire.Session
 }
 

@@ -32,9 +32,9 @@ func (w *writePath) refuseOverdue() {
 	w.blocked.requests = slices.DeleteFunc(w.blocked.requests, refuse)
 }
 
-// longSilence is how long after its node's promise has run out a member counts as silent. When processors are busy, a
-// node is suspected later than that. But to refuse a queued write costs little, while a proposed one may take effect in
-// addition to its retry.
+// longSilence is how long after its node's lease grant has expired a member counts as silent. When processors are busy,
+// a node is suspected later than that. But to refuse a queued write costs little, while a proposed one may take effect
+// in addition to its retry.
 const longSilence = 750 * time.Millisecond
 
 // refuseUnheard refuses all queued writes while the leader hears from no majority. The outcome of proposed writes is
@@ -69,7 +69,7 @@ func (r *Replica) CheckMajority() {
 	}
 }
 
-// silent reports whether the node of a member is suspected, or has promised before but not for longSilence.
+// silent reports whether the node of a member is suspected, or its last lease grant expired more than longSilence ago.
 func (c *Config) silent(member katakv.ReplicaID) bool {
 	last, promised := c.Promises.Received()[c.Promises.Node(member)]
 	return promised && c.now().Monotonic-last.Until > longSilence || c.Promises.Suspects(member)

@@ -5,7 +5,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// noPromises is used where no node promises anything.
+// noGrants is used where no node gives lease grants.
 type noPromises struct{}
 
 // Given returns none.

@@ -8,22 +8,23 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// A follower asks its leader for the commit index when a read needs more than the follower knows. The question is a
-// MsgReadIndex and the answer a MsgReadIndexResp, sent with Raft's messages, but Raft never sees either. The leader
-// treats a question like a read of its own, so that leadership is confirmed in one place (see
+// A follower asks its leader for the read index when a read needs more than the follower knows (Raft thesis 6.4). The
+// request is a MsgReadIndex and the response a MsgReadIndexResp, sent with Raft's messages, but Raft never sees either.
+// The leader treats such a request like a read of its own, so that leadership is confirmed in one place (see
 // [readPath.confirmLeadership]).
 
-// question is another member's question: which index must be applied to see everything that was acknowledged so far?
+// indexRequest is another member's request for the read index: the index that it must apply to see everything that was
+// acknowledged so far.
 type question struct {
 	from    uint64
 	context []byte
 }
 
-// contextBytes is the length of a question's context, which is the number of the round. Messages with a context of
-// another length have another purpose.
+// contextBytes is the length of an index request's context, which is the number of the round. Messages with a context
+// of another length have another purpose.
 const contextBytes = 8
 
-// askLeader sends the question of the present round to the leader.
+// askLeader asks the leader for the read index of the present round.
 func (r *readPath) askLeader(context []byte, out *Output) {
 	out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: &raftpb.Message{
 		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(r.raft.id)), To: new(uint64(r.raft.leader)),
@@ -31,7 +32,8 @@ func (r *readPath) askLeader(context []byte, out *Output) {
 	}})
 }
 
-// handleQuestion handles a question of another member. A new question replaces the member's earlier one.
+// handleIndexRequest queues another member's request for the read index until the next round, or rejects it if this
+// replica does not lead. A new request replaces the member's earlier one.
 func (r *readPath) handleQuestion(m *raftpb.Message) {
 	q := question{from: m.GetFrom(), context: m.GetContext()}
 	if len(q.context) != contextBytes {
@@ -50,16 +52,17 @@ func (r *readPath) handleQuestion(m *raftpb.Message) {
 	r.pending.questions = append(r.pending.questions, q)
 }
 
-// reply answers a question; the next Finish sends the answer. Index 0 means that this replica does not lead.
+// reply answers a request for the read index; the next Finish sends the answer. Index 0 means that this replica does
+// not lead.
 func (r *readPath) reply(q question, index katakv.Index) {
 	r.raft.send(raftpb.MsgReadIndexResp, q.from, &raftpb.Message{
 		Context: q.context, Index: new(uint64(index)), Reject: new(index == 0),
 	})
 }
 
-// sendCommitToAskers sends the commit index to the members whose questions the present round answers, in heartbeats
-// like those of Raft: those members can then apply up to it. Without a lease, the round asks a quorum with heartbeats
-// that do the same.
+// sendCommitToAskers sends the commit index to the members whose index requests the present round answers, in
+// heartbeats like those of Raft: those members can then apply up to it. Without a lease, the round asks a quorum with
+// heartbeats that do the same.
 func (r *readPath) sendCommitToAskers() {
 	commit := r.raft.BasicStatus().GetCommit()
 	for _, q := range r.pending.roundQuestions {
@@ -70,7 +73,7 @@ func (r *readPath) sendCommitToAskers() {
 	}
 }
 
-// refuseQuestions answers all queued questions with the news that this replica no longer leads.
+// refuseIndexRequests rejects all queued requests for the read index, because this replica no longer leads.
 func (r *readPath) refuseQuestions() {
 	for _, q := range r.pending.questions {
 		r.reply(q, 0)
@@ -78,8 +81,8 @@ func (r *readPath) refuseQuestions() {
 	r.pending.questions = nil
 }
 
-// handleIndex handles the leader's answer to this replica's question. After a refusal, the next tick starts another
-// round.
+// handleIndexResponse handles the leader's response to this replica's request for the read index. After a rejection,
+// the next tick starts another round.
 func (r *readPath) handleIndex(m *raftpb.Message) {
 	context := m.GetContext()
 	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.pending.context || r.raft.leads {
@@ -92,8 +95,8 @@ func (r *readPath) handleIndex(m *raftpb.Message) {
 	r.finishRound(context, katakv.Index(m.GetIndex()))
 }
 
-// finishRound ends the present round: reads may run once index is applied here, and questions of other members are
-// answered.
+// finishRound ends the present round: reads may run once index is applied here, and the index requests of other members
+// are answered.
 func (r *readPath) finishRound(context []byte, index katakv.Index) {
 	for _, q := range r.pending.confirm(context, index) {
 		r.reply(q, index)
@@ -101,8 +104,8 @@ func (r *readPath) finishRound(context []byte, index katakv.Index) {
 	r.trace.roundEnded(r.pending.confirmed)
 }
 
-// ask begins a round for the reads and questions that wait, if there are any. In a round, a leader confirms that it
-// still leads, and a follower asks its leader for the commit index.
+// ask begins a round for the reads and index requests that wait, if there are any. In a round, a leader confirms that
+// it still leads, and a follower asks its leader for the commit index.
 func (r *readPath) ask(out *Output) {
 	if !r.mayAsk() {
 		return
@@ -129,8 +132,8 @@ func (r *readPath) mayAsk() bool {
 }
 
 // confirmLeadership makes sure that this replica still leads, by its lease or by asking a quorum. On success,
-// finishRound is called with the present commit index, both for the leader's own reads and for the questions of other
-// members.
+// finishRound is called with the present commit index, both for the leader's own reads and for the index requests of
+// other members.
 func (r *readPath) confirmLeadership(context []byte) {
 	if r.lease.holds() {
 		r.sendCommitToAskers()

@@ -11,8 +11,8 @@ import (
 )
 
 // Idle leaders quiesce: they stop Raft's timers and send no heartbeats. Their followers stop their timers too, as long
-// as they keep their promise to the leader's node. So an idle shard sends nothing at all. If the leader's node dies or
-// is cut off, the probes between nodes notice it.
+// as their lease grant to the leader's node is in force. So an idle shard sends nothing at all. If the leader's node
+// dies or is cut off, the probes between nodes notice it.
 //
 // A leader quiesces (it is "asleep") once every member has the whole log and has confirmed that it knows the commit
 // index, since no later message would tell it. Every event that may make this untrue wakes the leader: see the callers
@@ -38,8 +38,8 @@ type quiescence struct {
 // Quiesced reports whether this replica leads and has stopped Raft's timers.
 func (r *Replica) Quiesced() bool { return r.raft.leads && r.quiescence.asleep }
 
-// Idle reports whether a tick would change nothing: this replica is a leader that is asleep, or a follower that keeps
-// its promise, and nothing is under way here.
+// Idle reports whether a tick would change nothing: this replica is a leader that is asleep, or a follower whose lease
+// grant is in force, and nothing is under way here.
 func (r *Replica) Idle() bool {
 	if r.raft.leads {
 		return r.quiescence.asleep && r.writes.waits.left == 0 && !r.mustStayAwake()

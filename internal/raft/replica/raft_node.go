@@ -65,7 +65,8 @@ func (n *raftNode) nextIndex() katakv.Index {
 	return katakv.Index(n.window.last() + n.unlogged + 1)
 }
 
-// current reports whether an entry of the present term is applied here.
+// termApplied reports whether an entry of the present term is applied here, and with it everything that earlier leaders
+// have committed.
 func (n *raftNode) current() bool { return n.state.Meta().AppliedTerm == n.term }
 
 // mayConfirm reports whether this replica leads and has applied an entry of its own term. Before that, its commit index
@@ -131,8 +132,9 @@ func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool
 	return len(voters) == 0 || 2*heard > len(voters)
 }
 
-// noteCommon lets a leader find the entry up to which all members have the log. It tells followers in the Index field
-// of its heartbeats, which Raft leaves unused and earlier releases ignore.
+// updateCommonIndex lets a leader find the index up to which all members have the log, so that those entries can be
+// dropped from memory. It tells followers in the Index field of its heartbeats, which Raft leaves unused and earlier
+// releases ignore.
 func (n *raftNode) noteCommon() {
 	if !n.leads {
 		return

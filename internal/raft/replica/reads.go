@@ -12,7 +12,7 @@ import (
 // lost.
 const readRetryTicks = 3
 
-// reads holds the reads that have no answer yet, and questions of other members about the commit index.
+// reads holds the reads that have no answer yet, and other members' requests for the read index.
 //
 //	queue -- ask(context) --> asking -- the leader answers index --> confirmed -- applied >= index --> answered
 //
@@ -22,7 +22,8 @@ const readRetryTicks = 3
 type reads struct {
 	queue  []read
 	asking []read
-	// questions and asked are questions of other members: queued, and in the present round; see questions.go.
+	// indexRequests are other members' queued requests for the read index, and roundRequests those that the present
+	// round answers; see read_index.go.
 	questions      []question
 	roundQuestions []question
 
@@ -36,7 +37,7 @@ type reads struct {
 	local          []read       // new in this pass, below LevelStrong
 	behind         []read       // wait until the index of their session is applied
 	awaitingStatus []read       // ask for the shard's status, and wait until it is what they want
-	awaitingParts  []read       // read all keys, and wait for the decisions on parts of transactions; see locked.go
+	awaitingParts  []read       // read all keys, and wait until prepared transactions are decided; see locked.go
 	showing        []read       // have replies that depend on entries which are not applied yet
 	preparedBytes  int          // of the replies of all reads with prepared replies
 	checkedAt      katakv.Index // the applied index when behind was last checked
@@ -47,7 +48,7 @@ type reads struct {
 type read struct {
 	*Request
 	until    time.Duration // when it stops waiting here; zero: no limit, since only the leader may answer it
-	parts    katakv.Index  // it waits for the decisions on all parts that were logged up to there; zero: not known yet
+	parts    katakv.Index  // it waits for the transactions prepared up to this index; zero: not known yet
 	prepared *prepared     // its replies, if it was evaluated like a write and changed nothing; nil: not read yet
 	waited   bool          // it has found nothing before, and has waited for a change: see awaitEntries
 }
@@ -79,8 +80,8 @@ func (r *reads) startable() bool {
 	return !r.rounding && (len(r.queue) > 0 || len(r.questions) > 0 || r.refresh)
 }
 
-// confirm ends the round with the commit index that it asked for, and returns the questions that this index answers.
-// Answers to earlier rounds are ignored.
+// confirm ends the round with the commit index that it asked for, and returns the other members' requests that this
+// index answers. Answers to earlier rounds are ignored.
 func (r *reads) confirm(context []byte, index katakv.Index) []question {
 	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.context || !r.rounding {
 		return nil
@@ -107,7 +108,7 @@ func (r *reads) tick(now time.Duration) []read {
 	return r.overdue(now)
 }
 
-// restart cancels the round. Its reads and questions return to their queues, for the next one.
+// restart cancels the round. Its reads and index requests return to their queues, for the next one.
 func (r *reads) restart() {
 	if !r.rounding {
 		return
@@ -198,7 +199,7 @@ func (r *reads) statusOverdue(now time.Duration) bool {
 	return slices.ContainsFunc(r.awaitingStatus, func(q read) bool { return q.until <= now })
 }
 
-// busy reports whether any read or question has no answer yet.
+// busy reports whether any read or index request has no answer yet.
 func (r *reads) busy() bool {
 	return r.rounding || r.startable() || len(r.local) > 0 || len(r.behind) > 0 ||
 		len(r.awaitingStatus) > 0 || len(r.awaitingParts) > 0 || len(r.showing) > 0 || len(r.confirmed) > 0

@@ -35,8 +35,8 @@ const (
 	// windowSlack is how many times its budget a window may grow while the receiver of a snapshot needs the entries
 	// after it.
 	windowSlack = 4
-	// commonShare is the part of a window's budget, as a divisor, for entries that all members have. They are kept only
-	// so that the window is trimmed in larger steps.
+	// commonShare is the share of a window's budget, as a divisor, for entries that all members have. They are kept
+	// only so that the window is trimmed in larger steps.
 	commonShare = 16
 )
 
@@ -61,17 +61,17 @@ type Config struct {
 	Busy func()
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
 	Backlogged func(katakv.ShardID) bool
-	// PartCache is where a leader caches parts of collections; nil: it caches none.
+	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
 	PartCache *partcache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
-	// Promises are the promises between this node and others not to vote against leaders.
+	// Grants are the lease grants between this node and others.
 	Promises Promises
-	// AwaitWalls makes a leader evaluate no writes until this node has compared its wall clock with those of others.
+	// AwaitClocks makes a leader evaluate no writes until this node has compared its wall clock with those of others.
 	AwaitWalls bool
-	// Leases lets a leader answer strong reads without asking a quorum, while promises of other nodes give it a lease.
+	// Leases lets a leader answer strong reads without asking a quorum, while it has the lease grants of a majority.
 	Leases bool
-	// Tickets is where a leader with a lease publishes its ticket; nil: all reads go through the core.
+	// ReadLeases is where a leader publishes its read lease; nil: all reads go through the core.
 	Tickets Tickets
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
@@ -150,7 +150,7 @@ func New(
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  maxApplyBytes,
-		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasRoomFor
+		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasCapacityFor
 		MaxInflightMsgs:           maxInflightAppends,
 		MaxInflightBytes:          maxInflightBytes,
 		CheckQuorum:               true,
@@ -273,8 +273,8 @@ func (r *Replica) Tick() {
 	}
 }
 
-// timersStand reports whether Raft's timers are stopped. A follower's timer starts elections, which a promise forbids;
-// a leader's sends heartbeats, which an idle shard does not need.
+// timersStopped reports whether Raft's timers are stopped. A follower's timer starts elections, which a lease grant
+// forbids; a leader's sends heartbeats, which an idle shard does not need.
 func (r *Replica) timersStand() bool {
 	if r.raft.leads {
 		return r.quiescence.mayQuiesce(r.mustStayAwake())
@@ -352,7 +352,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	return nil
 }
 
-// noteClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
+// recordClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
 func (r *Replica) noteClocks() { r.clocks.note(r.raft.state.Meta(), r.cfg.now()) }
 
 // handle acts on one message of a Ready.

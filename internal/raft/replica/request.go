@@ -34,11 +34,11 @@ type Request struct {
 	// while the others are executed: see [kv.Evaluator.WriteRefusal].
 	WriteRefusal *katakv.Error
 	// needsLeader is set once a read has met a key that may have expired since the last entry, or that is locked: see
-	// [Count.NeedsLeader].
+	// [LongRead.NeedsLeader].
 	needsLeader bool
 	// reserved is set once a write has waited for a reserved key.
 	reserved bool
-	// scheduledAt is the shard time for which a scheduled part waits, or zero.
+	// scheduledAt is the shard time for which a scheduled participant waits, or zero.
 	scheduledAt int64
 	// cancelled is set if the client of a read has gone, or no longer waits for elements.
 	cancelled bool

@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// A part that is scheduled between the expiry of two keys sees exactly one of them, however late the leader gets to
-// it. No reader sees the second key expire before the part takes effect.
+// A participant that is scheduled between the expiry of two keys sees exactly one of them, however late the leader gets
+// to it. No reader sees the second key expire before the participant takes effect.
 func TestScheduledPart(t *testing.T) {
 	for _, wokenByRead := range []bool{false, true} {
 		a, now := newAlone(t), at(1, 1)

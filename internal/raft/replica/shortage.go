@@ -12,7 +12,7 @@ const evictionPause = 5 * time.Second
 
 // throttle limits what a leader logs while its shard is short of disk space.
 type throttle struct {
-	shortage *kv.Shortage // nil while there is room
+	shortage *kv.Shortage // nil while the disks have space
 	// credit is how many bytes may be logged now. An entry may overdraw it; later ones then wait.
 	credit    int64
 	updatedAt time.Duration
@@ -20,8 +20,7 @@ type throttle struct {
 	evictAt time.Duration
 }
 
-// SetShortage sets whether the shard is short of disk space; nil: it has room. During a shortage, call it with each
-// tick.
+// SetShortage sets whether the shard is short of disk space; nil: it is not. During a shortage, call it with each tick.
 func (r *Replica) SetShortage(s *kv.Shortage) {
 	t, e, now := &r.writes.throttle, r.writes.evaluator, r.cfg.now().Monotonic
 	if s == nil {

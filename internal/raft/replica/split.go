@@ -13,8 +13,8 @@ import (
 // before the entry is applied, the next leader may propose it again; the second one then changes nothing.
 //
 // The new shard may have a leader on another node before the old shard's leader has applied the split. No read notices:
-// a read that asks for the commit index waits until that is applied, and a ticket is withdrawn before any replica hears
-// of a commit index beyond the leader's state.
+// a read that asks for the commit index waits until that is applied, and a read lease is withdrawn before any replica
+// hears of a commit index beyond the leader's state.
 
 // Entries after the split would meet fewer slots than their requests expected. So a leader proposes nothing until it
 // has applied the split. Then it refuses each request that needs a slot of another shard, as a whole and before any of
@@ -34,7 +34,7 @@ type splitter struct {
 	index katakv.Index
 }
 
-// noteEntries looks for a split among new entries of the log. The new entries replace all old ones from the first index
+// findSplit looks for a split among new entries of the log. The new entries replace all old ones from the first index
 // on.
 func (s *splitter) noteEntries(entries []*raftpb.Entry) {
 	if len(entries) > 0 && katakv.Index(entries[0].GetIndex()) <= s.index {
@@ -65,8 +65,8 @@ func (s *splitter) due(evaluator *kv.Evaluator) bool {
 	return (s.child != s.target.Split.Child || s.term != s.raft.term) && !s.awaitsParts(evaluator)
 }
 
-// awaitsParts reports whether transactions have locked keys that the wanted split would give to the new shard. No
-// further ones do: see [kv.Evaluator.SplitAt].
+// awaitsTransactions reports whether transactions have locked keys that the wanted split would give to the new shard.
+// No further ones do: see [kv.Evaluator.SplitAt].
 func (s *splitter) awaitsParts(evaluator *kv.Evaluator) bool {
 	at := s.target.Split.At
 	if evaluator != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Step handles a message from another member. session is the session of the promise that covers an acknowledgement;
+// Step handles a message from another member. session is the session of the lease grant that covers an acknowledgement;
 // zero: none. It returns false if the message is not for this replica or not of a type that members send. It panics
 // with a [*ContradictionError] if the message proves that durable entries were lost.
 func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
@@ -30,7 +30,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
 		r.raft.checkLeader(m)
 		if t == raftpb.MsgHeartbeat && m.Index != nil {
-			r.raft.window.common = m.GetIndex() // see noteCommon
+			r.raft.window.common = m.GetIndex() // see updateCommonIndex
 		}
 		r.Election.mayConfirmCommit(m)
 		r.raft.step(m)

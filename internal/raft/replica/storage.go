@@ -17,8 +17,8 @@ type stored struct {
 	restart raftlog.SnapshotMark
 }
 
-// note records the hard state of a storage append. It reports whether at most the commit index has changed, so that the
-// log need not be written for it.
+// record stores the hard state of a storage append. It reports whether at most the commit index has changed, so that
+// the log need not be written for it.
 func (s *stored) note(m *raftpb.Message) bool {
 	if m.Term == nil {
 		return true

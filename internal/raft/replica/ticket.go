@@ -8,17 +8,17 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// Ticket lets other goroutines answer strong reads of a shard without its leader's core. It names the promises behind
-// the leader's lease, and the state that the engine holds. A ticket never changes: it is replaced or withdrawn.
+// ReadLease lets other goroutines answer strong reads of a shard without its leader's core. It names the voters behind
+// the leader's lease, and the state that the engine holds. It is immutable: the core replaces or withdraws it.
 //
-// A reader takes the ticket, checks that the lease holds, reads, and then checks that the same ticket is still
+// A reader loads the read lease, checks that it has not expired, reads, and then checks that the same one is still
 // published:
 //
 //	core:     withdraws | applies, commits | publishes the next
-//	reader:   takes - lease? - reads - still there?
+//	reader:   loads - unexpired? - reads - still published?
 //
-// So everything that was read belongs to one state, the one at the ticket's index. The lease must be checked before the
-// engine is read. The read is then correct for the moment of the check, and a pause after it does no harm.
+// So everything that was read belongs to one state, the one at the read lease's index. The expiry must be checked
+// before the engine is read. The read is then correct for the moment of the check, and a pause after it does no harm.
 type Ticket struct {
 	*grant
 	applied katakv.Index
@@ -28,9 +28,9 @@ type Ticket struct {
 	recent  kv.Recent     // the locks and deletions of the state
 }
 
-// Tickets is where replicas publish their tickets.
+// ReadLeases is where replicas publish their read leases.
 type Tickets interface {
-	// Put replaces the ticket of a shard; nil withdraws it. Once it has returned, no reader can take the old one.
+	// Put replaces the read lease of a shard; nil withdraws it. Once it has returned, no reader can take the old one.
 	Put(shard katakv.ShardID, t *Ticket)
 }
 
@@ -46,16 +46,16 @@ func (t *Ticket) Read(answers *kv.Answers, op *command.Operation, now Time) comm
 	return answers.Read(t.state, op)
 }
 
-// Shard returns the shard of the ticket's replica.
+// Shard returns the shard of the replica that has published the read lease.
 func (t *Ticket) Shard() katakv.ShardID { return t.state.Shard() }
 
-// Term returns the term in which the ticket's replica leads.
+// Term returns the term in which that replica leads.
 func (t *Ticket) Term() katakv.Term { return t.term }
 
-// Applied returns the applied index of the state that the ticket stands for.
+// Applied returns the applied index of the state that the read lease stands for.
 func (t *Ticket) Applied() katakv.Index { return t.applied }
 
-// withdrawTicket removes the published ticket. Call it before anything changes that the ticket says.
+// withdrawReadLease removes the published read lease. Call it before anything changes that the read lease describes.
 func (l *Lease) withdrawTicket() {
 	if l.published {
 		l.published = false
@@ -63,17 +63,18 @@ func (l *Lease) withdrawTicket() {
 	}
 }
 
-// RenewTicket withdraws the ticket, and makes the next one name the promises behind the lease anew.
+// ResetReadLease withdraws the read lease and drops the cached quorum. The next read lease, which Finish publishes, is
+// built from the current voters, sessions and shard state.
 func (l *Lease) RenewTicket() {
 	l.withdrawTicket()
 	l.grant = nil
 }
 
-// putTicket publishes a ticket if this replica may have one. The engine must hold exactly what is applied.
+// publishReadLease publishes a read lease if this replica may have one. The engine must hold exactly what is applied.
 func (l *Lease) putTicket(keyPace *pace) {
 	// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them
-	// without it. Other replicas may show those from then on, so the leader withdraws the ticket for its older state.
-	// No message of this pass contains a later commit index than stored.hardState.
+	// without it. Other replicas may show those from then on, so the leader withdraws the read lease for its older
+	// state. No message of this pass contains a later commit index than stored.hardState.
 	if uint64(l.raft.applied()) < l.raft.stored.hardState.GetCommit() {
 		l.withdrawTicket()
 		return

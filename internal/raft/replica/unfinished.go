@@ -17,8 +17,8 @@ const (
 	// not hear the leader of another slot, the node of a follower may hear both.
 	followerPatience = 4 * leaderPatience
 	// maxUnfinishedPause is the longest time between two reports of the same transaction. Each takes twice as long as
-	// the one before, since the anchor's shard may have no leader for a while. Once it has one, the keys should soon be
-	// free.
+	// the one before, since the shard of the primary participant may have no leader for a while. Once it has one, the
+	// keys should soon be free.
 	maxUnfinishedPause = 4 * time.Second
 	// lockedLong is after what time operators hear of locked keys: nearly all transactions are finished far earlier,
 	// also when leaders are lost.

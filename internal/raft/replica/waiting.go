@@ -35,18 +35,18 @@ type waits struct {
 	replaced []*Request
 	// expired are the keys that this entry deletes after all its requests, because they have expired.
 	expired []kv.Changed
-	// unserved are lines that this entry could not serve, because there was no room for more changes.
+	// unserved are the queues that this entry could not serve, because it had no capacity for more changes.
 	unserved []*line
 	// woken lists the reads that may find something once an entry is applied.
 	woken []woken
-	// claiming are the lines that wait for pending entries to become idle. Each tick sets claimsDue, and the next
+	// claiming are the queues that wait for pending entries to become idle. Each tick sets claimsDue, and the next
 	// evaluation serves them.
 	claiming  []*line
 	claimsDue bool
 }
 
-// line holds the waits for one key that compete for the same elements: once one of them finds nothing, those behind it
-// find nothing either. Reads do not compete, and have a line of their own.
+// waitQueue holds the waits for one key that compete for the same elements: once one of them finds nothing, those
+// behind it find nothing either. Reads do not compete, and have a queue of their own.
 type line struct {
 	of    command.Type
 	takes bool
@@ -99,7 +99,7 @@ func (w *waits) add(req *Request) *wait {
 	return next
 }
 
-// line returns the line for a key that operations with this description join.
+// waitQueue returns the queue for a key that operations with this description join. It creates a missing one.
 func (w *waits) line(key string, d *command.Wait) *line {
 	for _, l := range w.byKey[key] {
 		if l.of == d.Type && l.takes == d.Takes && l.group == d.Group &&
@@ -231,11 +231,11 @@ func (w *waits) cancel(req *Request) bool {
 	return true
 }
 
-// inVain is the reply to a client whose time is over, whatever its command replies when it does not wait.
+// timeoutReply is the reply to a blocking command that has timed out, whatever it replies when it does not block.
 var inVain = command.Reply{Kind: command.ReplyNilArray}
 
 // mayWait makes a request wait if it has found no elements, and reports whether it did. If the request's time is over,
-// it sets the reply to inVain instead.
+// it sets the reply to timeoutReply instead.
 func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 	if !req.waits() {
 		return false
@@ -338,7 +338,7 @@ func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error)
 	return requests, nil
 }
 
-// serve executes the requests of a line until one finds nothing, and appends the others to requests.
+// serve executes the requests of a queue until one finds nothing, and appends the others to requests.
 func (w *writePath) serve(l *line, requests []evaluated) ([]evaluated, error) {
 	if w.target.Closed { // the next tick refuses them
 		return requests, nil

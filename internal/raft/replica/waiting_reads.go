@@ -18,7 +18,7 @@ type woken struct {
 	index katakv.Index
 }
 
-// wake has the reads of a line read again once the entry at index is applied.
+// wake has the reads of a queue read again once the entry at index is applied.
 func (w *waits) wake(l *line, index katakv.Index) {
 	for _, x := range l.waits {
 		w.wakeOne(x, index)

@@ -29,7 +29,7 @@ func (r *Replica) ReportWritten(wanted bool) {
 	}
 }
 
-// noteWritten adds the keys of an applied entry to the next report.
+// recordWritten adds the keys of an applied entry to the next report.
 func (r *Replica) noteWritten(e *raftpb.Entry) {
 	if !r.written.wanted || !r.raft.leads {
 		return

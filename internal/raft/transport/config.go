@@ -106,7 +106,7 @@ const (
 
 	defaultQueueMessages = 1 << 16
 
-	// Three connections from each of the most nodes there may be, and room for administrators.
+	// Three connections from each of the most nodes there may be, and spare capacity for administrators.
 	defaultMaxInbound = int(wire.ClassCount)*katakv.MaxNodes + 1024
 
 	defaultDialTimeout      = 3 * time.Second

@@ -10,7 +10,7 @@
 // value never delays a heartbeat, and a peer that stops reading delays no other: its queue fills, and Send returns
 // false. All messages that wait for one connection are written with one system call.
 //
-// # Promises
+// # Guarantees
 //
 //   - Messages of one class to one node arrive in the order of Send, or not at all. After a connection breaks some
 //     are missing; no message arrives twice.
@@ -27,8 +27,8 @@
 // A connection may instead be for administration, with requests and answers in turn. It needs no cluster id, so that
 // nodes that wait for a cluster can be asked; see [Ask] and [Handler.Admin].
 //
-// TLS is added by [Config].Listener and [Config].Dial: see package secure. Connections that TLS refuses are logged like
-// others.
+// TLS is added by [Config].Listener and [Config].Dial: see package tlsconfig. Connections that TLS refuses are logged
+// like others.
 //
 // # Concurrency
 //

@@ -76,7 +76,7 @@ func readStream(t *testing.T, r io.Reader) string {
 	}
 }
 
-// appendPiece appends what framed takes off again.
+// appendPayload appends a payload with the length prefix that framed removes.
 func appendPiece(dst, payload []byte) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(payload)))
 	return append(dst, payload...)

@@ -132,7 +132,7 @@ func TestMemoryGrowsWithWhatArrives(t *testing.T) {
 		}
 		buf, err := readGrowing(strings.NewReader(strings.Repeat("x", arrives)), nil, wire.MaxPayloadBytes)
 		if err == nil || len(buf) != arrives || cap(buf) > 2*max(arrives, firstPayloadBytes) {
-			t.Errorf("%d bytes: got %d of room %d, %v", arrives, len(buf), cap(buf), err)
+			t.Errorf("%d bytes: got %d of capacity %d, %v", arrives, len(buf), cap(buf), err)
 		}
 	}
 }

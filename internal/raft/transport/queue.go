@@ -18,7 +18,7 @@ import (
 type queue struct {
 	maxBytes, maxMessages int
 
-	wake chan struct{} // has room for one element, which says that there may be pending messages
+	wake chan struct{} // capacity 1; an element says that there may be pending messages
 
 	mu struct {
 		sync.Mutex

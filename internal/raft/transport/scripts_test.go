@@ -39,7 +39,7 @@ func TestScriptsArrive(t *testing.T) {
 			t.Fatal(err)
 		}
 		if random.IntN(200) == 0 && !errors.Is(q.enqueue(forwardScripts(0, 201, 202, 203, 204, 205, 206)), errFull) {
-			t.Fatal("the queue took more than it has room for")
+			t.Fatal("the queue took more than its capacity")
 		}
 		batch := q.take()
 		conn.Write(batch)

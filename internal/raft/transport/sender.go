@@ -32,7 +32,7 @@ type sender struct {
 	t *Transport
 	queue
 	random   *rand.Rand    // used by run only
-	retryNow chan struct{} // has room for one element; receiving one ends the wait before the next attempt
+	retryNow chan struct{} // capacity 1; receiving an element ends the wait before the next attempt
 }
 
 func newSender(t *Transport, l lane) *sender {

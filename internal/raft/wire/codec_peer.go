@@ -15,7 +15,7 @@ import (
 //	kind id shard epoch (uvarints) read index count (uvarints) operation* journey(1 B)
 //	[table(1 B) count (operation entry)* (uvarints)]
 //
-// with a read as in codec_read.go. The last part lists the scripts that use the [ScriptTable].
+// with a read as in codec_read.go. The optional trailer lists the scripts that use the [ScriptTable].
 func (m *Forward) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindForward))
 	dst = appendUvarints(dst, m.ID, uint64(m.Shard), uint64(m.Epoch))
@@ -279,7 +279,7 @@ func decodeSnapshotAck(d *decoder) Message {
 //
 // and a ProbeAnswer
 //
-//	kind session boot sent promise gossip-version wall [held-step recent-step] (uvarints)
+//	kind session boot sent grant gossip-version wall [held-step recent-step] (uvarints)
 //
 // with a session of a boot and a count. wall is in milliseconds, the other times in nanoseconds.
 func (m *Probe) appendTo(dst []byte) []byte {

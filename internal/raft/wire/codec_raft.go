@@ -149,8 +149,8 @@ const (
 	fieldResponses = 14
 )
 
-// countParts adds the number of entries and nested messages of an encoded Raft message to parts, before memory is
-// allocated for them. It stops at the limit and at invalid data, which Unmarshal then refuses.
+// countRaftElements adds the number of entries and nested messages of an encoded Raft message to count, before memory
+// is allocated for them. It stops at the limit and at invalid data, which Unmarshal then refuses.
 func countParts(data []byte, parts, depth int) int {
 	for len(data) > 0 && parts <= maxRaftParts {
 		field, wireType, n := protowire.ConsumeTag(data)

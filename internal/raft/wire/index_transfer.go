@@ -1,6 +1,6 @@
 package wire
 
-// IndexTransfer is a request for a part of a search index, or the response with the same ID. Package indexer defines
+// IndexTransfer is a request for a chunk of a search index, or the response with the same ID. Package indexer defines
 // the body.
 type IndexTransfer Activity
 

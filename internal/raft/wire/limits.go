@@ -22,8 +22,8 @@ const (
 	// maxBatchItems bounds the Raft messages of one frame. It is more than fit into softPayloadBytes.
 	maxBatchItems = 1 << 18
 
-	// maxRaftParts bounds the entries and nested messages of one Raft message, each of which takes some fifty times its
-	// smallest encoding when it is decoded.
+	// maxRaftElements bounds the entries and nested messages of one Raft message, each of which takes some fifty times
+	// its smallest encoding when it is decoded.
 	maxRaftParts = 1 << 18
 
 	// maxRaftDepth bounds nested protobuf messages: a message in a message, its snapshot, the snapshot's

@@ -56,14 +56,15 @@ type RaftBatch struct {
 type RaftItem struct {
 	Shard   katakv.ShardID
 	Message *raftpb.Message
-	// Session is set in the acknowledgement of an append: it identifies the promise to the leader's node that was valid
-	// then; zero: none was.
+	// Session is set in the acknowledgement of an append: it identifies the lease grant to the leader's node that was
+	// valid then; zero: none was.
 	Session Session
 }
 
-// Session identifies an unbroken promise of one node to another (see package liveness). The zero value means none.
+// Session identifies one node's uninterrupted series of lease grants to another (see package liveness). The zero value
+// means none.
 type Session struct {
-	Boot  katakv.BootID // of the node that promises
+	Boot  katakv.BootID // of the granting node
 	Count uint64        // number of the session since that boot
 }
 
@@ -235,7 +236,7 @@ type Leading struct {
 // Class returns ClassControl.
 func (*Gossip) Class() Class { return ClassControl }
 
-// Probe asks a node for a sign of life, and for the promise not to vote against leaders on the sender for a while.
+// Probe asks a node for a sign of life, and for a lease grant: not to vote against leaders on the sender for a while.
 type Probe struct {
 	Boot katakv.BootID // of the sender
 	Sent time.Duration // by the sender's clock, which only the sender can interpret
@@ -244,12 +245,12 @@ type Probe struct {
 // Class returns ClassControl.
 func (*Probe) Class() Class { return ClassControl }
 
-// ProbeAnswer answers a Probe and gives the promise.
+// ProbeAnswer answers a Probe and carries the lease grant.
 type ProbeAnswer struct {
-	Session Session       // of the promise; its boot is that of the sender of the answer
+	Session Session       // of the grant; its boot is that of the sender of the answer
 	Boot    katakv.BootID // copied from the probe
 	Sent    time.Duration // the probe's
-	// Promise is how long a lease may rest on the promise, counted from the arrival of the probe; 0: not at all.
+	// Grant is how long a lease may rely on the grant, counted from the arrival of the probe; 0: not at all.
 	Promise time.Duration
 	// GossipVersion is the version of the receiver's gossip that the sender of the answer has; 0: none.
 	GossipVersion uint64
@@ -289,7 +290,7 @@ type MapReply struct {
 // Class returns ClassBulk: a map can be large.
 func (*MapReply) Class() Class { return ClassBulk }
 
-// SnapshotChunk is a part of a shard's state that is sent to a follower. Sequence counts from 0. The first chunk has
+// SnapshotChunk is one chunk of a shard's state that is sent to a follower. Sequence counts from 0. The first chunk has
 // the Raft message (MsgSnap), the last has Final set. Data is a sequence of kv snapshot records.
 type SnapshotChunk struct {
 	Stream   uint64 // chosen by the sender, unique among its streams

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
-// TracesRequest asks for a page of a shard's eviction history. A node that has none does not answer.
+// AccessStatsRequest asks for a page of a shard's access statistics for eviction. A node that has none does not answer.
 type TracesRequest struct {
 	Shard  katakv.ShardID
 	Cursor uint64
@@ -16,7 +16,7 @@ type TracesRequest struct {
 // Class returns ClassBulk.
 func (*TracesRequest) Class() Class { return ClassBulk }
 
-// TracesPage answers a TracesRequest with the results of [traces.Table.Page].
+// AccessStatsPage answers an AccessStatsRequest with the results of [lrustats.Table.Page].
 type TracesPage struct {
 	Shard katakv.ShardID
 	Next  uint64
