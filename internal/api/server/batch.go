@@ -133,6 +133,8 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 		case c.push.Monitoring() && usesKeyspace(spec):
 			c.rejectCommand(w, args, errMonitorKeyspace)
 		case spec == multiSpec && c.addMulti(w, topology):
+		// The batch ends before a command that cannot join it. That command runs only after execute has finished the
+		// batch, so it sees the effects of all earlier commands, and its reply follows theirs.
 		case handlers[spec] != nil || c.transaction.open || !c.addCall(w, spec, args, topology):
 			w.control, w.controlArgs = spec, args
 			return nil
@@ -225,13 +227,19 @@ func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *
 	return nil
 }
 
-// execute runs the batch and writes its replies. It returns false if the connection must end.
+// execute runs the batch of data commands that collect has put into w, and encodes one reply for each command into
+// w.writer, in the order of the commands. If the fast path or a submission has already run the batch, only the replies
+// are left to do. It sends replies whenever the buffer is full; the caller sends the rest. It returns false if the
+// connection must end.
 func (c *conn) execute(w *workspace, topology *router.Topology) bool {
+	// With CLIENT TRACKING, invalidations are held back until the batch's replies are out. One that overtook the reply
+	// to a read would be ignored by the client, which would then cache the stale value with no invalidation to come.
 	if c.push.Tracking().On() {
 		c.push.Pin(true)
 		defer c.push.Pin(false)
 	}
 	if len(w.calls) > 0 && !w.executed {
+		// CLIENT PAUSE holds the batch here, before any of it has taken effect.
 		if !c.awaitPause(anyWrites(w.calls)) {
 			return false
 		}
@@ -245,13 +253,18 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	} else if !w.executed {
 		c.recordPicked(&w.picked, nil, c.lapStart, 0)
 	}
+	// Large replies are charged to the port's budget before they are encoded. This may wait, and repeat a read-only
+	// batch.
 	c.holdReplies(w.calls, w.callOptions, topology)
+	// Clients match replies to commands only by their order. Commands that collect has rejected are not among the
+	// calls, so their errors are merged back in at the positions where they arrived.
 	early := w.errors
 	for i := range w.calls {
 		for len(early) > 0 && early[0].before == i {
 			control.WriteError(w.writer, topology, early[0].err)
 			early = early[1:]
 		}
+		// A postponed call has not run yet. It runs now, after the replies before it are sent.
 		if w.calls[i].Postponed() && !c.runPostponed(w, i, topology) {
 			return false
 		}
@@ -268,6 +281,8 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	for _, e := range early {
 		control.WriteError(w.writer, topology, e.err)
 	}
+	// As in Redis, a command that is rejected inside MULTI makes EXEC abort. EXEC is a control command and ends the
+	// batch, so this always happens before it runs.
 	if len(w.errors) > 0 {
 		c.transaction.fail()
 	}
@@ -286,6 +301,8 @@ func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *ro
 	}
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)
+		// If the user has lost a permission since the commands were parsed, the batch ends before the first forbidden
+		// call, which the next iteration refuses.
 		if batch.Calls = c.permittedCalls(batch.Calls); len(batch.Calls) > 0 {
 			c.runInOrder(batch, topology)
 		} else {
@@ -293,6 +310,8 @@ func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *ro
 			batch.Refuse(c.revocationError(&calls[0].Operation))
 		}
 		calls, callOptions = calls[len(batch.Calls):], callOptions[len(batch.Calls):]
+		// A postponed call runs later, from execute. Where order across shards is guaranteed, the calls after it must
+		// not overtake it, so they are postponed too.
 		if len(calls) > 0 && c.order(topology).AcrossShards() && anyPostponed(batch.Calls) {
 			for i := range calls {
 				calls[i].Postpone()
@@ -357,6 +376,7 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 	return router.Redirect
 }
 
+// isPostponed reports whether a reply means that its command was not executed, and must be sent again.
 func noRoom(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
 }

@@ -163,9 +163,12 @@ func (c *conn) receive(room []byte) error {
 		}
 		early := c.early
 		c.early = false
+		// Wait even after a read error: the caller must not close the connection while replySubmitted can still use it.
 		if c.awaitSubmitted(); c.pendingBatch != nil || c.closing {
 			return nil // an error other than that of wake is returned by the next read
 		}
+		// Commands that arrived during the submitted batch are already in the parser. No further input may come to
+		// trigger the callback, so they must be started here.
 		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer() {
 			return err
 		}
@@ -237,6 +240,8 @@ func (c *conn) armReadDeadline() {
 // answer executes all complete commands that were read, and writes the replies. It returns false if the connection must
 // end.
 func (c *conn) answer() bool {
+	// A batch left by the fast path is older than anything in the parser, so it comes first. It may be executed
+	// already, and its writer may hold the rest of a partly sent reply.
 	w := c.pendingBatch
 	if c.pendingBatch = nil; w == nil {
 		w = c.takeWorkspace()
@@ -247,6 +252,7 @@ func (c *conn) answer() bool {
 		if !first && c.abandoned() {
 			return false
 		}
+		// A nil topology means that w holds no batch yet.
 		if w.topology == nil {
 			topology := c.server.config.Backend.Topology()
 			if !c.identity.current(topology) && !c.refreshIdentity(topology.Map) {

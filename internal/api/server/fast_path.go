@@ -17,6 +17,8 @@ import (
 func (c *conn) received(n int) (room []byte) {
 	c.parser.Commit(n)
 	c.server.recorder.CountReceived(n)
+	// While a submitted batch runs, new commands stay unparsed: starting them could reorder effects and replies. The
+	// callback must not wait for the batch, so it leaves that to receive.
 	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
@@ -58,6 +60,7 @@ func (c *conn) tryFastPath() bool {
 		w.release()
 		return true
 	}
+	// The arguments of an unfinished batch still point into the arena. Lending it again would overwrite them.
 	if lent {
 		w.room = nil // the operations keep it
 	}

@@ -7,8 +7,10 @@ import (
 // A batch with writes waits for the disk, but its connection's goroutine does not: it submits the batch and goes back
 // to waiting for input. One goroutine of the node then calls replySubmitted for all connections of a log entry.
 //
-// From the submission until its token is received, the connection's state belongs to that call. The goroutine only
-// reads the socket into the parser, which replySubmitted does not use.
+// From the submission until a token arrives in submitted.ended, the connection's state belongs to that call. The
+// goroutine only reads the socket into the parser, which replySubmitted does not use. In particular it parses no
+// further command, so a connection has at most one batch in flight. That is what keeps its effects and replies in
+// order.
 
 // submitted is a connection's batch that runs without its goroutine.
 type submitted struct {
@@ -22,7 +24,9 @@ type submitted struct {
 
 // trySubmit starts a batch with writes. It returns false if the batch must be executed by the connection's goroutine.
 func (c *conn) trySubmit(w *workspace) bool {
-	// A connection that holds a large buffer leaves the receive callback to account for it.
+	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
+	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
+	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
 	if w.publishes || c.hasLargeBuffer() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isSpreadTransaction(&w.calls[0].Operation) {
 		return false
@@ -36,7 +40,10 @@ func (c *conn) trySubmit(w *workspace) bool {
 	if s.reply == nil {
 		s.ended, s.reply = make(chan struct{}, 1), c.replySubmitted
 	}
-	c.answering.Store(true) // both before the checks, as in awaitResume and awaitPause
+	// Suspend and CLIENT PAUSE publish their state and then wait for these flags; here the flags are set and then that
+	// state is read. So at least one side sees the other. In the opposite order, a write could start after a pause had
+	// been acknowledged. s.batch is set first too, because the reply may come before TrySubmit returns.
+	c.answering.Store(true)
 	c.writing.Store(true)
 	s.batch = w
 	if c.server.suspended.Load() != nil || c.server.pauses.current.Load() != nil ||
@@ -53,6 +60,7 @@ func (c *conn) trySubmit(w *workspace) bool {
 // connection's goroutine in pendingBatch.
 func (c *conn) replySubmitted() {
 	s := &c.submitted
+	// The token hands the connection back to its goroutine, so it must be sent last, even after a panic.
 	defer func() { s.ended <- struct{}{} }()
 	defer panics.Recover("Redis connection", func() {
 		c.closing = true
@@ -67,11 +75,16 @@ func (c *conn) replySubmitted() {
 	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
 	c.countBatch(w)
 	w.executed = true
+	// After a failed write or a dismissal, the connection's goroutine has decisions to make before the replies leave:
+	// see endInterruption and answerWhenResumed.
 	if c.interruptedUntil.IsZero() && !c.dismissed() && c.sendNow(w) {
 		w.release()
 		c.answering.Store(false)
 		return
 	}
+	// w keeps the replies that are not sent, and executed keeps the writes from running twice. answer finishes
+	// pendingBatch before it parses anything else, so no later reply can overtake these. answering stays set, so that
+	// Suspend waits for them.
 	c.pendingBatch = w
 	c.net.wake()
 }
@@ -98,6 +111,7 @@ func (c *conn) pollSubmitted() bool {
 	}
 }
 
+// endSubmitted takes the connection's state back after the submitted batch has ended.
 func (c *conn) endSubmitted() {
 	c.submitted.batch = nil
 	if c.pendingBatch == nil {

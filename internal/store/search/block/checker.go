@@ -76,8 +76,8 @@ func (c *Checker) Verified(part []byte) bool {
 	if c == nil {
 		return true
 	}
-	// A part of up to one block lies in the blocks of its start and its end. Both are always tested, because a branch
-	// on whether they differ would often be mispredicted.
+	// A subslice of up to one block lies in the blocks of its start and its end. Both are always tested, because a
+	// branch on whether they differ would often be mispredicted.
 	start, epoch := uint(cap(c.data)-cap(part)), c.epoch.number.Load()
 	return len(part) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
 		c.verified[(start+uint(len(part)))/Bytes].Load() == epoch

@@ -23,6 +23,9 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	if r == nil || r.id != report.Meta.Replica {
 		return 0
 	}
+	// After a flush, a split or a gap, or with a filter from before the last Define, report.Keys does not name all
+	// affected indexes. Each must then read the dirty-key log, or currentLocked would advance it over changes that it
+	// has missed.
 	if report.Everything || report.Filter != x.Filter() {
 		for _, d := range x.definitions {
 			x.noteLocked(r.partitions[d.ID], applied, 0)
@@ -33,7 +36,10 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 			x.noteLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.noteWork.Load())))
 		}
 	}
+	// Set last, because markDirtyLocked needs the previous commit: the last one known not to concern a partition.
 	r.reported = applied
+	// The dirty-key log is trimmed up to the manifest, not up to the states in memory, because a restart continues from
+	// there.
 	return r.durable
 }
 
@@ -43,11 +49,14 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
 	}
+	// The partition was clean up to the previous commit. That mark stays while it is stale: it must never pass a commit
+	// whose dirty keys are unread.
 	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
 		p.quiet, p.updateAt = p.replica.reported, p.changedAt+updateDelay
 	}
 	p.noted = max(p.noted, at)
 	wasUrgent := x.urgentLocked(p)
+	// Work counts toward backpressure only while updates can reduce it. Otherwise writes would be delayed indefinitely.
 	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
 		x.addBacklogLocked(p, work)
 	}

@@ -137,6 +137,8 @@ func (x *Indexer) checkpoint() {
 	var pinned []piece
 	err := x.listReplicas() // new shards must be in the manifest before their parents' dirty keys are trimmed
 	x.mu.Lock()
+	// Each state is captured whole, so its segments and deletions match its position. Updates continue meanwhile; the
+	// pins keep the files that this manifest will name.
 	definitions := x.definitions
 	for p := range x.partitionsLocked() {
 		s := p.currentLocked()
@@ -156,6 +158,8 @@ func (x *Indexer) checkpoint() {
 			x.cfg.Warn(fmt.Errorf("write a checkpoint: %w", err))
 		}
 	}()
+	// The order makes a crash safe at any point: first the segments are durable, then the manifest that names them, and
+	// only then does endCheckpoint give up the dirty keys and files that the old manifest needed.
 	if err == nil {
 		err = x.pack(all, pinned)
 	}
@@ -219,6 +223,8 @@ func (x *Indexer) adopt(p *partition, moved *piece) error {
 		return err
 	}
 	x.edit(p, func(s *state) {
+		// Only the location changes. The current state may have more deletions than the one in the checkpoint, and
+		// taking over the older bitmap would revive replaced entries.
 		if at := indexOf(s.pieces, moved.id); at >= 0 {
 			c := &s.pieces[at]
 			c.Segment, c.file, c.offset, c.stamp = moved.Segment, moved.file, moved.offset, moved.stamp
@@ -240,6 +246,9 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	}
 	inManifest, inUse, lowest := make(map[*file]bool), make(map[*file]bool), make(map[*replica]katakv.Index)
 	for _, s := range all {
+		// A replica's dirty-key log may be trimmed only up to the lowest position of all partitions that will read it.
+		// Those include the partitions of a child shard whose split is not replayed yet: the child will get a copy of
+		// that log.
 		r := cmp.Or(s.replica.holder, s.replica)
 		if at, seen := lowest[r]; !seen || s.state.position.Index < at {
 			lowest[r], r.durable = s.state.position.Index, s.state.position.Index
@@ -254,6 +263,8 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(d.files)) {
+		// A file is deleted only if no current state, manifest or running reader refers to it. One that only the
+		// manifest or a reader needs will become unused, so another checkpoint is scheduled.
 		switch f := d.files[number]; {
 		case inUse[f]:
 		case inManifest[f] || f.pins > 0:

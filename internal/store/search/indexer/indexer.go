@@ -220,6 +220,8 @@ func (x *Indexer) listReplicas() error {
 		return err
 	}
 	metas = slices.DeleteFunc(metas, func(m inventory.ShardMeta) bool { return m.Slots == nil })
+	// After a crash the manifest may know a shard that the engine has lost, because the split was not flushed. Its
+	// partitions stay while the parent still owns their slots: log replay will create the shard again.
 	for _, r := range x.replicasLocked() {
 		if at := slices.IndexFunc(metas, r.belongsTo); at >= 0 {
 			r.holder = x.replicas[metas[at].Shard]
@@ -239,6 +241,8 @@ func (x *Indexer) listReplicas() error {
 				x.addLocked(r, d, inherit(others, d, &m))
 			}
 		}
+		// A snapshot advances a replica without a call from the core. Marking its partitions dirty makes them read the
+		// dirty-key log, and find the gap in it.
 		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
@@ -263,6 +267,8 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 // before the split. Whether the replica's dirty-key log continues from there is checked when it is read.
 func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	best := state{rebuild: true}
+	// Segments are immutable, so parent and child can share them; each deletes the other's documents in
+	// [update.narrow]. Among several ancestors, the most recent state leaves the fewest dirty keys to index.
 	for _, r := range others {
 		s := r.partitions[d.ID].currentLocked()
 		if !m.Empty() && s.horizon > best.horizon && s.slots != *m.Slots &&
@@ -297,6 +303,7 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	if p.dropped.Load() {
 		return
 	}
+	// A running merge whose input disappears here treats all its entries as deleted: see [state.replace].
 	s.pieces = slices.DeleteFunc(slices.Clone(s.pieces), func(c piece) bool { return c.live() == 0 })
 	old := p.state
 	p.state, p.tracked = *s, p.tracked && !s.building()

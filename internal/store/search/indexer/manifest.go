@@ -156,6 +156,9 @@ func (x *Indexer) loadedFile(number uint64) *file {
 func (x *Indexer) decodeState(d *manifestDecoder, fileOf func(number uint64) *file) state {
 	s := state{rebuild: true, catchingUp: true} // the other replicas have probably finished a backfill meanwhile
 	s.slots.First, s.slots.Last = katakv.Slot(d.Uint64()), katakv.Slot(d.Uint64())
+	// The engine has no log of its own, so after a crash this state may be ahead of it as well as behind it. If it is
+	// behind, the dirty keys after the position bring it up to date. If it is ahead, the horizon keeps it from being
+	// used until the Raft log is replayed that far.
 	s.position.Index, s.horizon, s.cursor = katakv.Index(d.Uint64()), katakv.Index(d.Uint64()), d.Bytes()
 	for range d.count() {
 		c := piece{id: x.lastPiece.Add(1), file: fileOf(d.Uint64())}

@@ -105,12 +105,16 @@ func (x *Indexer) pending(p *partition) bool {
 		p.lanes[LongMerge].queued && x.pickMergeLocked(p, LongMerge, true).inputs != nil
 }
 
+// merge writes the live entries of some segments into a new one, and publishes that in their place. It changes no
+// document, so the state's position and horizon stay.
 func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) (err error) {
 	out := piece{id: x.lastPiece.Add(1), graph: m.graph}
 	var sources []segment.Live
 	for _, c := range m.inputs {
 		sources = append(sources, c.Live)
 	}
+	// The merge runs without the state lock, on the deletions as they were when it was planned. Updates may delete more
+	// entries meanwhile. moved maps each input's entries to those of the output, so that replace can delete them there.
 	var moved [][]uint32
 	write := func(w io.Writer) (err error) {
 		moved, err = segment.Merge(w, sources, segment.MergeOptions{Graphs: m.graph}, goOn)
@@ -149,9 +153,11 @@ func (s *state) replace(inputs []piece, moved [][]uint32, out piece) {
 	for i, input := range inputs {
 		at := indexOf(s.pieces, input.id)
 		if at < 0 {
+			// Its keys were deleted, or have newer entries elsewhere. Leaving the copies live would break invariant 1.
 			deleted.AddMany(moved[i])
 			continue
 		}
+		// Bitmaps are copied on write, so the same pointer means that nothing was deleted during the merge.
 		if now := s.pieces[at].Deleted; now != input.Deleted {
 			for entry := range roaring.Values(now) {
 				deleted.Add(moved[i][entry])
@@ -160,7 +166,7 @@ func (s *state) replace(inputs []piece, moved [][]uint32, out piece) {
 		out.recheck = out.recheck || s.pieces[at].recheck
 		s.pieces = slices.Delete(s.pieces, at, at+1)
 	}
-	deleted.Remove(segment.None)
+	deleted.Remove(segment.None) // stands for the entries that were deleted before the merge, and not copied
 	out.delete(deleted)
 	s.pieces = append(s.pieces, out)
 }

@@ -94,6 +94,9 @@ func (x *Indexer) planTransferLocked(p *partition, now time.Duration) (task, tim
 				x.cfg.Warn(fmt.Errorf("copy index %q of %v from %v: %w", p.index.Name, p.replica.shard, node, err))
 			}
 		}
+		// A source that is unavailable may have the index, and a copy is much cheaper than a backfill, so it is asked
+		// again. Sources that are building are not waited for: if all replicas waited for each other, none would
+		// finish.
 		if retry && !lastRound {
 			return errUnavailable
 		}
@@ -123,6 +126,9 @@ func (x *Indexer) copyFrom(node katakv.NodeID, p *partition, goOn func() bool) e
 	if err := x.readSegments(stream, p.index, copied.pieces); err != nil {
 		return err
 	}
+	// The copy replaces the state in one step, after all its segments are verified. It may be ahead of this replica,
+	// and then its horizon keeps it from being used until the replica has caught up. readAt describes the entries of
+	// the old state, and is dropped with them.
 	x.edit(p, func(s *state) {
 		if s.building() {
 			*s, p.readAt = copied, nil

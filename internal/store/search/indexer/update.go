@@ -115,12 +115,16 @@ func (u *update) begin() (err error) {
 	return errors.Join(err, u.index.invalid)
 }
 
+// takeSnapshot takes the engine snapshot from which the update reads both dirty keys and documents. It returns
+// errUnavailable if the replica is gone, was replaced, or is behind the state.
 func (u *update) takeSnapshot() (err error) {
 	x, p := u.x, u.p
 	u.snapshot = x.cfg.Engine.NewSnapshot()
 	if u.meta, err = layout.ReadMeta(u.snapshot, p.replica.shard); err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
+	// Behind the horizon, the segments may hold values that this snapshot does not have yet, and no dirty key would
+	// correct them. That happens during log replay after a crash, and after a transfer from a replica that is ahead.
 	if u.meta.Empty() || u.meta.Replica != p.replica.id || u.meta.Applied < u.state.horizon {
 		return errUnavailable
 	}
@@ -131,6 +135,7 @@ func (u *update) takeSnapshot() (err error) {
 // restart discards the state, and begins a backfill.
 func (u *update) restart(rebuild bool) {
 	u.batch, u.p.readAt = batch{}, nil
+	// With the cursor at the start, invariant 2 holds for any position, so earlier dirty keys are not needed.
 	u.state = state{
 		slots: *u.meta.Slots, position: notes.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
 		cursor: u.span.Start, rebuild: rebuild,
@@ -139,7 +144,9 @@ func (u *update) restart(rebuild bool) {
 
 // narrow drops the documents of the slots that a split has taken away.
 func (u *update) narrow() error {
-	u.x.ReplicasChanged() // the new shards must inherit the state first
+	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
+	// child would have to rebuild the index.
+	u.x.ReplicasChanged()
 	if err := u.x.listReplicas(); err != nil {
 		return err
 	}
@@ -147,12 +154,14 @@ func (u *update) narrow() error {
 	if s.slots = *u.meta.Slots; u.span.Start == nil {
 		s.pieces = nil
 	}
+	// A database other than 0 lies in one slot, so a split leaves it whole or takes it away whole.
 	if u.index.Database == 0 {
 		for i := range s.pieces {
 			s.pieces[i].delete(s.pieces[i].OutsideSlots(s.slots))
 			u.x.cfg.Files.Poll()
 		}
 	}
+	// A backfill is complete if its cursor has passed the remaining slots, and skips ahead if it has not reached them.
 	if bytes.Compare(s.cursor, u.span.End) >= 0 {
 		s.cursor = nil
 	} else if s.building() && !u.span.Contains(s.cursor) {
@@ -167,9 +176,12 @@ func (u *update) step() error {
 	if s.awaitsTransfer() { // since this update began to wait for the state lock
 		return nil
 	}
+	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
+	// with its value in the snapshot, not with the value that it had when it was logged.
 	u.batch, s.pieces, s.horizon = batch{}, slices.Clone(s.pieces), u.meta.Applied
 	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.takeNote)
 	u.mustFit = false
+	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, notes.ErrGap) {
 		u.restart(true)
 	}
@@ -189,6 +201,8 @@ func (u *update) step() error {
 		u.measureKeys()
 		u.full = u.full || wasFull
 	}
+	// Nothing was published so far, so an error leaves the partition as it was. Below, the deletion of the old entries,
+	// the segment with their replacements and the new position become visible together, which keeps invariants 1 and 2.
 	if u.err != nil {
 		return u.err
 	}
@@ -244,6 +258,8 @@ func (u *update) spend(work int) bool {
 	return !u.full || u.mustFit && u.err == nil
 }
 
+// applyDirtyKey handles one record of the dirty-key log: a changed key or, if end is set, a flushed range. block is an
+// index at or after the change. It returns false if the batch is full; the next step then begins with this record.
 func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
 		for _, key := range u.kept { // the flush may drop existing entries, so later dirty keys must not be skipped
@@ -254,10 +270,13 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 		return u.takeFlush(key, end)
 	}
 	u.mustFit = block == u.flushBlock
+	// The dirty-key log is shared by all indexes, and after a split has keys of the other shard. A key at or after the
+	// cursor is left to the backfill, which does not look for an old entry: a second one would break invariant 1.
 	if !u.span.Contains(key) || !u.index.covers(key) ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
 	}
+	// A document that was read at or after this block already includes the change.
 	if block > u.p.readAt[string(key)] && !u.reindex(key) {
 		return false
 	}
@@ -300,6 +319,8 @@ func (u *update) reindex(key []byte) bool {
 		u.seen = make(map[string]bool)
 	}
 	u.seen[string(key)] = true
+	// The key is read as it is now, whatever the change was. So a dirty key can be handled twice without harm, as
+	// happens after a restart, and a deletion needs no record of its own kind.
 	old, before := u.find(layout.ClientKey(key)), u.work
 	data, err := u.snapshot.Get(key)
 	if err != nil && !errors.Is(err, engine.ErrNotFound) {
@@ -446,6 +467,8 @@ func (u *update) expire() {
 func (u *update) backfill() {
 	s := &u.state
 	rest := engine.Span{Start: s.cursor, End: u.span.End}
+	// Each step may scan a newer snapshot than the last. That is safe because a key that changes behind the cursor
+	// becomes dirty, and one ahead of it has no entry yet.
 	s.cursor, s.stepped = nil, true
 	err := u.scan(rest, func(key, data []byte) bool {
 		if !u.spend(skipWork) {

@@ -62,6 +62,8 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 		u.bytes = uint64(len(u.header) + sizeOf(latest.state.pieces).bytes)
 		x.mu.Lock()
 		defer x.mu.Unlock()
+		// The target may have no dirty keys from before its applied index, for example after a snapshot. It could not
+		// continue from an older state.
 		if latest.state.position.Index < r.applied || len(x.uploads) >= maxUploads {
 			return errUnavailable
 		}

@@ -105,6 +105,8 @@ func (u *update) runForQuery() error {
 	}
 	defer u.p.turn.Release()
 	err := u.begin()
+	// All steps use the snapshot from begin, so the loop ends however fast new writes arrive. Each step is published,
+	// so a query that times out still leaves less work for its retry.
 	for err == nil && !u.complete {
 		if err = u.step(); err == nil && u.state.building() {
 			return u.state.buildingError(u.p.index)
