@@ -53,14 +53,20 @@ func (n *Node) assemble() error {
 	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
+	// The new boot id and the longest grant of this start are synced before it gives any grant. Leases on other nodes
+	// may still rely on grants that the previous process gave, and this one does not know to whom. So it neither votes
+	// nor campaigns until all of those must have expired.
 	boot, promised, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err
 	}
 	n.boot = boot
-	quietUntil := clock.Boot() + promised // lease grants of earlier starts may last until then
+	quietUntil := clock.Boot() + promised
 	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
 	n.admission.Load()
+	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
+	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
+	// applied like any others once they are known to be committed.
 	if err := n.openEngine(m); err != nil {
 		return err
 	}
@@ -167,8 +173,8 @@ func (h host) Activate() error {
 	return nil
 }
 
-// launch starts the backend, after the other nodes were asked whether this data directory is an old copy. Until then
-// peers can connect, but get no answers.
+// launch starts the backend, once no other node has found this data directory to be an old copy. Until then peers can
+// connect, but get no answers: a node that has forgotten its votes and entries must not take part in Raft.
 func (n *Node) launch(m *backend) {
 	addresses := n.admission.AddressesToAsk()
 	if len(addresses) == 0 {

@@ -51,8 +51,11 @@ func (g *commitGroup) add(requests []*replica.Request, bytes int, now func() tim
 	g.requests, g.bytes = append(g.requests, requests...), g.bytes+bytes
 }
 
-// due reports whether the group must go to the core.
+// due reports whether the group must go to the core now: it is full, or has nothing left to wait for. delivering says
+// that replies are being sent to clients.
 func (g *commitGroup) due(delivering bool, now time.Duration) bool {
+	// A sync counts by its age when the group began, not by now: a group that waits for a sync waits until its end,
+	// since its entry could not be written earlier. A group that begins during a sync that is already slow does not.
 	syncing := g.durable < g.written && g.since-g.writtenAt < maxGroupDelay
 	awaitsClients := delivering && now-g.since < maxGroupDelay
 	return len(g.requests) > 0 && (g.bytes >= maxGroupBytes || !syncing && !awaitsClients)

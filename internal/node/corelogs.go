@@ -43,6 +43,8 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 		log := machine.CoreOf(batch.Updates[i].Shard, len(parts))
 		parts[log].Updates = append(parts[log].Updates, batch.Updates[i])
 	}
+	// Every log gets the batch's number, even without updates. synced takes the minimum over all logs, so one that was
+	// skipped would hold back the core's acknowledgements.
 	for i, w := range l.writers {
 		w.put(core, &parts[i], seq)
 	}
@@ -68,12 +70,16 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	// On a small disk, the next segments of all logs together take at most one step.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
+	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
+	// check that the log continues the state.
 	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
 	for i := range n.dir.Identity().Cores {
 		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {
 			return nil, fmt.Errorf("open the raft log: %w", err)
 		}
+		// A torn tail is a write whose sync never returned, so no replica has acknowledged it. Invalid data anywhere
+		// else makes Open fail: dropping it could lose committed entries.
 		if recovered.TornBytes > 0 {
 			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)

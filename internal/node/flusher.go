@@ -29,6 +29,7 @@ type flusher struct {
 	wake    chan struct{} // has a token when a flush has ended
 }
 
+// run flushes the engine when a log is large or flushInterval has passed, and truncates the logs after each flush.
 func (f *flusher) run(stop <-chan struct{}) error {
 	pressure := f.gate.NewTicker(logPressureInterval)
 	defer pressure.Stop()
@@ -41,6 +42,7 @@ func (f *flusher) run(stop <-chan struct{}) error {
 		case <-f.wake:
 			err = f.release()
 		case <-pressure.Next():
+			// Every flush ends with a token in wake, also those that the engine starts by itself.
 			if now := clock.Monotonic(); f.pressed() {
 				last, err = now, f.backend.engine.Flush()
 			} else if now-last >= flushInterval {
@@ -70,13 +72,20 @@ func (n *Node) EmptyCaches() {
 	}
 }
 
+// pressed reports whether a log has grown beyond logPressureBytes.
 func (f *flusher) pressed() bool {
 	large := func(w *logWriter) bool { return w.stats.Load().DiskBytes > logPressureBytes }
 	return slices.ContainsFunc(f.backend.writers, large)
 }
 
-// release tells each log which entries the engine has on disk.
+// release lets each log delete the entries whose effects the engine has flushed.
 func (f *flusher) release() error {
+	// Invariant: for every replica, the log reaches back to the applied index that a crash would leave in the engine.
+	// So the indexes come from the flushed state, not the current one: entries that are applied only to a memtable have
+	// no other durable copy on this node. An applied index is committed in the same engine batch as its effects, so it
+	// is never durable without them.
+	//
+	// Lagging followers do not hold the log back. They catch up from the entries in memory, or from a snapshot.
 	metas, err := inventory.ListDurableMetas(f.backend.engine)
 	if err != nil {
 		return err

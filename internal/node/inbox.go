@@ -58,7 +58,9 @@ func (b *inbox) add(e machine.Event) bool {
 	closed := b.mu.closed
 	if !closed {
 		b.stampLocked()
-		if e.Raft == nil && e.Durable == 0 { // only the progress of earlier entries may overtake deferred writes
+		// Only the progress of earlier entries may overtake deferred writes. Any other event releases them first, so
+		// they stay ahead of a later map change or shutdown, and a tick bounds their wait if the log stalls.
+		if e.Raft == nil && e.Durable == 0 {
 			b.mu.events = b.mu.group.release(b.mu.events)
 		}
 		b.mu.events = append(b.mu.events, e)
@@ -67,12 +69,14 @@ func (b *inbox) add(e machine.Event) bool {
 	return !closed
 }
 
-// putRequests adds requests in order. It returns false if the inbox is closed.
+// putRequests adds requests in order. Writes may wait in the [commitGroup]. It returns false if the inbox is closed.
 func (b *inbox) putRequests(requests []*replica.Request) bool {
 	bytes, mayWait := deferrable(requests)
 	b.mu.Lock()
 	closed, g, due := b.mu.closed, &b.mu.group, false
 	if !closed {
+		// Requests that must not wait go through the group too, and release all of it. So requests reach the core in
+		// the order of submission: a read or a cancellation never overtakes a deferred write.
 		g.add(requests, bytes, clock.BootByNow)
 		if due = !mayWait || g.due(b.delivering(), g.since); due {
 			b.releaseLocked()
@@ -93,8 +97,8 @@ func (b *inbox) noteWritten(seq uint64) {
 	b.mu.group.written, b.mu.group.writtenAt = seq, now
 }
 
-// releaseDue gives deferred writes to the core unless they have to wait on. It must be called after each pass, and
-// after each delivery of replies. now is by clock.Boot.
+// releaseDue gives the commit group to the core if it is due. It must be called after each pass, and after each
+// delivery of replies. now is by clock.Boot.
 func (b *inbox) releaseDue(now time.Duration) {
 	if b.release(now) {
 		b.Wake()

@@ -35,6 +35,8 @@ func (r *inlineRunner) synced(durable machine.Event) {
 	if !r.core.add(durable) {
 		return
 	}
+	// The log writer goes on only while no batch waits, since that batch's sync would be delayed. Every path from here
+	// must call unclaim: the pass may have claimed the reply loop, which then sleeps although replies are queued.
 	if !r.tryPass(true) || r.log.hasBatches() {
 		r.replies.unclaim()
 		return

@@ -155,6 +155,8 @@ func (w *logWriter) write() error {
 	for range logYields {
 		runtime.Gosched()
 	}
+	// The batches and their numbers are taken under one lock. Otherwise a number could be reported whose batch missed
+	// this sync, and a replica would acknowledge entries that a crash loses.
 	w.mu.Lock()
 	batches, releases, probe := w.mu.batches, w.mu.releases, w.mu.probe
 	w.mu.batches, w.mu.releases, w.mu.probe = nil, nil, false
@@ -171,6 +173,8 @@ func (w *logWriter) write() error {
 		return fmt.Errorf("append to the raft log: %w", err)
 	}
 	w.publish()
+	// Only now may replicas acknowledge these entries and votes. Batches are appended in the order of put, so a core's
+	// last number covers all its earlier ones. After a failed sync nothing is reported, and the node stops.
 	for core, seq := range last {
 		w.durable(core, seq)
 	}

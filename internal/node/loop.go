@@ -65,6 +65,8 @@ func (l *coreLoop) run(stop <-chan struct{}) error {
 				runtime.Gosched()
 			}
 		}
+		// A core has no locks of its own. owner keeps this goroutine and the log writer (see [inlineRunner]) from
+		// running passes at the same time.
 		l.owner.Lock()
 		l.stopped = l.stopped || !running
 		running = l.pass()
@@ -95,6 +97,8 @@ func (l *coreLoop) pass() (running bool) {
 	}
 	ended := clock.BootByNow()
 	l.passes.note(1, ended-began)
+	// The commit group has no timer. This pass may have handled the sync that the group waited for: without this check,
+	// its writes would wait for the next tick.
 	l.releaseDue(ended)
 	return true
 }

@@ -86,6 +86,8 @@ func (h host) Adopt(encoded []byte) {
 	h.AdoptMap(clusterMap)
 }
 
+// adopt makes a newer cluster map durable, and then passes it to the cores, the router and the components. It ignores
+// older maps and those of other clusters, and stops the node if the map says that it must not go on.
 func (n *Node) adopt(clusterMap *placement.Map) {
 	n.Steering.NoteFailover(clusterMap) // before the lock, whose holder may hang on the disk
 	n.dirMu.Lock()

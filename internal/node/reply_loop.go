@@ -121,6 +121,8 @@ func (l *replyLoop) deliver(spare []*submission) []*submission {
 		runtime.Gosched() // connections whose next commands have arrived submit them first
 	}
 	l.mu.Lock()
+	// busy has stayed set until here, so the next writes of the clients just answered have joined one commit group. The
+	// caller must then release that group, which has no timer.
 	l.busy.Store(len(l.mu.answered) > 0)
 	l.mu.Unlock()
 	clear(answered)

@@ -154,6 +154,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 
 var errOverloaded = katakv.Errorf(katakv.CodeTryAgain, "the node is overloaded: try again later")
 
+// execute fills in the replies of a batch: from the engine if [Node.read] can, or else through the router.
 func (n *Node) execute(ctx context.Context, batch router.Batch) {
 	w := waiters.Get().(*waiter)
 	w.batch = batch

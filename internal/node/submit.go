@@ -58,6 +58,8 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) b
 	}
 	s.node, s.loop, s.ctx, s.done, s.scripted, s.bytes = n, n.replyLoops.next(), ctx, done, scripted, bytes
 	s.stage.Caller, s.stage.Received = s, clock.BootByNow()
+	// Once the router has the batch, a reply loop may finish s and return it to the pool, even before Route returns. So
+	// s must be complete before Start, and is not used afterwards.
 	n.machine.Route(func(r *router.Router) {
 		s.begun = clock.Monotonic()
 		r.Start(s.begun, &s.stage)

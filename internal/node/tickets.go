@@ -38,29 +38,43 @@ func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
 
 // close invalidates all read leases, and waits for the reads that are under way.
 func (t *tickets) close() {
+	// The flag comes first: a reader that gets the lock afterwards finds no read lease, and does not read the engine.
 	t.closed.Store(true)
 	t.reading.Lock()
 	defer t.reading.Unlock()
 }
 
-// read answers a batch of strong reads on the caller's goroutine if the read leases allow that. Else it returns false,
-// and the batch is unchanged; what it needs from the disk was read ahead. wall must have been read after it arrived.
+// read is the fast path of strong reads: it answers a batch from the engine on the caller's goroutine, without the
+// router and the cores. That needs an unexpired read lease for the shard of every call, so this node must lead them
+// all. Otherwise, or if a call writes, read returns false and leaves the batch unchanged for the router. It runs
+// [Node.readAhead] in both cases, so that a core need not wait for the disk.
+//
+// wall is the wall clock, read after the batch arrived. w provides reusable buffers.
 func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bool) {
 	m := n.backend.Load()
 	if m == nil {
 		return false
 	}
+	// A panic in a read command fails only this batch.
 	defer panics.Recover("local read", func() {
 		batch.Refuse(kv.ErrPanicked)
 		answered = true
 	})
+	// The lock keeps the engine open. It does not exclude the cores, which go on applying entries during the read.
 	m.tickets.reading.RLock()
 	defer m.tickets.reading.RUnlock()
 	n.readAhead(m, batch)
+	// Leases expire by the boot clock, which BootAt derives from the reading that the caller has made anyway. Any time
+	// after the batch's arrival will do: a lease that was valid then proves that no other leader had acknowledged a
+	// write before the batch arrived. A time from before the arrival would not.
 	now := replica.Time{Monotonic: clock.BootAt(wall), Wall: wall.UnixMilli()}
 	if n.cfg.LoadTime != 0 {
-		now.Wall = 0
+		now.Wall = 0 // nothing expires while Redis's files are loaded
 	}
+	// The read is optimistic, as under a seqlock. Begin loads each shard's read lease and checks its expiry, and End
+	// checks that the same ones are still published. A core withdraws the read lease before it changes the shard, so
+	// success means that all replies come from one applied index of each shard. Otherwise they may mix two states, and
+	// are discarded.
 	r := w.reading
 	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
 		return false
@@ -74,7 +88,8 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	return true
 }
 
-// Read answers a peer's reads on the goroutine that has received them if the read leases allow that.
+// Read answers reads that a peer has forwarded, on the goroutine that has received them; see [Node.read]. It returns
+// false if the router must handle them instead.
 func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	batch := router.ForwardedReads(f)
 	if batch == nil {

@@ -242,7 +242,8 @@ func (m *Machine) Awaited(r *replica.Request) bool {
 	return m.router.Awaited(r)
 }
 
-// Clogged reports whether large answers wait for capacity in the send queues to other nodes.
+// Clogged reports whether large answers to other nodes wait for capacity in the send queues. Callers then delay long
+// reads, whose answers would only take memory.
 func (m *Machine) Clogged() bool {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Living returns for the controller which nodes are alive.
+// Living collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
+// report.
 func (m *Machine) Living(clusterMap *placement.Map) controller.Liveness {
 	suspects, heard := m.PeerStates()
 	l := controller.NewLiveness(clusterMap, suspects, heard, func(id katakv.NodeID) []katakv.NodeID {

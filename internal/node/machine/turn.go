@@ -69,6 +69,8 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 	if err := deliverAll(state, events); err != nil {
 		return err
 	}
+	// The clock is read after the events were taken, so it is later than the arrival of every request in this pass.
+	// With an earlier time, a lease that had expired before a read arrived could still seem valid.
 	state.SetPromises(m.host.Promises())
 	state.SetTime(m.host.Time())
 	if state.NeedsUsages() {
@@ -92,6 +94,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if fx.Log != nil {
 		c.Write(fx.Log, fx.LogSeq)
 	}
+	// Frames do not wait for the sync, so the leader's disk and those of its followers write in parallel (Raft thesis
+	// 10.2.1). That is safe because the core holds back every message that vouches for the disk, including the leader's
+	// acknowledgement to itself, until [core.Core.LogDurable].
 	for _, f := range fx.Frames {
 		if !m.host.Send(f.To, f.Message) {
 			state.NotSent(f)
@@ -135,6 +140,8 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 		m.noteUsages(fx.Sizes)
 	}
 	m.noteTroubles(fx.Troubles)
+	// Replies go last. Invalidations, key events and the pins of snapshots, which Passed has handed on, must not come
+	// after the reply that a client acts on.
 	m.Answered(fx.Leaderships, fx.Completions)
 }
 

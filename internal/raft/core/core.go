@@ -395,6 +395,7 @@ func (c *Core) LogDurable(seq uint64) {
 	}
 	c.durable = max(c.durable, seq)
 	n := 0
+	// Responses are released in the order of their batches, which Raft requires of asynchronous storage.
 	for n < len(c.awaiting) && c.awaiting[n].seq <= seq {
 		c.deliver(c.awaiting[n].waiting)
 		c.awaiting[n] = awaitingBatch{}
@@ -484,7 +485,8 @@ func (c *Core) Pass() (Effects, error) {
 	return c.effects(), nil
 }
 
-// round lets every dirty replica collect its work, commits the engine once for all, and then lets each finish.
+// round serves all dirty replicas in three steps: each proposes and applies entries (Collect), the engine commits one
+// batch for all, and each answers its requests (Finish).
 func (c *Core) round() error {
 	batch := c.dirty
 	c.dirty = nil
@@ -495,6 +497,10 @@ func (c *Core) round() error {
 		}
 		m.Snapshots.DropUnaccepted()
 	}
+	// Invariant: no replica answers for an entry before the engine shows its effects. Finish releases replies, runs
+	// reads and publishes read leases, so it must follow the commit: otherwise a client could miss its own acknowledged
+	// write. The commit is not synced. The entries are durable in the logs of a majority, and a restart applies them
+	// again.
 	if err := c.writer.Commit(); err != nil {
 		return fmt.Errorf("commit to the state engine: %w", err)
 	}

@@ -69,6 +69,8 @@ func (c *Core) effects() Effects {
 		c.seq++
 		fx.Log, fx.LogSeq = &raftlog.Batch{Updates: c.out.Updates}, c.seq
 	}
+	// If this pass has written nothing, the responses wait for the previous batch. It may still be on its way to the
+	// disk, with the entries or the vote that they acknowledge.
 	if len(c.out.Awaiting) > 0 {
 		c.awaiting = append(c.awaiting, awaitingBatch{seq: c.seq, waiting: c.out.Awaiting})
 	}

@@ -58,6 +58,8 @@ func (c *Core) BeginPromise(node katakv.NodeID, session wire.Session) {
 // EndGrant reports that the lease grant to a node has ended, together with its session. If suspect is set, the node may
 // be dead, and the shards that it led get other leaders.
 func (c *Core) EndPromise(node katakv.NodeID, suspect bool) {
+	// Only from here on may replicas vote against that node's leaders. This event may arrive late, which only prolongs
+	// the grant. It must never come while a lease can still rely on the grant.
 	delete(c.promises.given, node)
 	for _, p := range c.replicasOn[node] {
 		m := c.members[p.Shard]

@@ -46,6 +46,8 @@ type promiseGiven struct {
 
 // renewGrant extends the grant to a peer, or begins a new one. It is called for each probe.
 func (w *Watch) renewPromise(now time.Duration, p *peer) {
+	// Invariant: a session has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
+	// takes the same session as proof that this node was never free to vote since its acknowledgement.
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
 		w.endPromise(p, false)
 	}
@@ -107,8 +109,13 @@ func (w *Watch) acceptPromise(p *peer, m *wire.ProbeAnswer) {
 	if m.Promise <= 0 {
 		return
 	}
+	// The lease counts from when the probe was sent, by this node's clock. The peer counts its grant from the probe's
+	// arrival, which is later. So the lease ends first however long either message took, and the clocks need not show
+	// the same time. They must only run at the same rate, within clockDriftAllowance, and keep running while a machine
+	// is suspended. Counting from the answer's arrival would let a delayed answer outlast the grant.
 	next := replica.Promise{Session: m.Session, Until: m.Sent + leaseLength(min(m.Promise, FirmPromise))}
 	last := w.promises[p.node]
+	// Answers may arrive out of order. An older one must neither shorten the lease nor bring back an ended session.
 	if next.Session.Before(last.Session) || (next.Session == last.Session && next.Until <= last.Until) {
 		return
 	}

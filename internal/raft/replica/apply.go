@@ -62,6 +62,8 @@ func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
+		// Readers outside the core use no engine snapshot. They detect a concurrent change only by the read lease, so
+		// it must be gone before the engine can show any of these entries. Finish publishes the next one.
 		r.Lease.withdrawTicket()
 		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)
 	}
@@ -82,6 +84,8 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	if e.GetType() != raftpb.EntryNormal {
 		return r.members.applyConf(e, w)
 	}
+	// Index and term identify an entry (Raft's log matching). So a proposal has taken effect exactly if both match,
+	// even if this replica has lost the leadership since.
 	var mine *proposal
 	for p, ok := r.writes.proposals.take(index, term); ok; p, ok = r.writes.proposals.take(index, term) {
 		if p.index == index && p.term == term {
@@ -123,6 +127,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 			"%v was split; nothing was changed: retry", r.raft.shard), r.writes.answered)
 	default:
 		r.trace.applied(mine)
+		// The replies were computed when the entry was proposed. They stay in answered until the engine has committed.
 		r.writes.answered = mine.complete(r.writes.answered)
 		r.events = append(r.events, mine.events...)
 	}
@@ -162,6 +167,8 @@ func (r *Replica) Finish(out *Output) {
 	r.Audit.handOut(out)
 	r.trimWindow()
 	r.trace.endPass(out)
+	// The read lease is published before the core hands out this pass's replies. So a client that reads after its write
+	// finds one that includes the write, or none.
 	r.Lease.putTicket(&r.clocks.keys)
 }
 

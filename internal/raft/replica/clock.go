@@ -50,9 +50,9 @@ const (
 // trusted reports whether shards may set their time to the chosen clock.
 func (w Walls) trusted() bool { return w == WallsAgree || w == WallsAlone }
 
-// Judged returns t with the wall clock that the comparison of nodes has chosen. That clock was ahead of the monotonic
-// one by ahead. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If the clocks
-// differ, ahead belongs to the latest one, and Latest is set from it.
+// Judged returns t corrected by the comparison of the nodes' wall clocks. ahead is the offset of the chosen wall clock
+// from the monotonic clock. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If
+// the clocks differ, ahead belongs to the latest one, and Latest is set from it.
 func (t Time) Judged(walls Walls, ahead time.Duration) Time {
 	t.Walls, t.Latest = walls, 0
 	wrong := (t.WallAhead() - ahead).Abs() > WallStep

@@ -69,6 +69,9 @@ func (w *writePath) mayEvaluate() bool {
 // beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
 // evaluator how far the engine's state is.
 func (w *writePath) beginEvaluating() {
+	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
+	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
+	// applied, all of those are, and everything after it is this evaluator's own.
 	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitWalls || w.knowsWalls())
 	if !w.evaluable {
 		return
@@ -80,6 +83,8 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
 		w.evaluator.CacheParts(w.cfg.PartCache)
 	}
+	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
+	// command read the old values.
 	w.evaluator.Applied(w.raft.applied())
 }
 
@@ -130,20 +135,28 @@ func (w *writePath) propose() error {
 	}
 	for (w.hasAdmitted() || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
+		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
+		// may be proposed between here and Propose; proposals.number checks that.
 		index := w.raft.nextIndex()
 		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%v: evaluate the commands of entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
+			// The replies may reflect earlier proposals that are not committed yet, so they wait for those.
 			w.answerWithoutEntry(requests, index-1)
 		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:
-			// Too much is uncommitted, or a transfer of leadership is under way: the requests wait.
+			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
+			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
+			// effects.
 			w.raft.stalled = true
 			w.waits.undo()
 			w.blocked.tried = nil
 			return nil
 		default:
+			// From here on, later commands see these effects although they are not committed. That is safe because
+			// their entries follow in the same term: none can commit unless this one does. The replies are held until
+			// the entry is applied.
 			w.raft.unlogged++
 			w.throttle.charge(data)
 			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)

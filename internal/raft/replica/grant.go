@@ -52,6 +52,8 @@ func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duratio
 		until = append(until, voters[i].promisedUntil(promises))
 	}
 	slices.Sort(until)
+	// In ascending order, the elements from this one on are the smallest majority. Any election needs the vote of one
+	// of them, so none can succeed before the earliest of their grants expires.
 	return until[(len(until)-1)/2]
 }
 
@@ -61,6 +63,8 @@ func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration 
 		return forever
 	}
 	p := promises[v.node]
+	// Between two sessions the voter was free to vote for another leader. Its new grant says nothing about this one
+	// until it acknowledges an append again.
 	if v.session != p.Session {
 		return 0
 	}

@@ -87,7 +87,10 @@ func (h *Handover) StepDown() {
 	}
 }
 
+// transfer starts Raft's transfer of the leadership to target.
 func (h *Handover) transfer(target katakv.ReplicaID) {
+	// The lease must end before Raft can send MsgTimeoutNow. Voters elect the target in spite of their grants, so it
+	// could acknowledge writes while this replica still served reads from its older state.
 	h.quiescence.wake()
 	h.lease.giveUp()
 	h.ticks = 0

@@ -23,6 +23,8 @@ func (r *Replica) noteLeadership(out *Output) {
 	if term == r.raft.term && leader == r.raft.leader && leads == r.raft.leads {
 		return
 	}
+	// This runs before the messages of the pass are sent. So the read lease is gone before this replica's vote can
+	// elect another leader. Its own vote is part of its lease, and no grant protects that one.
 	r.Lease.RenewTicket()
 	r.writes.endEvaluating()
 	lost, ended := r.raft.leads && (!leads || term != r.raft.term), r.raft.term

@@ -68,6 +68,9 @@ func (l *Lease) beginTerm() {
 func (l *Lease) noteAcknowledgement(m *raftpb.Message, session wire.Session) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
+	// A grant is between nodes, and names no shard or term. An accepted append ties it to this leadership: the member
+	// followed this leader during that session, and withholds its vote until the session ends. Without one, it may have
+	// voted for another candidate before the grant began.
 	if session == (wire.Session{}) || m.GetReject() {
 		return
 	}
@@ -92,14 +95,17 @@ func (l *Lease) Until() time.Duration {
 // possible reports whether this replica has a lease once it has the grants of a majority. It need not check for the
 // installation of a snapshot, since a leader never installs one.
 func (l *Lease) possible() bool {
+	// Before it has applied an entry of its own term, a leader may lack writes that its predecessor acknowledged. After
+	// it has begun a transfer, its voters' grants no longer keep them from electing the target.
 	return l.cfg.Leases && l.raft.mayConfirm() && l.givenUp != l.raft.term && !l.raft.quarantined
 }
 
-// holds reports whether this replica may answer strong reads now.
+// holds reports whether the lease is valid at the time of this pass, so that strong reads need no quorum.
 func (l *Lease) holds() bool { return l.cfg.now().Monotonic < l.Until() }
 
-// wantAcknowledgements makes Raft ask voters to acknowledge an append in the present session, if none is on its way to
-// them.
+// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new session. Its grant
+// counts only once it has acknowledged an append in that session, so Raft is made to send an empty one, unless an
+// append is on its way.
 func (l *Lease) wantAcknowledgements() {
 	if !l.cfg.Leases || l.givenUp == l.raft.term {
 		return

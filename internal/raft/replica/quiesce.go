@@ -19,7 +19,7 @@ import (
 // of [quiescence.wake].
 
 // idleTicks is how many ticks a leader must have been idle before it asks its members whether it may quiesce. Waking
-// costs nothing, and the questions cost no more than two of the heartbeats that are saved.
+// costs nothing, and the requests cost no more than two of the heartbeats that are saved.
 const idleTicks = 5
 
 // quiescence records how far a leader is on its way to quiesce.
@@ -64,8 +64,8 @@ func wakes(t raftpb.MessageType) bool {
 	}
 }
 
-// mayQuiesce decides, with each tick of a leader, whether Raft's timers stand still. It asks the members that have not
-// yet confirmed the commit index.
+// mayQuiesce decides, with each tick of a leader, whether Raft's timers stand still. After idleTicks it asks the
+// members to confirm that they know the commit index, and returns true once all have.
 func (q *quiescence) mayQuiesce(busy bool) bool {
 	if busy {
 		q.wake()

@@ -307,6 +307,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if err := r.History.propose(); err != nil {
 		return err
 	}
+	// Entries that a follower has let wait are applied after a tick, or as soon as something depends on them.
 	if r.committed.due || r.raft.leads || r.Snapshots.received != nil || r.reads.pending.waiting(r.raft.applied()) {
 		if err := r.applyWaiting(w); err != nil {
 			return err
@@ -322,6 +323,9 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if !r.raft.HasReady() {
 		return nil
 	}
+	// Storage is asynchronous: Ready asks for appends and applies with messages, and each carries the responses to
+	// deliver when it is done. Raft hands out a committed entry only once it is synced here too, so applying never
+	// takes the engine beyond the local log.
 	rd := r.raft.Ready()
 	for _, s := range rd.ReadStates {
 		r.reads.finishRound(s.RequestCtx, katakv.Index(s.Index))
@@ -336,7 +340,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 			return err
 		}
 	}
-	r.raft.unlogged = 0
+	r.raft.unlogged = 0 // the window has all proposals now
 	r.members.noteChange()
 	r.trace.ready(rd.Messages, r.writes.proposals.numbered)
 	// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until then.

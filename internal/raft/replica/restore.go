@@ -27,7 +27,8 @@ func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) err
 	return nil
 }
 
-// restoreLog fills the window and the initial hard state from what the log holds.
+// restoreLog fills the window and the initial hard state at startup. The engine and the log become durable
+// independently, so either may be ahead after a crash: it reconciles the two. recovered may be nil.
 func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
 	meta := n.state.Meta()
 	applied, term := meta.Applied, meta.AppliedTerm
@@ -41,6 +42,10 @@ func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
 	} else {
 		hard.Term, hard.Vote, hard.Commit = new(uint64(term)), new(uint64), new(uint64)
 	}
+	// Usually the log is ahead: it has the applied entry, and Raft gets those after it. Otherwise the state did not
+	// come from this log: the replica is new, or the node crashed between installing a snapshot and logging that. The
+	// log's entries are then older than the state or conflict with it, and the log restarts at the applied index. The
+	// vote is kept either way, or this replica could vote twice in a term.
 	if logHolds(recovered, applied, term) {
 		n.window.append(entriesAfter(recovered, applied))
 	} else {
@@ -50,7 +55,9 @@ func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
 		// The state proves that there was a later term than that of the stored vote, so the vote no longer counts.
 		hard.Term, hard.Vote = new(uint64(term)), new(uint64)
 	}
-	// Invariant after a restart: applied <= commit <= last.
+	// Invariant after a restart: applied <= commit <= last; Raft panics otherwise. The stored commit index may be too
+	// low, because it is only written together with other updates. What is applied was committed, and the leader
+	// reports the rest.
 	hard.Commit = new(min(max(hard.GetCommit(), uint64(applied)), n.window.last()))
 	initial := &raftpb.HardState{Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(hard.GetCommit())}
 	n.window.initialHard = initial

@@ -79,6 +79,8 @@ func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *
 // Durable delivers the responses that waited for an update, which is now on disk.
 func (r *Replica) Durable(a *Awaiting, out *Output) {
 	for _, m := range a.Responses {
+		// A leader acknowledges its own entries with a message too. So its copy counts towards the quorum only from
+		// here on, although it has sent the entries to its followers before the sync.
 		if m.GetTo() == uint64(r.raft.id) {
 			r.trace.durable(m)
 			r.raft.step(m)

@@ -64,7 +64,7 @@ type wait struct {
 	woken bool // it is in waits.woken
 }
 
-// tried is a wait that was changed, with its earlier value.
+// tried is an undo record: a wait that the entry being evaluated has changed, with its earlier value.
 type tried struct {
 	*wait
 	before wait
