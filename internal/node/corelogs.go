@@ -20,7 +20,7 @@ type coreLogs struct {
 	writers []*logWriter
 
 	mu sync.Mutex
-	// durable has, for each log, the number of the last batch of which it has made its part durable.
+	// durable has, for each log, the number of the last batch whose updates for that log are synced.
 	durable []uint64
 }
 
@@ -32,7 +32,7 @@ func logsOf(core, cores int, writers []*logWriter) []*logWriter {
 	return writers
 }
 
-// put queues a batch. If the core's shards have several logs, each gets its part, which may be empty.
+// put queues a batch. If the core's shards have several logs, each gets the updates of its shards, which may be empty.
 func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	if len(l.writers) == 1 {
 		l.writers[0].put(core, batch, seq)
@@ -43,13 +43,14 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 		log := machine.CoreOf(batch.Updates[i].Shard, len(parts))
 		parts[log].Updates = append(parts[log].Updates, batch.Updates[i])
 	}
+	// Every log gets the batch's number, even without updates. synced takes the minimum over all logs, so one that was
+	// skipped would hold back the core's acknowledgements.
 	for i, w := range l.writers {
 		w.put(core, &parts[i], seq)
 	}
 }
 
-// synced records that a log has made its parts of the batches up to seq durable. It returns up to which batch all logs
-// have.
+// synced records that a log has synced its share of the batches up to seq. It returns up to which batch all logs have.
 func (l *coreLogs) synced(w *logWriter, seq uint64) uint64 {
 	if len(l.writers) == 1 {
 		return seq
@@ -69,12 +70,16 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 	// On a small disk, the next segments of all logs together take at most one step.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
+	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
+	// check that the log continues the state.
 	options.Unsynced, options.Applied = n.cfg.LoadTime != 0, machine.AppliedIndexes(metas)
 	for i := range n.dir.Identity().Cores {
 		log, recovered, err := raftlog.Open(n.dir.LogPath(i), options)
 		if err != nil {
 			return nil, fmt.Errorf("open the raft log: %w", err)
 		}
+		// A torn tail is a write whose sync never returned, so no replica has acknowledged it. Invalid data anywhere
+		// else makes Open fail: dropping it could lose committed entries.
 		if recovered.TornBytes > 0 {
 			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)

@@ -17,6 +17,8 @@ import (
 func (c *conn) received(n int) (room []byte) {
 	c.parser.Commit(n)
 	c.server.recorder.CountReceived(n)
+	// While a submitted batch runs, new commands stay unparsed: starting them could reorder effects and replies. The
+	// callback must not wait for the batch, so it leaves that to receive.
 	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
@@ -58,6 +60,7 @@ func (c *conn) tryFastPath() bool {
 		w.release()
 		return true
 	}
+	// The arguments of an unfinished batch still point into the arena. Lending it again would overwrite them.
 	if lent {
 		w.room = nil // the operations keep it
 	}
@@ -90,8 +93,8 @@ func (c *conn) tryReadBatch(w *workspace) bool {
 	return c.sendNow(w)
 }
 
-// sendNow sends the replies of an executed batch, as far as they are small and the socket has room. It returns false if
-// calls or replies are left in w.
+// sendNow sends the replies of an executed batch without blocking, as far as they are small and fit into the socket's
+// buffer. It returns false if calls or unsent bytes are left in w.
 func (c *conn) sendNow(w *workspace) bool {
 	if replyMemory(w.calls) > control.FlushBytes || !c.writeSmall(w) {
 		return false

@@ -13,15 +13,15 @@ import (
 type phase uint8
 
 const (
-	preparing  phase = iota // the shards log their parts
-	deciding                // the anchor logs the decision
-	applying                // the shards apply their parts
-	dropping                // the shards drop their parts
+	preparing  phase = iota // the participants log their prepares
+	deciding                // the primary logs the decision
+	applying                // the participants apply their writes
+	dropping                // the participants discard their prepares
 	forgetting              // the shards delete the decision and their applied records
 
-	// Who takes over a transaction begins with two phases more.
-	asking   // the anchor says what it has
-	counting // the other shards say whether they have their parts
+	// A takeover begins with two other phases.
+	asking   // the primary reports its state
+	counting // the other participants report whether they are prepared
 )
 
 // slotStep is a step that a shard has to take, with the attempt's id and the shard's home slot.
@@ -34,23 +34,23 @@ type slotStep struct {
 const (
 	// stepPause is how long the coordinator waits before it repeats steps that have failed.
 	stepPause = 50 * time.Millisecond
-	// finishTime is for how long the coordinator asks for steps, and believes the anchor that an attempt is aborted.
-	// After twice that time the anchor may have forgotten that it was committed: its clock may run twice as fast. Other
-	// nodes finish the attempt.
+	// finishTime is for how long the coordinator repeats steps, and trusts the primary's answer that an attempt is
+	// aborted. After twice that time the primary may have forgotten a commit, since its clock may run twice as fast. An
+	// attempt that takes longer is left to a takeover.
 	finishTime = txn.AnswerTime
 	// The records of finished attempts are deleted together, after forgetDelay or once there are maxForgotten. That is
 	// long before a leader would report them as unfinished, and leaves few behind if the coordinator is lost.
 	forgetDelay, maxForgotten = 100 * time.Millisecond, 256
 )
 
-// decide asks the anchor to log a decision. If it has one already, that counts.
+// decide asks the primary participant to log a decision. If it has one already, that one stands.
 func (c *Coordinator) decide(a *attempt, step txn.Step) {
 	a.phase, a.steps = deciding, []slotStep{{a.id, a.parts[0].slot, step}}
 	c.sendSteps(a)
 }
 
-// discard ends an attempt that can never be committed, because one of its parts will never be logged. So no shard has
-// to wait for the decision.
+// discard ends an attempt that can never commit, because one participant will never log its prepare. So the others may
+// unlock their keys without waiting for the primary's decision.
 func (c *Coordinator) discard(a *attempt) {
 	a.phase, a.steps = dropping, nil
 	for i, p := range a.parts {
@@ -66,8 +66,8 @@ func (c *Coordinator) discard(a *attempt) {
 	c.unlocked(a)
 }
 
-// addStep adds a step for a shard other than the anchor. A part without an answer may still be waiting for a lock.
-// StepAsk refuses it, so that it cannot lock its keys after StepDrop.
+// addStep adds a step for a participant other than the primary. A prepare without an answer may still be waiting for a
+// lock. StepAsk makes the shard refuse it, so that it cannot lock its keys after StepDrop.
 func (a *attempt) addStep(p part, step txn.Step) {
 	if step == txn.StepDrop && p.state == partDoubtful && !a.takenOver {
 		a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAsk})
@@ -75,9 +75,13 @@ func (a *attempt) addStep(p part, step txn.Step) {
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
 }
 
-// release answers the client of an attempt whose parts were all logged in time, and ends those parts in one round. The
-// shards need applied records unless the attempt only reads, which makes the anchor's decision irrelevant.
+// release answers the client of an attempt whose prepares were all logged in time, and has all participants apply it in
+// one round, in parallel with the primary's decision.
 func (c *Coordinator) release(a *attempt) {
+	// The primary has not decided yet, so a takeover may still count the prepares. A participant that had applied its
+	// writes and kept nothing would look as if it had never been prepared, and the takeover would abort an acknowledged
+	// transaction. StepApplyEarly therefore leaves an applied record. An attempt that only reads needs none, since an
+	// abort changes nothing for it.
 	step := txn.StepApply
 	if !a.transaction.onlyReads() {
 		step, a.appliedEarly, a.answered = txn.StepApplyEarly, true, true
@@ -98,12 +102,14 @@ func (c *Coordinator) sendSteps(a *attempt) {
 			r.Operations[i] = txn.StepOf(s.id, s.slot, s.step)
 		}
 		c.out.Requests = append(c.out.Requests, r)
-	case a.phase == counting: // all parts are there
+	case a.phase == counting: // all participants are prepared
 		c.decide(a, txn.StepCommit)
 	case a.phase == applying && a.takenOver: // its coordinator may still ask
 		a.phase, a.steps = forgetting, []slotStep{{a.id, a.parts[0].slot, txn.StepForgetOld}}
 		c.sendSteps(a)
 	case a.phase == applying:
+		// Only now may the decision go. Without it, the primary answers a takeover with Aborted, and a participant that
+		// was still prepared would drop the writes of a committed transaction.
 		c.forgetLater(a)
 		c.end(a)
 	default:
@@ -141,9 +147,11 @@ func (c *Coordinator) end(a *attempt) {
 	}
 }
 
-// finish handles the answers to steps. It repeats those that have failed, or goes on.
+// finish handles the answers to the steps of an attempt's current phase. It repeats the steps that have failed, or
+// moves on to the next phase.
 func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	var failed []slotStep
+	// After the loop, state is the last answer. The phases that use it have only one step, that of the primary.
 	var state txn.State
 	missing := false
 	for i, s := range a.steps {
@@ -152,6 +160,8 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 		if err != nil || a.phase == deciding && state.Outcome == txn.Logged {
 			failed = append(failed, s)
 		}
+		// In a takeover, Committed is an applied record, and counts as a logged prepare. Any other definite answer is
+		// final, because StepAsk makes the shard refuse a late prepare. A failed step proves nothing.
 		missing = missing || err == nil && state.Outcome != txn.Logged && state.Outcome != txn.Committed
 		if s.step == txn.StepCommit && state.Outcome == txn.Aborted && c.boot-a.began <= finishTime {
 			invariant.Check(!a.answered, "the client knows that transaction %v is committed, but it was aborted", a.id)
@@ -160,6 +170,8 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	a.steps = failed
 	switch {
 	case a.phase == counting && missing: // whatever the other shards have
+		// This is only a proposal. The participant may be missing because it has applied a commit meanwhile; then the
+		// primary has that decision, and answers with it.
 		c.decide(a, txn.StepAbort)
 	case len(failed) > 0 && a.takenOver && a.retries == maxTakeOverRetries:
 		c.end(a)
@@ -176,8 +188,10 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	}
 }
 
-// decided handles the anchor's decision.
+// decided handles the primary's decision.
 func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
+	// A primary that has forgotten a commit answers Aborted. Trusting that late answer would repeat a transaction that
+	// has taken effect.
 	if outcome != txn.Committed && c.boot-a.began > finishTime {
 		outcome = txn.Unknown
 	}
@@ -196,7 +210,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 			a.transaction = nil
 			c.repeat(t)
 		}
-	default: // others have finished it, and the anchor may have forgotten the decision
+	default: // others have finished it, and the primary may have forgotten the decision
 		a.phase = dropping
 		c.sendSteps(a)
 		if t := a.transaction; t != nil {
@@ -206,7 +220,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	}
 }
 
-// spread asks all shards but the anchor to take a step.
+// spread asks all participants but the primary to take a step.
 func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	for _, p := range a.parts[1:] {
 		a.addStep(p, step)

@@ -27,6 +27,8 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	}
 	c.takenOver[t.ID] = true
 	c.figures.Unfinished++
+	// A takeover needs no lock or election. It only proposes what the participants' logs imply, the primary's log picks
+	// the first proposal, and every step may be repeated.
 	a := &attempt{
 		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Anchor, txn.StepAsk}},
 	}
@@ -34,7 +36,7 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	c.sendSteps(a)
 }
 
-// setSlots sets the homes of the shards that have or may have a part.
+// setSlots sets the known participants by their home slots, the primary first.
 func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 	a.parts = []part{{slot: anchor}}
 	for _, s := range all {
@@ -44,12 +46,13 @@ func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 	}
 }
 
-// anchorAsked goes on with what the anchor has: a decision, or only its part. Then the other shards are asked for
-// theirs.
+// primaryAsked continues a takeover with the primary's answer. A decision is carried out. If the primary is only
+// prepared, the other participants are asked whether they are too.
 func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.parts[0].slot, state.Slots)
 	}
+	// A primary without a prepare has just logged an abort in answer to StepAsk, so it too has a decision.
 	if state.Outcome != txn.Logged {
 		c.decided(a, state.Outcome)
 		return

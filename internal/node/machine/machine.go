@@ -85,7 +85,7 @@ func (m *Machine) Route(f func(*router.Router)) {
 	m.carryRoutes(&fx)
 }
 
-// carryRoutes carries out the router's effects. Frames for which the transport has no room go back to the router.
+// carryRoutes carries out the router's effects. Frames that the transport refuses go back to the router.
 func (m *Machine) carryRoutes(fx *router.Effects) {
 	if fx.Topology != nil {
 		m.host.Publish(fx.Topology)
@@ -242,7 +242,8 @@ func (m *Machine) Awaited(r *replica.Request) bool {
 	return m.router.Awaited(r)
 }
 
-// Clogged reports whether large answers wait for room on the way to other nodes.
+// Clogged reports whether large answers to other nodes wait for capacity in the send queues. Callers then delay long
+// reads, whose answers would only take memory.
 func (m *Machine) Clogged() bool {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()

@@ -87,6 +87,8 @@ func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error
 	if err != nil {
 		return err
 	}
+	// A pinned state exists only on the node that led the shard at the cut. It must be read there even if the leader
+	// has changed since: any other replica would send a state from another instant.
 	byAddress, indexes := make(map[string]*stream), make(map[katakv.ShardID]katakv.Index)
 	for _, p := range snapshot.Shards {
 		if byAddress[p.Address] == nil {
@@ -187,7 +189,7 @@ func (one *stream) readSnapshotHeads(indexes map[katakv.ShardID]katakv.Index) er
 	return nil
 }
 
-// unexpectedEnd replaces io.EOF, where it comes too early, by errCut.
+// unexpectedEnd replaces io.EOF, where it comes too early, by errTruncated.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return errCut

@@ -34,7 +34,7 @@ type Source interface {
 	Map() *placement.Map
 	// Ask executes strong reads, all at once, and returns their answers in order.
 	Ask(operations []command.Operation) []cuts.Answer
-	// Cut returns a cut that has all acknowledged writes and no open part of a transaction.
+	// Cut returns a cut that has all acknowledged writes and no open cross-shard transaction.
 	Cut() (cuts.Cut, error)
 }
 
@@ -197,6 +197,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		until, s.until[shard] = p.applied, p.applied
 	}
 	err = history.EachEntry(&p.Page, func(index katakv.Index, payload []byte) error {
+		// A page may reach beyond the cut. Those entries belong to the next cut, and the cursor stops before them.
 		if index > until {
 			return nil
 		}

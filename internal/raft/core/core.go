@@ -54,7 +54,8 @@ type Config struct {
 	WindowBytes int
 	// Cores is the number of the node's cores. They pool their WindowBytes, and divide them by slots. Zero means one.
 	Cores int
-	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
+	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
+	// [subkeycache.MaxBytes].
 	PartCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
@@ -62,16 +63,16 @@ type Config struct {
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// QuietUntil is the monotonic time until which promises from earlier runs of the node may last. Before it, the
+	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may last. Before it, the
 	// node's replicas neither vote nor campaign.
 	QuietUntil time.Duration
-	// AwaitWalls makes leaders evaluate no writes until SetWalls has reported what a majority's wall clocks show. After
-	// a restart, leaders cannot tell by themselves how long the node was down, and keys written then would expire too
-	// early.
+	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
+	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
+	// expire too early.
 	AwaitWalls bool
-	// Leases lets leaders answer strong reads without asking a majority, as long as the promises of other nodes last.
+	// Leases lets leaders answer strong reads without asking a majority, as long as the grants of other nodes last.
 	Leases bool
-	// Tickets receives the read tickets of replicas, during Pass and other calls. Tickets let readers use the engine
+	// ReadLeases receives the read leases of replicas, during Pass and other calls. They let readers use the engine
 	// without the core; nil means that no reader does.
 	Tickets replica.Tickets
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
@@ -394,6 +395,7 @@ func (c *Core) LogDurable(seq uint64) {
 	}
 	c.durable = max(c.durable, seq)
 	n := 0
+	// Responses are released in the order of their batches, which Raft requires of asynchronous storage.
 	for n < len(c.awaiting) && c.awaiting[n].seq <= seq {
 		c.deliver(c.awaiting[n].waiting)
 		c.awaiting[n] = awaitingBatch{}
@@ -483,7 +485,8 @@ func (c *Core) Pass() (Effects, error) {
 	return c.effects(), nil
 }
 
-// round lets every dirty replica collect its work, commits the engine once for all, and then lets each finish.
+// round serves all dirty replicas in three steps: each proposes and applies entries (Collect), the engine commits one
+// batch for all, and each answers its requests (Finish).
 func (c *Core) round() error {
 	batch := c.dirty
 	c.dirty = nil
@@ -494,6 +497,10 @@ func (c *Core) round() error {
 		}
 		m.Snapshots.DropUnaccepted()
 	}
+	// Invariant: no replica answers for an entry before the engine shows its effects. Finish releases replies, runs
+	// reads and publishes read leases, so it must follow the commit: otherwise a client could miss its own acknowledged
+	// write. The commit is not synced. The entries are durable in the logs of a majority, and a restart applies them
+	// again.
 	if err := c.writer.Commit(); err != nil {
 		return fmt.Errorf("commit to the state engine: %w", err)
 	}

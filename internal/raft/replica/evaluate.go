@@ -60,7 +60,7 @@ func (w *writePath) hasWork() bool {
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
 // have committed, no split or clock step is about to be applied, writes are not held back for a moment of all shards,
-// no very large entry waits to be applied, and there is room for more replies.
+// no very large entry waits to be applied, and the replies that it holds are below maxHeldReplyBytes.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
 		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
@@ -69,6 +69,9 @@ func (w *writePath) mayEvaluate() bool {
 // beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
 // evaluator how far the engine's state is.
 func (w *writePath) beginEvaluating() {
+	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
+	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
+	// applied, all of those are, and everything after it is this evaluator's own.
 	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitWalls || w.knowsWalls())
 	if !w.evaluable {
 		return
@@ -80,11 +83,13 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
 		w.evaluator.CacheParts(w.cfg.PartCache)
 	}
+	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
+	// command read the old values.
 	w.evaluator.Applied(w.raft.applied())
 }
 
-// knowsWalls reports whether this node has compared its wall clock with others. If the shard has other voters, it is
-// not enough that no other node has answered: the leader is about to hear from them.
+// comparedClocks reports whether this node has compared its wall clock with others. If the shard has other voters, it
+// is not enough that no other node has answered: the leader is about to hear from them.
 func (w *writePath) knowsWalls() bool {
 	walls := w.cfg.now().Walls
 	return walls != WallsUnknown && (walls != WallsAlone || len(w.raft.voters()) == 1)
@@ -130,20 +135,28 @@ func (w *writePath) propose() error {
 	}
 	for (w.hasAdmitted() || due) && !w.raft.stalled && w.mayEvaluate() && !w.evaluator.Exhausted() {
 		due = false
+		// The entry is evaluated for the index that it will get, because its revisions contain that index. Nothing else
+		// may be proposed between here and Propose; proposals.number checks that.
 		index := w.raft.nextIndex()
 		requests, taken, data, err := w.evaluate(index)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%v: evaluate the commands of entry %d: %w", w.raft.shard, index, err)
 		case data == nil:
+			// The replies may reflect earlier proposals that are not committed yet, so they wait for those.
 			w.answerWithoutEntry(requests, index-1)
 		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:
-			// Too much is uncommitted, or a transfer of leadership is under way: the requests wait.
+			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
+			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
+			// effects.
 			w.raft.stalled = true
 			w.waits.undo()
 			w.blocked.tried = nil
 			return nil
 		default:
+			// From here on, later commands see these effects although they are not committed. That is safe because
+			// their entries follow in the same term: none can commit unless this one does. The replies are held until
+			// the entry is applied.
 			w.raft.unlogged++
 			w.throttle.charge(data)
 			p.proposed(requests, w.evaluator.Proposed(data), w.raft.term, index)
@@ -242,8 +255,9 @@ type prepared struct {
 	index   katakv.Index
 }
 
-// hasRoomFor reports whether an entry may be proposed within maxUncommittedBytes. Of a very large one only a part
-// counts. Otherwise any small entry before it would have it discarded, and its commands evaluated again and again.
+// hasCapacityFor reports whether an entry may be proposed within maxUncommittedBytes. A very large entry counts as half
+// of that limit. Otherwise any small entry before it would have it discarded, and its commands evaluated again and
+// again.
 func (w *writePath) hasRoomFor(entry []byte) bool {
 	return w.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

@@ -14,7 +14,7 @@ func (r *Replica) Leadership() Leadership {
 	return Leadership{Shard: r.raft.shard, Term: r.raft.term, Leader: r.raft.leader, Leads: r.raft.leads}
 }
 
-// noteLeadership takes over what Raft knows of the leader. If this replica has lost its leadership, it refuses the
+// updateLeadership adopts the term and leader that Raft knows. If this replica has lost its leadership, it refuses the
 // requests that only a leader may answer.
 func (r *Replica) noteLeadership(out *Output) {
 	s := r.raft.BasicStatus()
@@ -23,6 +23,8 @@ func (r *Replica) noteLeadership(out *Output) {
 	if term == r.raft.term && leader == r.raft.leader && leads == r.raft.leads {
 		return
 	}
+	// This runs before the messages of the pass are sent. So the read lease is gone before this replica's vote can
+	// elect another leader. Its own vote is part of its lease, and no grant protects that one.
 	r.Lease.RenewTicket()
 	r.writes.endEvaluating()
 	lost, ended := r.raft.leads && (!leads || term != r.raft.term), r.raft.term

@@ -17,8 +17,8 @@ type stored struct {
 	restart raftlog.SnapshotMark
 }
 
-// note records the hard state of a storage append. It reports whether at most the commit index has changed, so that the
-// log need not be written for it.
+// record stores the hard state of a storage append. It reports whether at most the commit index has changed, so that
+// the log need not be written for it.
 func (s *stored) note(m *raftpb.Message) bool {
 	if m.Term == nil {
 		return true
@@ -79,6 +79,8 @@ func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *
 // Durable delivers the responses that waited for an update, which is now on disk.
 func (r *Replica) Durable(a *Awaiting, out *Output) {
 	for _, m := range a.Responses {
+		// A leader acknowledges its own entries with a message too. So its copy counts towards the quorum only from
+		// here on, although it has sent the entries to its followers before the sync.
 		if m.GetTo() == uint64(r.raft.id) {
 			r.trace.durable(m)
 			r.raft.step(m)

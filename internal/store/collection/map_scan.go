@@ -26,6 +26,7 @@ func (m *Map) Scan(cursor uint64, count int, visit func(name, value []byte)) (ne
 	}
 	seen, size, last := 0, 0, uint32(0)
 	m.ascend(uint32(cursor), func(hash uint32, e element) bool {
+		// The cursor is only a hash, so a page must not end between two elements with the same hash.
 		if (seen >= count || size >= MaxScanBytes) && hash != last {
 			next = uint64(hash)
 			return false
@@ -103,7 +104,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 // wideWindow is how many members a window of randomMember has on average. It hardly ever has twice as many.
 const wideWindow = 12
 
-// randomMember is Random for a set with parts, in two scans on average. It draws a window of hashes and a position in
+// randomMember is Random for a set with subkeys, in two scans on average. It draws a window of hashes and a position in
 // it, until a member is there. Every member lies in equally many windows, and at one position in each.
 func (m *Map) randomMember(random func() uint64) (name []byte, found bool) {
 	width := max(wideWindow*Hashes/uint64(m.size), 1)

@@ -83,14 +83,16 @@ type Evaluator struct {
 	Busy func()
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
-	// RefuseParts is set while a command waits until no transaction over several slots has locked a key.
+	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
+	// locks to be released.
 	RefuseParts bool
-	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No part may lock keys from there
-	// on.
+	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
+	// there on.
 	SplitAt katakv.Slot
 }
 
-// draft is the entry that is being made.
+// pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
+// Once proposed, it becomes a layer of the overlay.
 type draft struct {
 	writes
 	index katakv.Index
@@ -101,17 +103,18 @@ type draft struct {
 	level               byte // feature level that a program needs to apply the entry; zero means 1
 	audit, auditsDamage bool // audit: the entry marks an audit; auditsDamage: it does so because of damaged data
 	clocked             bool // a reply depends on the entry's time, so the entry must be made even without effects
-	// expiring are the expiry notes among the writes. expired are the records that the entry deletes because they have
-	// expired.
+	// expiring are the expiry markers among the writes. expired are the records that the entry deletes because they
+	// have expired.
 	expiring []expiring
 	expired  layout.Expired
 	growth   *growth // of the databases with a limit; nil if there are none
-	// trial is set while a part of a transaction is applied: its writes get the revisions of its trial.
+	// trial is set while a committed transaction participant is applied: its writes get the revisions of its trial run.
 	trial *locks.Trial
 }
 
-// needs raises the entry's feature level to that of a collection's record, and refuses the command if the cluster has
-// not reached that level. Servers look at commands only: not into scripts, nor into the payload of a RESTORE.
+// requireLevel raises the entry's feature level to that of a collection's record, and refuses the command if the
+// cluster has not reached that level. Servers look at commands only: not into scripts, nor into the payload of a
+// RESTORE.
 func (t *tx) needs(r *layout.Record) (ok bool) {
 	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
@@ -146,7 +149,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 	return e
 }
 
-// CacheParts makes the evaluator cache parts of collections in a pool; nil: it caches none.
+// CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
 func (e *Evaluator) CacheParts(pool *partcache.Pool) {
 	e.draft.cache = pool.NewCache()
 }
@@ -155,6 +158,8 @@ func (e *Evaluator) CacheParts(pool *partcache.Pool) {
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	d := &e.draft
+	// Proposed clears the pending entry, so any writes that are left will never reach the log. The subkey cache is
+	// write-through and has them already: later commands would read values that no replica has.
 	if !d.empty() {
 		d.cache.Clear()
 	}
@@ -164,6 +169,8 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	if e.limited != nil {
 		e.limited.beginEntry()
 	}
+	// The entry continues from the last proposed one, not from the applied state. It holds absolute values of counters
+	// such as Remembered, so starting from an older state would undo the entries in between.
 	before := e.latest()
 	d.index, d.before, d.state, d.position, d.operations, d.level, d.audit, d.auditsDamage, d.clocked =
 		index, before, before, 0, 0, 0, false, false, false
@@ -194,6 +201,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	e.tx.meter.used, e.blocked, e.refusedForSpace = 0, false, false
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
+		// These limits never stop the first operation, so that a request makes progress.
 		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
@@ -210,6 +218,8 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		if e.tx.failure != nil {
 			return nil, fmt.Errorf("operation %d: %w", i, e.tx.failure)
 		}
+		// These two refusals are not replies: the operation has changed nothing, and is executed again later. The rest
+		// of the request must wait with it, or a pipeline would take effect out of order.
 		if reply.Kind == command.ReplyError && (reply.Err == errNoRoom || reply.Err == errLocked) {
 			e.blocked = reply.Err == errLocked
 			break
@@ -259,6 +269,7 @@ func (e *Evaluator) Entry() ([]byte, error) {
 		e.evict()
 	}
 	empty := d.empty() && d.expired.Empty()
+	// Old requests are only deleted by entries that are needed anyway, so an idle shard logs nothing for them.
 	if sweeps && !empty && e.requests.sweepDue() {
 		e.tx.begin()
 		e.requests.sweep(sweepSteps + sweepStepsPerOperation*d.operations)
@@ -266,10 +277,14 @@ func (e *Evaluator) Entry() ([]byte, error) {
 	if e.tx.failure != nil {
 		return nil, e.tx.failure
 	}
+	// Without effects an entry may still be needed. If a reply has treated a key as expired, the time must reach the
+	// log, or a new leader with a slower clock would show the key again.
 	if empty && !d.audit && !d.clocked && len(d.events) == 0 {
 		e.expiries.settle()
 		return nil, nil
 	}
+	// The effects are valid only for the slots for which they were evaluated. Replicas skip the entry if a split has
+	// changed the slots in the meantime.
 	head := layout.Entry{Level: d.level, Stamp: d.state.Stamp, Slots: e.shard.meta.Slots, Memory: d.state.Memory}
 	if head.Slots != nil {
 		head.Flags |= layout.EntrySlots
@@ -310,6 +325,9 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	head, err := layout.DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
 	d := &e.draft
+	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
+	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
+	// come last: those records count as absent either way.
 	effects := head.Data
 	if e.limited == nil { // else the old size of a key must be known that is written again
 		effects = effects[:len(effects)-d.expired.Bytes]
@@ -333,6 +351,8 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 // Applied must be called when the reader holds everything up to index. The effects of those entries are then read from
 // the engine.
 func (e *Evaluator) Applied(index katakv.Index) {
+	// The expiry sweep scans only the engine, so it learns of a marker no earlier than now. Otherwise it could find the
+	// place empty and never return to it.
 	for i := range e.overlay.layers {
 		if l := &e.overlay.layers[i]; l.index <= index {
 			for _, n := range l.expiring {
@@ -349,9 +369,13 @@ func (e *Evaluator) revision() katakv.Revision {
 	return revision
 }
 
-// nextRevision returns the revision for the next record, and one for its parts, which nobody else has had. They only
-// differ while a part of a transaction is applied: then the record gets the revision that was in the reply.
+// nextRevision returns the revision for the next record, and a unique creation revision for the engine keys of its
+// subkeys. They differ only while a transaction participant is applied: the record then gets the revision of the trial
+// run, which the client has seen in the reply.
 func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
+	// Revisions contain the index that the leader has predicted for the entry. They stay unique because the node stops
+	// if Raft assigns another one. Records beyond MaxPosition share a revision, so mayCreate refuses values with
+	// subkeys there: two of them would have the same engine keys.
 	creation = katakv.NewRevision(e.draft.index, e.draft.position)
 	if e.draft.position < layout.MaxPosition {
 		e.draft.position++
@@ -368,8 +392,8 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 // others have written. Few entries have a thousand writes.
 const fullPosition = layout.MaxPosition / 16
 
-// deleteParts deletes the parts of a long string or a collection in the command's database. r is its record, which is
-// being deleted or replaced, so that nobody reads the parts any more. It does nothing for other records.
+// deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
+// is being deleted or replaced, so that nobody reads the subkeys any more. It does nothing for other records.
 func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	var parts [][]byte
 	size := 0
@@ -391,6 +415,8 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 			return size <= maxSingleDeleteBytes
 		}), "delete a collection")
 	}
+	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
+	// into it, and reads of subkeys need not check it.
 	if len(parts) == layout.ManyParts || r.Written == layout.ManyParts || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
 			e.limited.noteFew(r.ValueID(e.tx.database, s))
@@ -403,5 +429,6 @@ func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
 	}
 }
 
-// maxSingleDeleteBytes limits their keys, which contain the elements of a set: an entry has no room for large ones.
+// maxSingleDeleteBytes limits the engine keys of the subkeys that are deleted one by one. They contain the elements of
+// a set, which may be too large for an entry.
 const maxSingleDeleteBytes = 64 << 10

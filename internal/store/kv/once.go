@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Operations with a request id are executed once. The entry with the effects of an operation also stores its reply,
-// which answers retries until the shard's clock reaches the end of the retention time. After that the request counts as
+// Operations with a request id are idempotent. The entry with the effects of an operation also stores its reply, which
+// answers retries until the shard's clock reaches the end of the retention time. After that the request counts as
 // forgotten. Its bytes are deleted later, a few with each entry: the leader goes through the slots in rounds, and each
 // entry continues where the one before has stopped.
 const (
@@ -37,23 +37,24 @@ var (
 			"more than is remembered with a request id: nothing was changed; "+
 			"take fewer elements, or write without asking for the old value",
 		katakv.MaxRememberedReplyBytes>>10)}
-	// errLostReply is remembered in place of a reply that takes too much room.
+	// errLostReply is remembered in place of a reply that is too large to store.
 	errLostReply = &katakv.Error{Code: katakv.CodeUnknown, Message: "the write was applied, but its reply " +
 		"was lost and is too large to replay: read the key instead of retrying"}
 )
 
 const (
-	// vainBytes bounds what is remembered for a blocked client that has timed out.
+	// timeoutReplyBytes bounds what is remembered for a blocked client that has timed out.
 	vainBytes = 1 << 10
 	// smallReplyBytes is the size of the replies that are remembered even if the table is half full.
 	smallReplyBytes = 256
 )
 
-// once executes an operation with a request id, or returns the stored reply if it was executed before.
+// executeIdempotent executes an operation with a request id, or returns the stored reply if it was executed before.
 func (e *Evaluator) once(op *command.Operation) command.Reply {
 	t, d := &e.tx, &e.draft
 	e.recalled = false
 	t.begin()
+	// A stored reply moves with its slot. That none is found here says nothing unless the shard owns the slot.
 	if refusal := e.shard.checkSlots(op); refusal != nil {
 		return command.ErrorReply(refusal)
 	}
@@ -62,9 +63,12 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
 	seq := t.sequenceOf(id.ID)
+	// A later request of the sequence has overwritten the reply to this one. This may be a delayed duplicate of a
+	// request that was executed, so it must not run.
 	if seq.released() {
 		return command.ErrorReply(command.ErrReleasedRequest)
 	}
+	// The look-up includes pending and proposed entries, so it also finds a first attempt that is not committed yet.
 	known, found := t.view.recall(&seq, id)
 	if found && d.state.Clock < known.Until {
 		if !known.IsOf(op) {
@@ -82,6 +86,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
+	// own means that the write is not refused for the size of its reply: the client knows of no id, or has waited for
+	// elements. A full table refuses new requests, since dropping old ones would let their retries run again.
 	own, most := op.Wait != nil || op.Once.FromNode(), e.requests.budget.forClient(&seq)
 	if op.Once.FromNode() {
 		most = e.requests.budget.forNodes()
@@ -104,7 +110,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if op.AnySlot && reply.LacksSlots() && !op.Once.FromNode() { // a workspace executes it under the same id
 		return reply
 	}
-	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.GivesUp
+	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.RememberTimeout
 		return reply
 	}
 	// An operation that has changed nothing may be executed again, unless a late retry could then change something
@@ -112,6 +118,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && d.changes == before && !op.Once.MayHaveOtherAttempts() {
 		return reply
 	}
+	// Invariant: the reply is stored by the entry that has the operation's effects. So a retry finds both or neither,
+	// whichever leader it reaches. A reply that is too large is replaced by an error: a retry must still not run.
 	kept := reply
 	if own && !e.requests.hasRoomFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
@@ -143,9 +151,9 @@ func tooManyReplies(replies []command.Reply) bool {
 	return size > katakv.MaxRememberedReplyBytes
 }
 
-// GivesUp must be called when the client of a waiting operation with a request id is told that it has waited in vain.
-// The operation must just have been executed. reply is then remembered, so that a late retry does not take an element
-// that comes later.
+// RememberTimeout must be called when the client of a waiting operation with a request id is told that it has timed
+// out. The operation must just have been executed. reply is then remembered, so that a late retry does not take an
+// element that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
 	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > e.requests.budget.forTimeouts() {
 		return
@@ -198,7 +206,8 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
 }
 
-// Remember implements [command.Tx]. The trial of a transaction's part only checks whether it is possible.
+// Remember implements [command.Tx]. The trial run of a transaction participant only checks that the reply can be
+// stored.
 func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if !t.mayWrite(key) {
 		return
@@ -207,6 +216,8 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	seq := t.sequenceOf(id.ID)
 	known, found := t.view.recall(&seq, id)
+	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,
+	// even if the table has filled up since.
 	if d.trial == nil {
 		switch {
 		case seq.released():

@@ -45,6 +45,8 @@ func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
 		"%d bytes of a reply to remember", len(data))
 	cost := id.Cost(len(data))
+	// Invariant: a request has exactly one forget key, and Remembered is the sum of the costs in those keys. An older
+	// record under the same id must be forgotten first, or its forget key would delete this one early.
 	q.draft.set(key, data)
 	q.draft.set(forget, layout.EncodeCost(cost))
 	q.draft.state.Remembered += cost
@@ -68,15 +70,15 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 	return true
 }
 
-// hasRoomFor reports whether the shard may remember a reply to a client that did not ask for it. A command is not
-// refused for want of room, since its client knows of no id, or has waited for elements.
+// hasCapacityFor reports whether the table can store a reply for a client that did not ask for that: the client gave no
+// id, or has waited for elements. Such a command is not refused if its reply does not fit.
 func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
 		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < q.budget.forOwnReplies()
 }
 
-// sweepDue reports whether the entry that is being made should delete forgotten requests.
+// sweepDue reports whether the pending entry should delete forgotten requests.
 func (q *requestTable) sweepDue() bool {
 	s := &q.draft.state
 	return s.Remembered > 0 && q.meta.Slots != nil && s.Clock >= s.SweepAt

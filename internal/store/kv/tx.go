@@ -50,8 +50,8 @@ type tx struct {
 }
 
 // found is the result of looking up a client's key. stored is set if there is a record, and present if it has not
-// expired either. borrowed is set if the payload belongs to a write of the entry that is being made, and must be copied
-// for a reply.
+// expired either. borrowed is set if the payload belongs to a write of the pending entry, and must be copied for a
+// reply.
 type found struct {
 	key             []byte
 	record          layout.Record
@@ -111,7 +111,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	}
 	t.database, t.op = op.DB, op
 	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
-	// more than the largest value, for which a small entry has room.
+	// more than the largest value, which always fits into a small entry.
 	if e := t.writer; e != nil &&
 		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
@@ -153,6 +153,8 @@ func (t *tx) allowRollback() {
 func (t *tx) endSavepoint() {
 	e := t.writer
 	t.mustFit(errLargeChange)
+	// Invariant: a refused command leaves nothing in the entry, which it shares with other clients' commands. That
+	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {
 		t.last = found{}
 		e.draft.decide(e.before, false)
@@ -179,6 +181,8 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	}
 	t.last = found{key: key}
 	s := slot.In(t.database, key)
+	// A refused command runs on to its end and finds every key absent. That is harmless: mayWrite rejects its writes,
+	// and the refusal replaces its reply.
 	if t.refusal != nil || !t.mayUse(s, key) {
 		return &t.last
 	}
@@ -192,6 +196,8 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 // readRecord fills in t.last.
 func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
+	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
+	// layer would lose updates, as of two INCRs in one entry.
 	if t.writer != nil {
 		if at, ok := t.writer.draft.find(t.key); ok {
 			w := &t.writer.draft.list[at]
@@ -204,7 +210,7 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.readStored(s, key, t.key)
 }
 
-// readStored fills in t.last with the record under an engine key before the entry that is being made.
+// readStored fills in t.last with the record under an engine key before the pending entry.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	data, present := t.view.readBeforeDraft(engineKey, engine.Reader.GetShared)
 	if !present {
@@ -311,6 +317,8 @@ func (t *tx) mayWrite(key []byte) bool {
 	if t.refusal != nil || !t.mayUse(slot.In(t.database, key), key) {
 		return false
 	}
+	// The command sees expiry times that are shifted by a clock step, while the stored markers have the old ones.
+	// Without converting them first, it would delete the wrong marker, and the old one would outlive its record.
 	if t.shard.meta.Step.Pending {
 		t.writer.rebaseKey(t.database, key)
 	}
@@ -327,6 +335,8 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	creation, revision := e.nextRevision()
+	// The old record is read only to delete its subkeys and its expiry marker. A marker that stayed would delete the
+	// new value at the old expiry time. In a slot without either, the write is blind.
 	if t.sandbox == nil && e.records.mayHaveExtraKeys(s) {
 		t.clear(key, t.lookupEvenDamaged(key))
 	}
@@ -375,8 +385,8 @@ func (t *tx) Delete(key []byte) {
 	t.writer.draft.deleteRecord(t.database, key)
 }
 
-// clear deletes what belongs to the old record of a key, such as parts and the expiry note. The caller then deletes or
-// replaces the record.
+// clear deletes what belongs to the old record of a key, such as subkeys and the expiry marker. The caller then deletes
+// or replaces the record.
 func (t *tx) clear(key []byte, old *found) {
 	if t.sandbox != nil { // the shard that applies the patch does it
 		return

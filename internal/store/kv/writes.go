@@ -15,26 +15,27 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/parttree"
 )
 
-// writes collects the effects of the entry that is being made, in order. A later write of a key replaces the earlier
-// one in the list once any key has been looked up, so that many increments of a counter become one effect.
+// writes collects the effects of the pending entry, in order. A later write of a key replaces the earlier one in the
+// list once any key has been looked up, so that many increments of a counter become one effect.
 type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []layout.Write
-	// ranges repeats the deletions in list of some parts of a collection, and afterRanges is the position behind the
-	// last of them. See [writes.noteRange].
+	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position behind the
+	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
 	afterRanges int
-	// deletedParts counts the deletions of single parts.
+	// deletedSubkeys counts the deletions of single subkeys.
 	deletedParts int
-	// parts finds writes of parts, and others all other writes. They are separate because a large collection is often
-	// written before anybody looks for one of its parts.
+	// subkeys finds writes of subkeys, and others all other writes. They are separate because a large collection is
+	// often written before anybody looks for one of its subkeys.
 	parts, others index
 	// kept is the length of list at the current savepoint. replaced holds the earlier values of writes below kept that
 	// were replaced since, to roll them back.
 	kept     int
 	replaced []replaced
-	// unapplied holds the parts among the first inOrder writes, sorted; nil until a command iterates over a collection.
+	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
+	// collection.
 	unapplied *parttree.Tree
 	inOrder   int
 	gaps      parttree.Gaps // valid as long as unapplied is
@@ -51,7 +52,7 @@ type writes struct {
 	transactions int
 	// locks are those of the shard after the entry.
 	locks locks.Table
-	// sealed is the length of list after the last annotated part. Records below it are not replaced.
+	// sealed is the length of list after the last annotated transaction participant. Records below it are not replaced.
 	sealed      int
 	annotations logical.Annotations
 	footprint   footprint
@@ -167,10 +168,13 @@ func (w *writes) mark() savepoint {
 	return before
 }
 
-// decide ends a savepoint: the writes since then are kept if counts is set, else rolled back.
+// decide ends a savepoint: the writes since then are kept if counts is set, and rolled back otherwise. Savepoints nest,
+// as for a script in a transaction, and must end in reverse order.
 func (w *writes) decide(before savepoint, counts bool) {
 	switch {
 	case !counts:
+		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
+		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
 		undone := w.undoneBy(&before)
 		w.parts.clear()
 		w.others.clear()
@@ -180,6 +184,7 @@ func (w *writes) decide(before savepoint, counts bool) {
 		w.putBack(before.replacements)
 		clear(w.replaced[before.replacements:])
 		w.replaced = w.replaced[:before.replacements]
+		// The cache reads the old values through the view, so this must come after the list is restored.
 		for i := range undone {
 			w.cache.Undo(&undone[i], w.view.raw)
 		}
@@ -211,7 +216,7 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// partKey returns the engine key for a part of a collection, valid until the next clear.
+// subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
 func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
 	w.makeRoom(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
@@ -219,14 +224,14 @@ func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
-// makeRoom makes sure that the buffer has room for a key of that size. Earlier keys stay valid.
+// reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
 func (w *writes) makeRoom(size int) {
 	if cap(w.keys)-len(w.keys) < size {
 		w.keys = make([]byte, 0, max(2*cap(w.keys), size))
 	}
 }
 
-// setRecord writes the record of a client's key, without expiry notes.
+// setRecord writes the record of a client's key, without expiry markers.
 func (w *writes) setRecord(database uint8, key []byte, r layout.Record) {
 	if len(w.records) == cap(w.records) { // pointers into the old buffer stay valid
 		w.records = make([]layout.Record, 0, min(max(2*cap(w.records), 8), maxKeptWrites))
@@ -267,9 +272,12 @@ func (w *writes) put(next layout.Write) {
 		w.deletedParts++
 		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
 	}
+	// Invariant: the last write of a key in the list is its state after the entry. Appending always keeps that.
+	// Replacing in place only shortens the entry, and is not worth building an index for.
 	if w.indexOf(next.Key).upTo > 0 && !appends {
 		if at, ok := w.find(next.Key); ok && w.replaceable(at) {
 			if at < w.kept {
+				// The replaced write is older than the savepoint, so a rollback must restore it.
 				w.replaced = append(w.replaced, replaced{at, w.list[at]})
 			}
 			w.bytes -= w.list[at].Size()
@@ -285,6 +293,8 @@ func (w *writes) put(next layout.Write) {
 
 // replaceable reports whether a later write of the same key may take the place of the one at a position.
 func (w *writes) replaceable(at int) bool {
+	// A record of an annotated participant must stay, or CDC would attribute the later write to its transaction. A
+	// subkey must not move in front of a range deletion, which would delete it.
 	key := w.list[at].Key
 	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsPart(key))
 }

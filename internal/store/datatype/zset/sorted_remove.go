@@ -9,6 +9,7 @@ import (
 
 // RemoveRange removes the elements of a range, which must ascend, and returns how many there were.
 func (s *SortedSet) RemoveRange(r Range) int {
+	// Most ranges are small, so first try to collect the whole range: that needs no ranks.
 	var few collection.Batch
 	s.visitKeys(r, func(p sortKey) bool {
 		few.Add(p.key, p.value())
@@ -45,10 +46,10 @@ func (s *SortedSet) Pop(highest bool, n int) []Scored {
 	return scoredOf(&popped)
 }
 
-// affordable returns the cost of the largest batch that may be written. Each element has two parts.
+// affordable returns the cost of the largest batch that may be written. Each element has two subkeys.
 func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
 
-// removeRanks removes n elements from a rank on, from a set with parts. If the budget allows, it writes the remaining
+// removeRanks removes n elements from a rank on, from a set with subkeys. If the budget allows, it writes the remaining
 // elements again or deletes the removed ones, whichever are fewer. Otherwise it leaves stale members.
 func (s *SortedSet) removeRanks(first, n int) {
 	left, limit := s.size-n, s.affordable()
@@ -60,6 +61,8 @@ func (s *SortedSet) removeRanks(first, n int) {
 	if first+n < s.size {
 		to = s.boundAt(first + n)
 	}
+	// In the first two cases, the number of elements gives a lower bound of the cost. Collect finds the real cost, and
+	// fails if it is over the limit. Nothing is written until a case has succeeded.
 	var kept, removed collection.Batch
 	switch {
 	case left < n && left*collection.PartCost <= limit && s.parts.Collect(&kept, nil, from, limit) &&
@@ -69,6 +72,8 @@ func (s *SortedSet) removeRanks(first, n int) {
 	case n*collection.PartCost <= limit && s.parts.Collect(&removed, from, to, limit):
 		s.removeAll(&removed, false)
 	default:
+		// The removed members stay in the member index, at any hash. Unless the sweep restarts, lookups would take them
+		// for live ones.
 		s.parts.RemoveRange(from, to)
 		s.size, s.changed = left, true
 		s.stale.restart()
@@ -97,7 +102,7 @@ func (s *SortedSet) removeAll(b *collection.Batch, down bool) {
 	s.size, s.changed = s.size-b.Len(), true
 }
 
-// replaceParts deletes all parts, and makes elements the whole set.
+// replaceAll deletes all subkeys, and makes elements the whole set.
 func (s *SortedSet) replaceParts(elements []Scored) {
 	s.store.ClearParts()
 	*s = SortedSet{store: s.store, skiplist: s.skiplist, changed: true}

@@ -15,7 +15,7 @@ const backlogSteps = 2
 // Filter implements [notes.Observer].
 func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
 
-// Noted implements [notes.Observer].
+// Recorded implements [notes.Observer].
 func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -23,6 +23,9 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	if r == nil || r.id != report.Meta.Replica {
 		return 0
 	}
+	// After a flush, a split or a gap, or with a filter from before the last Define, report.Keys does not name all
+	// affected indexes. Each must then read the dirty-key log, or currentLocked would advance it over changes that it
+	// has missed.
 	if report.Everything || report.Filter != x.Filter() {
 		for _, d := range x.definitions {
 			x.noteLocked(r.partitions[d.ID], applied, 0)
@@ -33,20 +36,27 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 			x.noteLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.noteWork.Load())))
 		}
 	}
+	// Set last, because markDirtyLocked needs the previous commit: the last one known not to concern a partition.
 	r.reported = applied
+	// The dirty-key log is trimmed up to the manifest, not up to the states in memory, because a restart continues from
+	// there.
 	return r.durable
 }
 
-// noteLocked records that the commit at an index concerns a partition.
+// markDirtyLocked records that the commit at an index has changed keys of a partition, and schedules an update. work is
+// the estimated cost of indexing them.
 func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
 	}
+	// The partition was clean up to the previous commit. That mark stays while it is stale: it must never pass a commit
+	// whose dirty keys are unread.
 	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
 		p.quiet, p.updateAt = p.replica.reported, p.changedAt+updateDelay
 	}
 	p.noted = max(p.noted, at)
 	wasUrgent := x.urgentLocked(p)
+	// Work counts toward backpressure only while updates can reduce it. Otherwise writes would be delayed indefinitely.
 	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
 		x.addBacklogLocked(p, work)
 	}
@@ -59,7 +69,7 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 func (p *partition) staleLocked() bool { return !p.tracked || p.noted > p.state.position.Index }
 
 // currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
-// indexes that they do not touch, and those do not keep notes from being trimmed.
+// indexes that they do not touch, and those indexes do not keep the dirty-key log from being trimmed.
 func (p *partition) currentLocked() state {
 	if !p.staleLocked() {
 		p.quiet = p.replica.reported
@@ -71,7 +81,7 @@ func (p *partition) currentLocked() state {
 	return s
 }
 
-// urgentLocked reports whether a partition has enough unread notes to index them without waiting for more.
+// urgentLocked reports whether a partition has enough dirty keys to index them without waiting for more.
 func (x *Indexer) urgentLocked(p *partition) bool {
 	return p.backlog >= x.stepWork*3/4 || x.overLimit(p.replica)
 }

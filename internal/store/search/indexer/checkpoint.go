@@ -36,7 +36,8 @@ type Files interface {
 }
 
 const (
-	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from their notes.
+	// checkpointDelay is how long changes stay only in memory. After a crash they are indexed again from the dirty-key
+	// log.
 	checkpointDelay = 10 * time.Second
 	// checkpointPause is the least time between checkpoints, unless memory is short. Each partition makes a checkpoint
 	// slower, and adds partitionPause.
@@ -60,7 +61,7 @@ type diskState struct {
 	running, failed bool
 }
 
-// pin keeps the files of pieces mapped until unpin. The caller holds Indexer.mu.
+// pin keeps the files of segments mapped until unpin. The caller holds Indexer.mu.
 func pin(pieces []piece) []piece {
 	addPins(pieces, 1)
 	return pieces
@@ -134,8 +135,10 @@ type saved struct {
 func (x *Indexer) checkpoint() {
 	var all []saved
 	var pinned []piece
-	err := x.listReplicas() // new shards must be in the manifest before their parents' notes are trimmed
+	err := x.listReplicas() // new shards must be in the manifest before their parents' dirty keys are trimmed
 	x.mu.Lock()
+	// Each state is captured whole, so its segments and deletions match its position. Updates continue meanwhile; the
+	// pins keep the files that this manifest will name.
 	definitions := x.definitions
 	for p := range x.partitionsLocked() {
 		s := p.currentLocked()
@@ -155,6 +158,8 @@ func (x *Indexer) checkpoint() {
 			x.cfg.Warn(fmt.Errorf("write a checkpoint: %w", err))
 		}
 	}()
+	// The order makes a crash safe at any point: first the segments are durable, then the manifest that names them, and
+	// only then does endCheckpoint give up the dirty keys and files that the old manifest needed.
 	if err == nil {
 		err = x.pack(all, pinned)
 	}
@@ -218,6 +223,8 @@ func (x *Indexer) adopt(p *partition, moved *piece) error {
 		return err
 	}
 	x.edit(p, func(s *state) {
+		// Only the location changes. The current state may have more deletions than the one in the checkpoint, and
+		// taking over the older bitmap would revive replaced entries.
 		if at := indexOf(s.pieces, moved.id); at >= 0 {
 			c := &s.pieces[at]
 			c.Segment, c.file, c.offset, c.stamp = moved.Segment, moved.file, moved.offset, moved.stamp
@@ -226,8 +233,9 @@ func (x *Indexer) adopt(p *partition, moved *piece) error {
 	return nil
 }
 
-// endCheckpoint releases the notes that the new manifest covers, and returns the files to delete. After a failure those
-// include files of the old manifest: dropping an index must free a full disk, and a missing file only causes a rebuild.
+// endCheckpoint allows the dirty keys that the new manifest covers to be trimmed, and returns the files to delete.
+// After a failure those include files of the old manifest: dropping an index must free a full disk, and a missing file
+// only causes a rebuild.
 func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -238,6 +246,9 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	}
 	inManifest, inUse, lowest := make(map[*file]bool), make(map[*file]bool), make(map[*replica]katakv.Index)
 	for _, s := range all {
+		// A replica's dirty-key log may be trimmed only up to the lowest position of all partitions that will read it.
+		// Those include the partitions of a child shard whose split is not replayed yet: the child will get a copy of
+		// that log.
 		r := cmp.Or(s.replica.holder, s.replica)
 		if at, seen := lowest[r]; !seen || s.state.position.Index < at {
 			lowest[r], r.durable = s.state.position.Index, s.state.position.Index
@@ -252,6 +263,8 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(d.files)) {
+		// A file is deleted only if no current state, manifest or running reader refers to it. One that only the
+		// manifest or a reader needs will become unused, so another checkpoint is scheduled.
 		switch f := d.files[number]; {
 		case inUse[f]:
 		case inManifest[f] || f.pins > 0:

@@ -19,16 +19,17 @@ const (
 	// Indexing work is counted in bytes of content, plus keyWork for each key that is read, and skipWork for each
 	// that is passed over.
 	keyWork, skipWork = 1 << 10, 64
-	// Content that is read but not analyzed counts one part in readShare.
+	// Content that is read but not analyzed counts 1/readShare of its size.
 	readShare = 8
 	// pollWork is the work between two calls of goOn.
 	pollWork = 16 << 10
-	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise each of
-	// their notes would cost another analysis. maxRemembered is more than backpressure lets accumulate.
+	// A partition remembers when it read documents of largeWork or more. Few of them fill a step, so otherwise a key
+	// that is in the dirty-key log many times would be analyzed again in each step. maxRemembered is more than
+	// backpressure lets accumulate.
 	largeWork, maxRemembered = 4 << 10, 16 << 10
 )
 
-// update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds partition.turn.
+// update advances a partition to one engine snapshot, in steps of bounded work. Its caller holds its stateLock.
 type update struct {
 	source
 	x      *Indexer
@@ -37,7 +38,7 @@ type update struct {
 	state  state
 	span   engine.Span // of the records that the partition may hold
 	pinned []piece
-	opened []piece // the pinned pieces, all with their segments
+	opened []piece // the pinned segments, after all of them were opened
 	// backlog is what remains of the work that was reported before the snapshot.
 	backlog int
 	// complete means that the state matches the snapshot.
@@ -56,14 +57,14 @@ type batch struct {
 	seen         map[string]bool
 	large        []string          // the seen keys of large documents
 	kept         []string          // the seen keys whose entries stay
-	keys         int               // noted or backfilled, with repetitions
-	replaced     []*roaring.Bitmap // by piece
+	keys         int               // dirty or backfilled, with repetitions
+	replaced     []*roaring.Bitmap // entries to delete, by position in state.segments
 	work, polled int
 	skipped      int // the part of work that was spent on keys of no interest
 	full         bool
-	// flushBlock is the last block of notes with a flush. While that is being read, mustFit lifts the limit on work.
-	// The flush may precede the position, and then so may the notes that restore the entries. A state without those
-	// entries must not be saved, because a replay of the log can put their notes into an earlier block.
+	// flushBlock is the last block of dirty keys that had a flush. While that is being read, mustFit lifts the limit on
+	// work. The flush may precede the position, and then so may the dirty keys that restore the entries. A state
+	// without those entries must not be saved, because a replay of the log can put their keys into an earlier block.
 	flushBlock katakv.Index
 	mustFit    bool
 	err        error
@@ -114,12 +115,16 @@ func (u *update) begin() (err error) {
 	return errors.Join(err, u.index.invalid)
 }
 
+// takeSnapshot takes the engine snapshot from which the update reads both dirty keys and documents. It returns
+// errUnavailable if the replica is gone, was replaced, or is behind the state.
 func (u *update) takeSnapshot() (err error) {
 	x, p := u.x, u.p
 	u.snapshot = x.cfg.Engine.NewSnapshot()
 	if u.meta, err = layout.ReadMeta(u.snapshot, p.replica.shard); err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
+	// Behind the horizon, the segments may hold values that this snapshot does not have yet, and no dirty key would
+	// correct them. That happens during log replay after a crash, and after a transfer from a replica that is ahead.
 	if u.meta.Empty() || u.meta.Replica != p.replica.id || u.meta.Applied < u.state.horizon {
 		return errUnavailable
 	}
@@ -130,6 +135,7 @@ func (u *update) takeSnapshot() (err error) {
 // restart discards the state, and begins a backfill.
 func (u *update) restart(rebuild bool) {
 	u.batch, u.p.readAt = batch{}, nil
+	// With the cursor at the start, invariant 2 holds for any position, so earlier dirty keys are not needed.
 	u.state = state{
 		slots: *u.meta.Slots, position: notes.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
 		cursor: u.span.Start, rebuild: rebuild,
@@ -138,7 +144,9 @@ func (u *update) restart(rebuild bool) {
 
 // narrow drops the documents of the slots that a split has taken away.
 func (u *update) narrow() error {
-	u.x.ReplicasChanged() // the new shards must inherit the state first
+	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
+	// child would have to rebuild the index.
+	u.x.ReplicasChanged()
 	if err := u.x.listReplicas(); err != nil {
 		return err
 	}
@@ -146,12 +154,14 @@ func (u *update) narrow() error {
 	if s.slots = *u.meta.Slots; u.span.Start == nil {
 		s.pieces = nil
 	}
+	// A database other than 0 lies in one slot, so a split leaves it whole or takes it away whole.
 	if u.index.Database == 0 {
 		for i := range s.pieces {
 			s.pieces[i].delete(s.pieces[i].OutsideSlots(s.slots))
 			u.x.cfg.Files.Poll()
 		}
 	}
+	// A backfill is complete if its cursor has passed the remaining slots, and skips ahead if it has not reached them.
 	if bytes.Compare(s.cursor, u.span.End) >= 0 {
 		s.cursor = nil
 	} else if s.building() && !u.span.Contains(s.cursor) {
@@ -163,12 +173,15 @@ func (u *update) narrow() error {
 // step indexes one batch, and publishes the new state.
 func (u *update) step() error {
 	s := &u.state
-	if s.awaitsTransfer() { // since this update began to wait for its turn
+	if s.awaitsTransfer() { // since this update began to wait for the state lock
 		return nil
 	}
+	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
+	// with its value in the snapshot, not with the value that it had when it was logged.
 	u.batch, s.pieces, s.horizon = batch{}, slices.Clone(s.pieces), u.meta.Applied
 	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.takeNote)
 	u.mustFit = false
+	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, notes.ErrGap) {
 		u.restart(true)
 	}
@@ -181,13 +194,15 @@ func (u *update) step() error {
 	if s.building() && s.rebuild && !s.stepped {
 		s.stepped = true // the transfer comes first
 	} else if s.building() && u.err == nil {
-		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that notes cannot starve the backfill
+		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that dirty keys cannot starve the backfill
 		wasFull := u.full
 		u.full = false
 		u.backfill()
 		u.measureKeys()
 		u.full = u.full || wasFull
 	}
+	// Nothing was published so far, so an error leaves the partition as it was. Below, the deletion of the old entries,
+	// the segment with their replacements and the new position become visible together, which keeps invariants 1 and 2.
 	if u.err != nil {
 		return u.err
 	}
@@ -210,8 +225,8 @@ func (u *update) step() error {
 	return nil
 }
 
-// measureKeys lets backpressure expect of each further note what one has cost in this batch. The size of a write says
-// little about that: it may change one field of a large document.
+// measureKeys records the mean cost of a key in this batch, which backpressure then assumes for each further dirty key.
+// The size of a write says little about that cost: it may change one field of a large document.
 func (u *update) measureKeys() {
 	if u.keys > 0 {
 		u.p.noteWork.Store(int64((u.work - u.skipped) / u.keys))
@@ -232,7 +247,7 @@ func (u *update) rememberLarge() {
 	}
 }
 
-// spend reports whether the batch has room for more work. The first piece of work always fits.
+// spend charges work to the batch, and reports whether the caller may do it. The first request always fits.
 func (u *update) spend(work int) bool {
 	if u.work >= u.polled+pollWork {
 		u.polled = u.work
@@ -243,9 +258,11 @@ func (u *update) spend(work int) bool {
 	return !u.full || u.mustFit && u.err == nil
 }
 
+// applyDirtyKey handles one record of the dirty-key log: a changed key or, if end is set, a flushed range. block is an
+// index at or after the change. It returns false if the batch is full; the next step then begins with this record.
 func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
-		for _, key := range u.kept { // the flush may drop existing entries, so later notes must not be skipped
+		for _, key := range u.kept { // the flush may drop existing entries, so later dirty keys must not be skipped
 			delete(u.seen, key)
 		}
 		u.p.readAt, u.large, u.kept = nil, nil, nil
@@ -253,10 +270,13 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 		return u.takeFlush(key, end)
 	}
 	u.mustFit = block == u.flushBlock
+	// The dirty-key log is shared by all indexes, and after a split has keys of the other shard. A key at or after the
+	// cursor is left to the backfill, which does not look for an old entry: a second one would break invariant 1.
 	if !u.span.Contains(key) || !u.index.covers(key) ||
 		u.state.building() && bytes.Compare(key, u.state.cursor) >= 0 {
 		return true
 	}
+	// A document that was read at or after this block already includes the change.
 	if block > u.p.readAt[string(key)] && !u.reindex(key) {
 		return false
 	}
@@ -264,7 +284,8 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 	return true
 }
 
-// takeFlush handles a deleted range. Whatever exists in it now has a later note.
+// applyFlush deletes the entries in a flushed range of engine keys. Any key that exists there now was written after the
+// flush, and so follows in the dirty-key log.
 func (u *update) takeFlush(start, end []byte) bool {
 	switch {
 	case bytes.Compare(end, u.span.Start) <= 0 || bytes.Compare(start, u.span.End) >= 0:
@@ -298,6 +319,8 @@ func (u *update) reindex(key []byte) bool {
 		u.seen = make(map[string]bool)
 	}
 	u.seen[string(key)] = true
+	// The key is read as it is now, whatever the change was. So a dirty key can be handled twice without harm, as
+	// happens after a restart, and a deletion needs no record of its own kind.
 	old, before := u.find(layout.ClientKey(key)), u.work
 	data, err := u.snapshot.Get(key)
 	if err != nil && !errors.Is(err, engine.ErrNotFound) {
@@ -419,8 +442,8 @@ func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64
 	u.builder.Add(doc)
 }
 
-// expire handles the keys and hash fields that have expired by the shard's time. They have no notes until the leader
-// deletes them.
+// expire handles the keys and hash fields that have expired by the shard's time. They do not become dirty until the
+// leader deletes them.
 func (u *update) expire() {
 	for i := range u.state.pieces {
 		c := &u.state.pieces[i]
@@ -444,6 +467,8 @@ func (u *update) expire() {
 func (u *update) backfill() {
 	s := &u.state
 	rest := engine.Span{Start: s.cursor, End: u.span.End}
+	// Each step may scan a newer snapshot than the last. That is safe because a key that changes behind the cursor
+	// becomes dirty, and one ahead of it has no entry yet.
 	s.cursor, s.stepped = nil, true
 	err := u.scan(rest, func(key, data []byte) bool {
 		if !u.spend(skipWork) {

@@ -62,6 +62,8 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 		u.bytes = uint64(len(u.header) + sizeOf(latest.state.pieces).bytes)
 		x.mu.Lock()
 		defer x.mu.Unlock()
+		// The target may have no dirty keys from before its applied index, for example after a snapshot. It could not
+		// continue from an older state.
 		if latest.state.position.Index < r.applied || len(x.uploads) >= maxUploads {
 			return errUnavailable
 		}
@@ -74,7 +76,7 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 	return id, err
 }
 
-// continueUpload returns the upload of a request, or nil. The caller must unpin its pieces.
+// continueUpload returns the upload of a request, or nil. The caller must unpin its segments.
 func (x *Indexer) continueUpload(r *transferRequest) *upload {
 	x.mu.Lock()
 	defer x.mu.Unlock()
