@@ -87,7 +87,7 @@ func (r *crowdReport) rest() {
 	if r.err != nil {
 		return
 	}
-	if _, _, r.err = r.run(2*time.Second, never); r.err != nil { // the last promises and gossip
+	if _, _, r.err = r.run(2*time.Second, never); r.err != nil { // the last lease grants and gossip
 		return
 	}
 	before := r.c.Sent()

@@ -76,7 +76,7 @@ func (d *retryConnection) retry(ctx context.Context, c *call) {
 
 // isFinal reports whether every further attempt would get the same reply. That is so for errors from the execution of
 // the write, which are remembered like other replies. It is not so if a node refuses a connection or a command for lack
-// of room.
+// of capacity.
 func isFinal(err error) bool {
 	var refused *client.ReplyError
 	if err == nil || !errors.As(err, &refused) {

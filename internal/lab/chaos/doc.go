@@ -9,7 +9,7 @@
 //
 //   - the history is not linearizable, or the check takes too long;
 //   - a counter or a log of appends lacks an acknowledged write, or contains one twice, or contains a refused one;
-//   - a read at a lower level breaks the promise of that level, or replicas do not converge;
+//   - a read at a lower level breaks the guarantee of that level, or replicas do not converge;
 //   - a write that is repeated under its request id gets another reply, or takes effect again;
 //   - a transaction is seen in part, or is lost, in any database;
 //   - a key expires too early or too late, or comes back;

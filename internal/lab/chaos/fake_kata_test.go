@@ -69,7 +69,7 @@ func (f *fake) kata(w *resp.Writer, c *fakeConn, args []string) {
 	}
 }
 
-// onlyOnce answers a request that it remembers as before.
+// executeIdempotent executes a command under a request id. For a known id it repeats the stored reply.
 func (f *fake) onlyOnce(w *resp.Writer, c *fakeConn, id string, args []string) {
 	if answer, known := f.mu.once[id]; known && f.mu.sick != forgetsIDs {
 		w.Raw(answer)

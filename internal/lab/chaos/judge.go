@@ -51,7 +51,7 @@ func checkObservations(r *Result, e *observations, t *tally) {
 	r.Judging = clock.Monotonic() - began
 }
 
-// checkLevels checks reads below LevelStrong by the promises of their levels, and returns how many there are.
+// checkLevels checks reads below LevelStrong against the guarantees of their levels, and returns how many there are.
 func checkLevels(e *observations, t *tally) (relaxed int) {
 	final := map[string]string{}
 	for i := range e.history {

@@ -24,7 +24,7 @@ const (
 	avoidLimit = time.Minute
 )
 
-// slowDown makes a part of a node slow, and returns the function that repairs it.
+// slowDown makes a node's disk or links slow, and returns the function that repairs it.
 type slowDown func(h *injector, node int) (repair func() error, err error)
 
 func delaySyncs(h *injector, node int) (repair func() error, err error) {

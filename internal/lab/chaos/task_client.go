@@ -97,7 +97,7 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 	}
 }
 
-// attempt sends a command, or several between MULTI and EXEC. once is the prefix with the request id, if any.
+// attempt sends a command, or several between MULTI and EXEC. idPrefix is KATA ONCE with the request id, or nil.
 func (e *taskClient) attempt(
 	once workload.Command, commands []workload.Command,
 ) (value client.Value, outcome katakv.Outcome, err error) {

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Eventual checks what every read promises, even the weakest: it saw a value that had been written before. Then it
+// Eventual checks what every read guarantees, even the weakest: it saw a value that had been written before. Then it
 // checks that replicas converge: last are reads at any level from any replica, made after all writes had ended, and
 // final are the final values of the keys; they must agree.
 func Eventual(h, last History, final map[string]string) error {

@@ -53,7 +53,7 @@ const (
 const Never = time.Duration(math.MaxInt64)
 
 // Operation is one command of a client with its result. An operation on several keys is atomic: if the cluster splits a
-// command over shards, the recorder must record one Operation for each part.
+// command over shards, the recorder must record one Operation for each shard's fragment.
 type Operation struct {
 	// Client is the number of the caller. A client has one operation, or one pipeline, in flight at a time.
 	Client int

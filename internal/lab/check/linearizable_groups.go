@@ -26,7 +26,7 @@ type group struct {
 	most    int64
 }
 
-// input is an operation, or its part that belongs to one group, prepared for the search.
+// input is an operation, or the fragment of it that belongs to one group, prepared for the search.
 type input struct {
 	Operation
 	home *group
@@ -35,7 +35,7 @@ type input struct {
 	steps   []*input
 	watched []int
 
-	// replyUnknown means that any reply is accepted: the reply is unknown, or it covers more than this part.
+	// replyUnknown means that any reply is accepted: the reply is unknown, or it covers more than this fragment.
 	replyUnknown bool
 
 	// Operations of unknown outcome that do the same are twins. rank numbers them in the order of their calls.
@@ -145,7 +145,7 @@ func (g *group) history() []porcupine.Operation {
 	return history
 }
 
-// split returns the parts of an operation, one for each hash tag among its keys.
+// split returns the fragments of an operation, one for each hash tag among its keys.
 func split(op *Operation) []*input {
 	unknown := op.Outcome == katakv.OutcomeUnknown
 	if op.Kind == Transaction {
@@ -185,8 +185,8 @@ func split(op *Operation) []*input {
 	return parts
 }
 
-// divideCount gives each part of a DEL or EXISTS its share of the count. That is only possible if the count is zero or
-// the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
+// divideCount gives each fragment of a DEL or EXISTS its share of the count. That is only possible if the count is zero
+// or the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
 func divideCount(op *Operation, parts []*input) []*input {
 	most := op.mostCounted()
 	for _, part := range parts {

@@ -68,8 +68,8 @@ func TestLinearizable(t *testing.T) {
 		{"EXISTS counts repeats", "1 0..1 SET k a -> OK\n 1 2..3 EXISTS k k -> 2", nil},
 
 		{"tag: torn MSET", "1 0..9 MSET {g}a 1 {g}b 1 -> OK\n 2 1..2 MGET {g}a {g}b -> 1 nil", []string{`"{g}a" "{g}b"`}},
-		{"no tag: parts", "1 0..9 MSET a 1 b 1 -> OK\n 2 1..2 MGET a b -> 1 nil", nil},
-		{"no tag: part lost", "1 0..1 MSET a 1 b 1 -> OK\n 2 2..3 MGET a b -> 1 nil", []string{`"b"`, "1 of 2 groups"}},
+		{"no tag: fragments", "1 0..9 MSET a 1 b 1 -> OK\n 2 1..2 MGET a b -> 1 nil", nil},
+		{"no tag: fragment lost", "1 0..1 MSET a 1 b 1 -> OK\n 2 2..3 MGET a b -> 1 nil", []string{`"b"`, "1 of 2 groups"}},
 		{"no tag: array too short", "2 2..3 MGET a b -> nil", []string{`"a"`}},
 		{"empty tag is none", "1 0..9 MSET {}a 1 {}b 1 -> OK\n 2 1..2 MGET {}a {}b -> 1 nil", nil},
 		{"a tag is also a key", "1 0..9 MSET g 1 {g}b 1 -> OK\n 2 1..2 MGET g {g}b -> 1 nil", []string{`"g" "{g}b"`}},

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// parts returns the steps of a transaction with their replies, prepared for the search.
+// stepInputs returns the steps of a transaction with their replies, prepared for the search.
 func (op *Operation) parts() []*input {
 	parts := make([]*input, len(op.Multi.Steps))
 	for i := range parts {

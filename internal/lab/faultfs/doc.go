@@ -9,7 +9,7 @@
 //	...
 //	disk.Clear()
 //
-// # Promises
+// # Guarantees
 //
 //   - A fault applies to every operation that begins after Set has returned. Clear and Set also release hanging syncs.
 //     Reads and writes bypass the kernel's page cache, so that the faults apply to each of them.

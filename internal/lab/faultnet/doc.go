@@ -31,7 +31,7 @@
 // network. Outside of the namespaces there is only the host's end of its cable. No firewall rule is set there, and no
 // address is used to which the machine has a route.
 //
-// # Promises
+// # Guarantees
 //
 //   - A fault is in effect when its method returns. Each method is idempotent and replaces an earlier fault of its
 //     kind. The rules of one node change atomically, those of several nodes one after another, within milliseconds.

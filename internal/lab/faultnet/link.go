@@ -144,7 +144,7 @@ func (l *link) addTo(sum *Counters) {
 // empty, it is written at once.
 func (l *link) send(frame []byte) {
 	if l.take(frame, time.Now()) {
-		_, _ = l.out.Write(frame) // a frame is lost if there is no room or no cable
+		_, _ = l.out.Write(frame) // a frame is lost if the buffer is full or the link is down
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// arrivals notes what arrives on a wire, and when.
+// arrivals records what arrives on a wire, and when.
 type arrivals struct {
 	start  time.Time
 	frames []byte // the first byte of each

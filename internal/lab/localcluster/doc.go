@@ -16,7 +16,7 @@
 //	DIR/node-N/log     the node's log, to which each start appends
 //	DIR/node-N/pid     the id of the node's process while it runs
 //
-// # Promises
+// # Guarantees
 //
 //   - Start returns once every node answers and the nodes form a cluster. [Cluster.WaitReady] waits for leaders.
 //   - No process outlives its Cluster. Stop ends all of them within a time limit, and they are killed if this

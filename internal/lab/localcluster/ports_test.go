@@ -49,7 +49,7 @@ func TestFirstPort(t *testing.T) {
 	}
 }
 
-// freeRange returns a first port from which on two nodes have room.
+// freeRange returns the first of enough consecutive free ports for two nodes.
 func freeRange(t *testing.T) int {
 	t.Helper()
 	candidates, err := freeport.Reserve(20)

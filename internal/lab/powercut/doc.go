@@ -14,7 +14,7 @@
 // The disk can also be filled (Fill, Free), with the real ENOSPC, and become read-only, as after an error that the
 // kernel finds (ReadOnly; Restore ends it).
 //
-// # Promises
+// # Guarantees
 //
 //   - After Cut nothing more reaches the disk. Data synced before is there after Restore. Unsynced data may be there,
 //     if the kernel happened to write it. Directory entries that ext4 had not committed are lost.

@@ -193,7 +193,7 @@ func head(texts ...string) []cell {
 	return cells
 }
 
-// bar draws a part of a whole as a bar of up to width characters, with a resolution of an eighth of a character.
+// bar draws a fraction from 0 to 1 as a bar of up to width characters, with a resolution of an eighth of a character.
 func bar(part float64, width int) string {
 	eighths := int(min(max(part, 0), 1)*float64(8*width) + 0.5)
 	text := strings.Repeat("█", eighths/8)

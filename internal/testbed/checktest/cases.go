@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/lab/check"
 )
 
-// WantError fails the test unless err is nil, where no part is given, or a message that has all parts.
+// WantError fails the test unless the message of err contains each of parts. Without parts, err must be nil.
 func WantError(t *testing.T, err error, parts ...string) {
 	t.Helper()
 	if (err != nil) != (len(parts) > 0) {

@@ -110,7 +110,8 @@ func TextsOf(args [][]byte) []string {
 	return texts
 }
 
-// Parts are an anchor's part, one with everything, and one that only locks.
+// Participants returns sample participants of a cross-shard transaction: a primary participant, one with a request id,
+// script rules and watched keys, and an empty one.
 func Parts() []txn.Part {
 	key := []byte("{a}k")
 	here := slot.Of(key)

@@ -290,8 +290,8 @@ func (s *Store) Delete(key []byte) {
 	delete(s.Expiries, string(key))
 }
 
-// Event checks the key, and notes the name. What commands tell is compared with Redis in test/e2e, as far as that knows
-// them.
+// Event implements [command.Tx]. It checks that the key belongs to the operation, and records the name of the keyspace
+// event for [Store.ExpectEvents]. Package test/e2e compares the events with Redis, for the commands that Redis has.
 func (s *Store) Event(_ keyevent.Classes, name string, key []byte) {
 	s.t.Helper()
 	s.find(key)

@@ -94,7 +94,7 @@ func (f *FS) findLocked(op, name string) (*node, error) {
 	return n, nil
 }
 
-// parentLocked returns the directory of name, and the last part of name.
+// parentLocked returns the directory of name, and the last element of name.
 func (f *FS) parentLocked(op, name string) (*node, string, error) {
 	dir, base := path.Split(clean(name))
 	if base == "" {

@@ -18,7 +18,7 @@ const pageBytes = 4096
 // owner marks the pages that a file system has created since it was last copied. Only these may be changed in place.
 type owner struct{ _ byte }
 
-// page is a part of a file. A nil page is all zeroes.
+// page holds pageBytes of a file. A nil page is all zeroes.
 type page struct {
 	owner *owner
 	data  [pageBytes]byte
@@ -123,8 +123,8 @@ func (f *FS) writeLocked(n *node, p []byte, offset int64) {
 	}
 }
 
-// writePageLocked writes a piece of page i. It keeps the last synced page, and copies a page that others share before
-// it changes it.
+// writePageLocked writes a chunk into page i, at the offset from. It keeps the last synced page, and copies a page that
+// others share before it changes it.
 func (f *FS) writePageLocked(n *node, i, from int, piece []byte) {
 	at, dirty := n.findDirty(i)
 	if !dirty {

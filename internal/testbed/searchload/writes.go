@@ -31,7 +31,7 @@ func vectorOf(version int) string {
 const (
 	// The families of keys. The first two keep their type and have no TTL, so they can be updated in place.
 	hashKeys, jsonKeys, mixedKeys = "doc:hash", "doc:json", "doc:mixed"
-	// One document in largeOneIn gets paddingFields, so that it is stored in several parts.
+	// One document in largeOneIn gets paddingFields, so that it is stored in several subkeys.
 	largeOneIn, paddingFields = 40, 150
 
 	// runCommands executes the commands in its arguments. Each follows its number of words.

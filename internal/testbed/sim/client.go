@@ -199,8 +199,8 @@ func wasExecuted(err *katakv.Error) bool {
 		err.Code == katakv.CodeTooLarge || err.Code == katakv.CodeFull
 }
 
-// finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or sends the part that is to be
-// repeated.
+// finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or resends the operations that are
+// to be retried.
 func (cl *client) finishPipeline(p *pipeline, settle func(i int)) {
 	cs := cl.clients
 	cl.attempt++

@@ -194,7 +194,7 @@ func (n *crowdNode) Topology() *router.Topology { return n.topology }
 // Answered returns 0: there are no clients.
 func (n *crowdNode) Answered() uint64 { return 0 }
 
-// SetPromises stores the promises of other nodes, and Promises returns them.
+// SetGrants stores the lease grants of other nodes, and Grants returns them.
 func (n *crowdNode) SetPromises(promises map[katakv.NodeID]replica.Promise) { n.promises = promises }
 func (n *crowdNode) Promises() map[katakv.NodeID]replica.Promise            { return n.promises }
 
@@ -235,7 +235,7 @@ func (n *crowdNode) Own() wire.Gossip {
 	return wire.Gossip{Measured: n.crowd.measured[n.id-1], Version: "v1.2.3"}
 }
 
-// Put queues an event for the next turn.
+// Put queues an event for the next pass.
 func (n *crowdNode) Put(e machine.Event) bool {
 	n.events = append(n.events, e)
 	return true
@@ -254,10 +254,10 @@ func (n *crowdNode) Submit(requests []*replica.Request) {
 // Busy returns false: large commands take no simulated time.
 func (n *crowdNode) Busy() bool { return false }
 
-// WaitingSince returns 0: every turn handles all events.
+// WaitingSince returns 0: every pass handles all events.
 func (n *crowdNode) WaitingSince() time.Duration { return 0 }
 
-// Wake asks for a turn in the next step.
+// Wake asks for a pass in the next step.
 func (n *crowdNode) Wake() { n.wakes = true }
 
 // Passed does nothing.

@@ -50,7 +50,7 @@ type storage struct {
 	indexes indexFiles
 
 	fault        diskFault
-	nearlyFull   bool          // there is room for writes that other nodes replicate here, and little more
+	nearlyFull   bool          // there is space for writes that other nodes replicate here, and little more
 	reserve      space.Reserve // while it is nearly full
 	space        *diskSpace    // nil unless it is nearly full
 	suspect      bool          // its fault may lose the node for good

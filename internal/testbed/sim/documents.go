@@ -29,7 +29,7 @@ type documentShape struct {
 	padding, ring int
 }
 
-// The first document stays in one record, the second outgrows it, and the third has several parts from the start.
+// The first document stays in one record, the second outgrows it, and the third has several pages from the start.
 var documentShapes = []documentShape{{"document:small", 0, 2}, {"document:growing", 100, 8}, {"document:large", 0, 100}}
 
 const (

@@ -28,7 +28,7 @@ func (t *slowedTimer) fire() {
 	}
 }
 
-// afterTurn schedules the next turn of periodic work. While the node dozes that is at the next multiple of
+// afterPeriodic schedules the next run of periodic work, after d. While the node dozes that is at the next multiple of
 // [machine.DozeInterval], or when the dozing ends.
 func (n *Node) afterTurn(d time.Duration, k kind, run func()) {
 	if !n.dozing || d >= machine.DozeInterval {

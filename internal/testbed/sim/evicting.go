@@ -136,7 +136,7 @@ func (c *cacheClient) act() {
 	})
 }
 
-// remove makes room.
+// remove deletes a key, to free capacity in the database.
 func (c *cacheClient) remove(k *cachedKey, key []byte) {
 	c.send(maxPatience, command.New("del", key), func(a requestResult) {
 		if k.gone = true; a.outcome != katakv.OutcomeApplied {
@@ -163,7 +163,7 @@ func (c *cacheClient) read(k *cachedKey, key []byte) {
 	})
 }
 
-// note stores what the leaders on a node report.
+// recordSizes stores the database sizes that the leaders on a node report.
 func (l *evicting) note(node katakv.NodeID, reports []replica.DatabaseSizes) {
 	if l != nil {
 		for _, r := range reports {

@@ -25,7 +25,7 @@ const (
 	calmTime = time.Second
 
 	// A node that was paused starvedPauses times within starvedMemory counts as starved, and may wait starvedTimeout.
-	// The memory is that of the failure detector, plus the longest promise.
+	// The memory is that of the failure detector, plus the longest lease grant.
 	starvedPauses  = 6
 	starvedMemory  = 30 * time.Second
 	starvedTimeout = 10 * time.Second
@@ -174,7 +174,7 @@ func (f *failovers) lastFault(shard *placement.Shard, s *failover) time.Duration
 	last := s.disturbed
 	for _, n := range m.quorum {
 		last = max(last, f.node(n.id).impaired)
-		// A probe that is late, or that passes a flapping link, renews the promise to a failed node.
+		// A probe that is late, or that passes a flapping link, renews the lease grant to a failed node.
 		for _, failed := range m.failed {
 			last = max(last, f.node(failed.id).lateUntil)
 			heard := c.network.link(failed.id, n.id).delivered
@@ -212,7 +212,7 @@ func (f *failovers) limit(s *failover) time.Duration {
 		limit += timers * time.Duration(min(max(s.elections, 1), maxElections))
 	}
 	if s.members.failedAreHeard {
-		limit += timers // a leader that only sends keeps its followers' promises until it steps down
+		limit += timers // a leader that only sends keeps its followers' lease grants until it steps down
 	}
 	starved := func(n *Node) bool { return len(f.node(n.id).pauses) >= starvedPauses }
 	if slices.ContainsFunc(s.members.quorum, starved) ||

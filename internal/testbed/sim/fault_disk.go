@@ -63,7 +63,7 @@ var diskFaults = []faultKind{
 // nearlyFullDisk is a fault that plans draw separately, because other faults would hide its effects.
 const nearlyFullDisk = "nearly-full-disk"
 
-// roomFaults make disks nearly full for a while, perhaps all of them.
+// diskSpaceFaults make disks nearly full for a while, perhaps all of them.
 var roomFaults = []faultKind{{nearlyFullDisk, time.Second, func(s *strike) {
 	nodes := []*Node{s.victim()}
 	if chance(s.rng, allDisksShare) {

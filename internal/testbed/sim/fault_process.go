@@ -107,8 +107,8 @@ const (
 // wallError is the largest error of a wall clock, in either direction.
 const wallError = time.Hour
 
-// mostWallsRight reports whether at most one wall clock may be wrong at a time. Then no key may expire early because of
-// it. With every other seed all wall clocks may be wrong.
+// atMostOneWrongClock reports whether at most one wall clock may be wrong at a time. Then no key may expire early
+// because of it. With every other seed all wall clocks may be wrong.
 func (c *Cluster) mostWallsRight() bool { return c.opts.Seed%2 == 0 }
 
 // setWall makes a node's wall clock wrong. If only one may be wrong and another one is, it corrects the clock instead.
@@ -127,7 +127,7 @@ func (s *strike) setWall(n *Node) {
 // same error would outvote the correct clocks.
 func wrongWall(rng *rand.Rand, id katakv.NodeID) time.Duration {
 	// each is more than the number of nodes.
-	const each = 20 // more than there are nodes
+	const each = 20
 	turns := int64(wallError / time.Minute / each)
 	return time.Duration(each*(rng.Int64N(2*turns)-turns)+int64(id)%each) * time.Minute
 }

@@ -50,7 +50,7 @@ func (h host) Send(to katakv.NodeID, message wire.Message) bool {
 	return true
 }
 
-// Chunk receives a part of a snapshot.
+// Chunk receives a chunk of a snapshot.
 func (h host) Chunk(from katakv.NodeID, chunk *wire.SnapshotChunk) { h.receiveChunk(from, chunk) }
 
 // Acknowledged receives the result of a snapshot stream from its receiver.
@@ -70,10 +70,10 @@ func (h host) Topology() *router.Topology { return h.router.Topology() }
 // Answered returns how many requests the node's replicas have answered.
 func (h host) Answered() uint64 { return h.answers }
 
-// SetPromises stores the promises of the other nodes.
+// SetGrants stores the lease grants of the other nodes.
 func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promises = promises }
 
-// Promises returns the stored promises.
+// Grants returns the stored lease grants.
 func (h host) Promises() map[katakv.NodeID]replica.Promise { return h.promises }
 
 // ClockChanged logs a step of the wall clock.
@@ -222,7 +222,7 @@ func (h host) Write(batch *raftlog.Batch, seq uint64) {
 // Stream sends a snapshot.
 func (h host) Stream(s core.SnapshotSend) { h.sendSnapshot(s) }
 
-// Count answers a long read at once: its view of the engine does not change. A search has no view yet.
+// RunLongRead answers a long read at once: its view of the engine does not change. A search has no view yet.
 func (h host) Count(c *replica.Count) {
 	if c.Request().Searches() {
 		h.search.answerLater(c)

@@ -23,19 +23,20 @@ type leases struct {
 	closelyWatched map[katakv.NodeID]int
 	// newest is the highest term of each shard in which a leader was elected.
 	newest map[katakv.ShardID]katakv.Term
-	// sessionTerms are the terms of a node's replicas at the start of each promise session.
+	// sessionTerms are the terms of a node's replicas at the start of each session of lease grants.
 	sessionTerms map[sessionOf]map[katakv.ReplicaID]katakv.Term
-	// promises are the last firm promises of the nodes.
+	// grants has each node's latest firm lease grant.
 	promises map[katakv.NodeID]firmPromise
 }
 
-// firmPromise is the time, by the node's own clock, until which a promise of one of its lives binds it.
+// firmGrant is a lease grant that binds a node even after a restart: the life in which the node gave it, and its expiry
+// by the node's own clock.
 type firmPromise struct {
 	life  int
 	until time.Duration
 }
 
-// sessionOf is one session of a node's promises.
+// sessionOf is one session of a node's lease grants.
 type sessionOf struct {
 	node    katakv.NodeID
 	session wire.Session
@@ -50,8 +51,8 @@ func newLeases(c *Cluster) *leases {
 	}
 }
 
-// elected is called when a node wins an election. It checks that no other node still has a lease or a ticket of an
-// earlier leader.
+// elected is called when a node wins an election. It checks that no leader of an earlier term still has a lease, or a
+// published read lease.
 func (l *leases) elected(winner *Node, won replica.Leadership) error {
 	l.newest[won.Shard] = max(l.newest[won.Shard], won.Term)
 	l.closelyWatched[winner.id] = watchedPasses
@@ -74,14 +75,14 @@ func (l *leases) elected(winner *Node, won replica.Leadership) error {
 	return nil
 }
 
-// checkTicket returns an error if a node could still answer with the ticket of a deposed leader.
+// checkReadLease returns an error if a node could still answer under the read lease of a deposed leader.
 func (l *leases) checkTicket(n *Node, won replica.Leadership) error {
 	t := n.tickets.Ticket(won.Shard)
 	if t == nil || t.Term() >= l.newest[won.Shard] {
 		return nil
 	}
 	if left := t.LeaseUntil(n.promises) - n.now(); left > 0 {
-		return fmt.Errorf("a ticket of %v on %v, of term %d, holds for another %v, although %d has a leader",
+		return fmt.Errorf("a read lease of %v on %v, of term %d, holds for another %v, although %d has a leader",
 			won.Shard, n.id, t.Term(), left, l.newest[won.Shard])
 	}
 	return nil
@@ -127,7 +128,7 @@ func (l *leases) writeAcknowledged(shard katakv.ShardID, index katakv.Index) {
 	l.written[shard] = max(l.written[shard], index)
 }
 
-// sessionBegan is called when the core of a node starts a new session of promises.
+// sessionBegan is called when the core of a node starts a new session of lease grants.
 func (l *leases) sessionBegan(n *Node, session wire.Session) {
 	terms := make(map[katakv.ReplicaID]katakv.Term)
 	for _, s := range n.core.Status() {
@@ -136,7 +137,7 @@ func (l *leases) sessionBegan(n *Node, session wire.Session) {
 	l.sessionTerms[sessionOf{n.id, session}] = terms
 }
 
-// probeAnswered is called when a node answers a probe, and reports whether that starts a new session of promises.
+// probeAnswered is called when a node answers a probe, and reports whether that starts a new session of lease grants.
 func (l *leases) probeAnswered(n *Node, answer *wire.ProbeAnswer) (begins bool) {
 	if answer.Promise > 0 {
 		l.promises[n.id] = firmPromise{n.life, n.now() + answer.Promise}
@@ -149,14 +150,14 @@ func (l *leases) probeAnswered(n *Node, answer *wire.ProbeAnswer) (begins bool) 
 	return !known
 }
 
-// messageSent checks a vote, or an acknowledgement, before it is sent: a restarted node must keep the promises of its
-// earlier lives.
+// messageSent checks a vote, or an acknowledgement, before it is sent: a restarted node must honor the lease grants
+// that it gave before the restart.
 func (l *leases) messageSent(n *Node, item *wire.RaftItem) error {
 	switch m := item.Message; m.GetType() {
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 		if b := l.promises[n.id]; !m.GetReject() && b.life != n.life && n.now() < b.until {
-			return fmt.Errorf("%v gives a vote in %v, although it had promised before it restarted "+
-				"to give none for another %v",
+			return fmt.Errorf("%v gives a vote in %v, although a lease grant from before its restart "+
+				"forbids that for another %v",
 				n.id, item.Shard, b.until-n.now())
 		}
 	default:
@@ -164,8 +165,9 @@ func (l *leases) messageSent(n *Node, item *wire.RaftItem) error {
 	return l.appendAcknowledged(n, item)
 }
 
-// appendAcknowledged checks an acknowledgement: it must not carry a promise to a leader whose term the replica had left
-// before the promise's session began.
+// appendAcknowledged checks an acknowledgement: it must not carry a session of lease grants if the replica had left the
+// leader's term before that session began. The leader would count the grants toward its lease, although the replica may
+// have voted for a successor.
 func (l *leases) appendAcknowledged(n *Node, item *wire.RaftItem) error {
 	m := item.Message
 	if item.Session == (wire.Session{}) {

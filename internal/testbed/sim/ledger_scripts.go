@@ -62,7 +62,7 @@ func (b *bookkeeper) failingScript() {
 
 // The queue's scripts number its jobs, and assert that lists, sorted sets and hashes agree with those numbers. A run on
 // outdated data may fail them, but then its reply must not reach the client. Jobs are large enough to be stored in
-// parts.
+// subkeys.
 const (
 	pushJobs = `for i = 1, 3 do
 	local id = redis.call('incr', 'queue:pushed')

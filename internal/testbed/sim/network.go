@@ -64,7 +64,7 @@ func (w *network) link(from, to katakv.NodeID) *link {
 }
 
 // send delivers a message later, or loses it. The message is encoded and decoded as in a real cluster. Raft messages
-// may arrive twice and out of order; the transport promises that others do not.
+// may arrive twice and out of order; the transport guarantees that others do not.
 func (w *network) send(from, to katakv.NodeID, m wire.Message) {
 	if c, ok := m.(*wire.SnapshotChunk); ok && len(c.Data) > 0 && chance(w.rng, w.current.Corrupt) {
 		m = w.corrupted(c)

@@ -43,7 +43,7 @@ type Node struct {
 	up          bool
 	lostBecause string // why the node can never start again; "" if it can
 	life        int    // counts starts and ends; events of earlier lives are dropped
-	// promise is the longest promise that the node has given in any life, as stored in its data directory.
+	// longestGrant is the longest lease grant that the node has given in any life, as stored in its data directory.
 	promise time.Duration
 	pauseState
 

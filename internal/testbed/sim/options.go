@@ -31,7 +31,7 @@ type Options struct {
 	// StrongReads is how leaders confirm that they lead before they answer strong reads. With leases, all clocks stay
 	// within the allowed drift.
 	StrongReads placement.StrongReads
-	// Patience is the timeout of the failure detector, and how long a node's promises last; zero means the default.
+	// Patience is the timeout of the failure detector, and how long a node's lease grants last; zero means the default.
 	Patience time.Duration
 	// Controlled runs the controller beside the leader of the meta shard. It declares nodes dead after DeadAfter
 	// without a sign of life; zero means the default, which is longer than a run.

@@ -92,8 +92,8 @@ func (n *Node) runDeferred(pause int) {
 	}
 }
 
-// interleave merges the events of all sources in random order, keeping the order within each source: so a node that was
-// paused may find them.
+// interleave merges the events of all sources in random order, keeping the order within each source. A real node may
+// read its waiting events in any such order after a pause.
 func interleave(rng *rand.Rand, list []deferredEvent) []deferredEvent {
 	var sources []source
 	bySource := make(map[source][]deferredEvent)

@@ -22,7 +22,7 @@ func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 	})
 }
 
-// pulse sends probes and checks promises that end, and schedules its next call.
+// pulse sends probes, ends the lease grants that have expired, and schedules its next call.
 func (n *Node) pulse() {
 	next := n.machine.Pulse()
 	n.afterTurn(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up

@@ -22,7 +22,7 @@ type Plan struct {
 	Safety time.Duration
 	// Severed is how one node stays cut off after the faults have ended; empty for none.
 	Severed Severance
-	// Slow is the part of one node that then becomes slow, until the cluster has recovered; empty for none.
+	// Slow is the component of one node that then becomes slow, until the cluster has recovered; empty for none.
 	Slow SlowPart
 }
 
@@ -75,8 +75,8 @@ func Draw(seed uint64) Plan {
 	p.drawTransactions(newRand(seed, "transactions and databases"))
 	p.drawRetries(newRand(seed, "plan of requests"))
 	p.drawLeases(newRand(seed, "strong reads"))
-	// If patience is no longer than the firm part of a promise, others are elected as soon as leases may have ended:
-	// this tests the rules of leases at their limit.
+	// If patience is no longer than the firm period of a lease grant, others are elected as soon as leases may have
+	// ended: this tests the rules of leases at their limit.
 	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmPromise, liveness.FirmPromise)
 	if rng := newRand(seed, "nearly full disks"); chance(rng, nearlyFullShare) {
 		p.Faults = append(p.Faults, drawFaults(rng, roomFaults, 1, slowestFactor)...)
@@ -282,7 +282,7 @@ func (p *Plan) makePrompt() {
 }
 
 // drawLeases draws how leaders confirm that they lead. In some plans with leases, nodes restart soon after they have
-// given a promise, while a node that cannot hear the leader asks them for votes.
+// given a lease grant, while a node that cannot hear the leader asks them for votes.
 func (p *Plan) drawLeases(rng *rand.Rand) {
 	p.Options.StrongReads = pick(rng, placement.StrongReadsLease, placement.StrongReadsIndex)
 	if p.Options.StrongReads == placement.StrongReadsIndex || p.Options.RequestRetention > 0 || !chance(rng, 0.2) {
@@ -293,7 +293,8 @@ func (p *Plan) drawLeases(rng *rand.Rand) {
 	p.Faults = []Fault{{Name: "crash-loop", Mean: 3 * time.Second}, {Name: "cut-pair", Mean: 2 * time.Second}}
 }
 
-// SmallestWindow leaves almost no room beyond what a window must hold: a replica that misses a second needs a snapshot.
+// SmallestWindow has almost no capacity beyond what a window must hold: a replica that misses a second needs a
+// snapshot.
 const SmallestWindow = 1 << 10
 
 // drawOptions draws the size, thresholds and delays of a cluster.

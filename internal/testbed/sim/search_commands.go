@@ -26,7 +26,7 @@ const (
 func (s *searchNode) ask(op command.Operation) command.Reply { return s.execute(nil, op)[0].Reply }
 
 // followDefinitions refreshes the definitions, and drops those that altered indexes had before. Unlike a real node it
-// does not wait for the rebuild, which only makes searches wait. The next turn repeats what fails.
+// does not wait for the rebuild, which only makes searches wait. The next call retries what fails.
 func (s *searchNode) followDefinitions() {
 	for s.sleep(between(s.rng, 0, definitionsDelay)) {
 		if s.node.router.Topology().Map.FeatureLevel >= feature.Level12 && s.refresh() == nil {

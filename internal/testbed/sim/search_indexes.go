@@ -21,7 +21,7 @@ import (
 )
 
 // searchNode runs the indexer and the searches in one life of a node. This file takes the place of package
-// node/indexes, and search_commands.go that of node/searches.
+// node/indexing, and search_commands.go that of node/queries.
 type searchNode struct {
 	tasks
 	opts    Search
@@ -130,7 +130,7 @@ func (e preemptedEngine) Scan(span engine.Span, visit func(key, value []byte) bo
 	return e.Engine.Scan(span, visit)
 }
 
-// indexTurn is an [indexer.Turn] that a suspended task may hold.
+// indexStateLock is an [indexer.Turn] that a suspended task may hold.
 type indexTurn struct {
 	search *searchNode
 	held   bool

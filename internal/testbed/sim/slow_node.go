@@ -11,10 +11,10 @@ import (
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )
 
-// SlowPart is the part of one node that is slow after all other faults have ended.
+// SlowComponent is the component of one node that is slow after all other faults have ended.
 type SlowPart string
 
-// The parts.
+// The components.
 const (
 	SlowNothing SlowPart = ""
 	SlowDisk    SlowPart = "disk"
@@ -22,9 +22,9 @@ const (
 )
 
 const (
-	// slowShare is the share of plans with a slow part, among those that cut no node off.
+	// slowShare is the share of plans with a slow component, among those that cut no node off.
 	slowShare = 0.1
-	// slowLatency is the mean latency of that part: ten times that of the slowest healthy network.
+	// slowLatency is the mean latency of that component: ten times that of the slowest healthy network.
 	slowLatency = 300 * time.Millisecond
 	// avoidTime is how long a slow node may keep its leaders.
 	avoidTime = 30 * time.Second
@@ -44,7 +44,7 @@ func (n *Node) monitorLatency() {
 	})
 }
 
-// slowDown sets the mean latency of a part of the node; zero repairs it.
+// slowDown sets the mean latency of the node's disk or links; zero repairs it.
 func (n *Node) slowDown(part SlowPart, latency time.Duration) {
 	n.cluster.logf("the %s of %v takes %v more", part, n.id, latency)
 	if part == SlowDisk {

@@ -158,7 +158,8 @@ func (s *simulatedStandby) Ask(operations []command.Operation) []cuts.Answer {
 	return answers
 }
 
-// Cut implements [standby.Source]. It notes the records of each shard that has a replica exactly at the cut.
+// Cut implements [standby.Source]. For each shard that has a replica exactly at the cut, it stores a digest of the
+// records, which checkCut later compares with the standby's.
 func (s *simulatedStandby) Cut() (cuts.Cut, error) {
 	s.attempts++
 	cut := cuts.Cut{Time: time.UnixMilli(s.attempts)}
@@ -219,7 +220,7 @@ func (s *simulatedStandby) overLink(take func(*standby.Message) error) func(*sta
 	}
 }
 
-// digest covers all records in some slots with their parts, also expired ones, but not the replication state.
+// digest covers all records in some slots with their subkeys, also expired ones, but not the replication state.
 func (s *simulatedStandby) digest(r engine.Reader, slots slot.Range) shardDigest {
 	patches, _, err := logical.CopyPatches(r, slots, nil, 1<<30)
 	s.cluster.fail(err)
@@ -254,7 +255,7 @@ func (s *simulatedStandby) checkLedger() {
 		total += balance
 	}
 	if total != 0 {
-		s.cluster.fail(fmt.Errorf("the standby has a part of a transaction: its accounts add up to %d", total))
+		s.cluster.fail(fmt.Errorf("the standby has applied a transaction partially: its accounts add up to %d", total))
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// tickets are the read tickets of a node's replicas in one life, and the ticket reads in progress.
+// readLeases holds the read leases that a node's replicas have published since the node started, and the reads in
+// progress that rely on them.
 type tickets struct {
 	published  map[katakv.ShardID]*replica.Ticket
 	rng        *rand.Rand
@@ -23,12 +24,14 @@ type tickets struct {
 func newTickets(n *Node) *tickets {
 	return &tickets{
 		published: make(map[katakv.ShardID]*replica.Ticket),
-		rng:       newRand(n.cluster.opts.Seed, fmt.Sprintf("tickets of %v in life %d", n.id, n.life)),
+		// The text seeds the generator: changing it changes the run of every seed.
+		rng: newRand(n.cluster.opts.Seed, fmt.Sprintf("tickets of %v in life %d", n.id, n.life)),
 	}
 }
 
-// Put implements [replica.Tickets]. A ticket read runs on another processor, so it may continue in the middle of a
-// pass: after the commit to the engine, and before the next ticket is published.
+// Put implements [replica.ReadLeases]. In a real node, a lease read runs in parallel with the core. So Put lets some
+// unfinished reads continue in the middle of a pass: after the commit to the engine, and before the next read lease is
+// published.
 func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) {
 	if ticket != nil {
 		for _, r := range t.unfinished {
@@ -41,20 +44,21 @@ func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) {
 	t.published[shard] = ticket
 }
 
-// Ticket implements [router.Tickets].
+// ReadLease implements [router.Tickets].
 func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket { return t.published[shard] }
 
 const (
-	// midPassChance is how often a ticket read continues in the middle of a pass.
+	// midPassChance is how often a lease read continues in the middle of a pass.
 	midPassChance = 0.2
-	// uninterruptedShare is how often the three steps of a ticket read follow one another without a gap.
+	// uninterruptedShare is how often the three steps of a lease read follow one another without a gap.
 	uninterruptedShare = 0.5
-	// longestReadGap is the longest time between two steps of a ticket read, as if its thread was not scheduled.
+	// longestReadGap is the longest time between two steps of a lease read, as if its thread was not scheduled.
 	longestReadGap = 2 * time.Millisecond
 )
 
-// ticketRead is a batch of strong reads, from a client or forwarded by a peer, that is answered with tickets, without
-// the router.
+// leaseRead is a batch of strong reads, from a client or forwarded by a peer, that is answered under read leases and
+// bypasses the router. It has three steps, between which other events may run: [router.LocalRead.Begin] checks the
+// leases, read reads the engine, and end checks the leases again.
 type ticketRead struct {
 	router.LocalRead
 	node               *Node
@@ -72,14 +76,14 @@ func (r *ticketRead) read() {
 		r.wasRead = true
 		r.Read(r.node.disk.engine, r.node.time())
 		for _, shard := range r.shards {
-			// zero if the replica is gone; then the read does not count
+			// zero if the replica is gone; then end rejects the read
 			meta, _ := layout.ReadMeta(r.node.disk.engine, shard)
 			r.applied = append(r.applied, meta.Applied)
 		}
 	}
 }
 
-// end is the third step: it checks the tickets again, and reports whether the read counts.
+// end is the third step: it checks the read leases again, and reports whether the result is valid.
 func (r *ticketRead) end() bool {
 	if !r.ended {
 		r.ended, r.ok, r.by = true, r.End(r.node.id, r.node.tickets), r.node.coreMap
@@ -87,7 +91,7 @@ func (r *ticketRead) end() bool {
 	return r.ok
 }
 
-// answered shows the witness an answered batch.
+// answered passes an answered batch to the witness, and checks that each reply names the index at which it was read.
 func (r *ticketRead) answered(b *router.Batch) {
 	r.node.answers++
 	n, w := r.node, r.node.cluster.witness
@@ -102,8 +106,8 @@ func (r *ticketRead) answered(b *router.Batch) {
 	}
 }
 
-// Read implements [machine.Host]: it answers a peer's reads with tickets, without a core. It returns false if the
-// tickets do not allow that.
+// Read implements [machine.Host]: it answers a peer's reads under read leases, without a core. It returns false if the
+// leases do not allow that.
 func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	b := router.ForwardedReads(f)
 	if b == nil {
@@ -119,13 +123,14 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	}, forward)
 }
 
-// readClientBatch tries to answer a client's batch with tickets. It returns false if the router must answer it.
+// readClientBatch tries to answer a client's batch under read leases. It returns false if the router must answer it.
 func (n *Node) readClientBatch(b *router.Batch, done func()) bool {
 	return n.readWithTickets(b, done, func() { n.route(b, done) })
 }
 
-// readWithTickets starts to answer a batch with tickets, and returns false if the tickets do not allow it. Otherwise it
-// calls done in the end, or instead if the read does not count.
+// readWithLeases starts to answer a batch under read leases, and returns false if they do not allow it. Otherwise it
+// calls one function, now or in a later event: done if the result is valid, instead if the batch must be routed after
+// all.
 func (n *Node) readWithTickets(b *router.Batch, done, instead func()) bool {
 	t := n.tickets
 	r := &ticketRead{node: n, began: n.cluster.queue.now}

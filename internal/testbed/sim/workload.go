@@ -18,8 +18,8 @@ type Workload struct {
 	Readers int
 	// Loyal is the probability that another client stays with one node until that stops answering.
 	Loyal float64
-	// Once is the probability that a client gives its writes request ids, and sends those of unknown outcome again for
-	// RetryFor.
+	// Idempotent is the probability that a client gives its writes request ids, and sends those of unknown outcome
+	// again for RetryFor.
 	Once     float64
 	RetryFor time.Duration
 	// Levels is the probability that a client reads at another level than the default, for the whole run.

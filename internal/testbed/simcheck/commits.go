@@ -64,8 +64,8 @@ func (c *Commits) agrees(m Member, shard *committed, what string, upTo katakv.In
 	return nil
 }
 
-// note records the highest committed index of a term. Calls come in no order of terms: a deposed leader may be the last
-// to learn what it has committed.
+// recordCommit records the highest committed index of a term. Calls come in no order of terms: a deposed leader may be
+// the last to learn what it has committed.
 func (s *committed) note(term katakv.Term, upTo katakv.Index) {
 	for i := len(s.terms) - 1; i >= 0; i-- {
 		if s.terms[i].term == term {

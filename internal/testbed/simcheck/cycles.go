@@ -42,7 +42,8 @@ var dependencyReasons = map[dependencyKind]string{
 	connectionOrder: "which follows it in its pipeline",
 }
 
-// anomalies are the kinds of cycles, worst first. once marks those with exactly one dependency of kind readWrite.
+// anomalies are the kinds of cycles, worst first. singleReadWrite marks those with exactly one dependency of kind
+// readWrite.
 var anomalies = []struct {
 	name    string
 	allowed dependencyKind

@@ -27,7 +27,7 @@ func TestSuccession(t *testing.T) {
 		{"at the same time", check.History{read(1, 0, 2, strong), read(2, 2, 1, strong)}, false},
 		{"a session that cannot know", check.History{read(1, 0, 2, strong), read(2, 5, 1, session)}, false},
 		{"a session that has seen it", check.History{read(1, 0, 2, session), read(1, 5, 1, session)}, true},
-		{"nothing was promised", check.History{read(1, 0, 2, strong), read(1, 5, 1, eventual)}, false},
+		{"nothing was guaranteed", check.History{read(1, 0, 2, strong), read(1, 5, 1, eventual)}, false},
 	} {
 		if err := simcheck.Succession(c.h); (err != nil) != c.wrong {
 			t.Errorf("%s: got %v", c.name, err)
