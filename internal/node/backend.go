@@ -151,8 +151,8 @@ func (n *Node) buildCore(
 	l.logs.durable = make([]uint64, len(l.logs.writers))
 	cfg.Self, cfg.Boot, cfg.Engine = n.dir.Identity().Node, n.boot, m.engine.Urgent()
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
-	const partCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
-	cfg.PartCacheBytes = int(n.cfg.CacheBytes) / partCacheShare / n.cfg.Cores
+	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
+	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
 	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	cfg.Busy, cfg.Indexes = l.noteBusy, m.indexes

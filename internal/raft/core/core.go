@@ -56,7 +56,7 @@ type Config struct {
 	Cores int
 	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
 	// [subkeycache.MaxBytes].
-	PartCacheBytes int
+	SubkeyCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
 	// Boot counts the node's starts.
@@ -137,9 +137,9 @@ type member struct {
 
 // Core is the state machine that the package comment describes.
 type Core struct {
-	cfg    Config
-	writer *kv.Writer
-	parts  *partcache.Pool
+	cfg         Config
+	writer      *kv.Writer
+	subkeyCache *partcache.Pool
 
 	members map[katakv.ShardID]*member
 	ordered []*member // by shard, so that nothing depends on map order
@@ -218,19 +218,19 @@ type awaitingBatch struct {
 func New(cfg Config) *Core {
 	cfg.setDefaults()
 	c := &Core{
-		cfg:        cfg,
-		writer:     kv.NewWriter(cfg.Engine),
-		parts:      partcache.NewPool(cmp.Or(cfg.PartCacheBytes, partcache.MaxBytes)),
-		members:    make(map[katakv.ShardID]*member),
-		nodeOf:     make(map[katakv.ReplicaID]katakv.NodeID),
-		replicasOn: make(map[katakv.NodeID][]raftlog.ReplicaKey),
-		suspects:   make(map[katakv.NodeID]bool),
-		stopping:   make(map[katakv.NodeID]bool),
-		full:       make(map[katakv.NodeID]bool),
-		reserves:   make(map[katakv.NodeID]space.Reserve),
-		slow:       make(map[katakv.NodeID]bool),
-		reindexing: make(map[katakv.NodeID][]katakv.ShardID),
-		retiring:   make(map[katakv.ReplicaID]bool),
+		cfg:         cfg,
+		writer:      kv.NewWriter(cfg.Engine),
+		subkeyCache: partcache.NewPool(cmp.Or(cfg.SubkeyCacheBytes, partcache.MaxBytes)),
+		members:     make(map[katakv.ShardID]*member),
+		nodeOf:      make(map[katakv.ReplicaID]katakv.NodeID),
+		replicasOn:  make(map[katakv.NodeID][]raftlog.ReplicaKey),
+		suspects:    make(map[katakv.NodeID]bool),
+		stopping:    make(map[katakv.NodeID]bool),
+		full:        make(map[katakv.NodeID]bool),
+		reserves:    make(map[katakv.NodeID]space.Reserve),
+		slow:        make(map[katakv.NodeID]bool),
+		reindexing:  make(map[katakv.NodeID][]katakv.ShardID),
+		retiring:    make(map[katakv.ReplicaID]bool),
 	}
 	c.windowBudget = cfg.WindowBytes
 	c.writer.Observe(cfg.Indexes)
@@ -275,7 +275,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
 		Backlogged:     c.backlogged,
-		PartCache:      c.parts,
+		SubkeyCache:    c.subkeyCache,
 		Now:            &c.now,
 		Promises:       &c.promises,
 		AwaitWalls:     c.cfg.AwaitWalls,

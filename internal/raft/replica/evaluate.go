@@ -81,7 +81,7 @@ func (w *writePath) beginEvaluating() {
 		w.evaluator.Awaited, w.evaluator.Busy = &w.waits, w.cfg.Busy
 		w.evaluator.Subscribers = w.cfg.Subscribers
 		w.evaluator.SetLoadTime(w.cfg.now().LoadTime)
-		w.evaluator.CacheParts(w.cfg.PartCache)
+		w.evaluator.CacheSubkeys(w.cfg.SubkeyCache)
 	}
 	// The evaluator now drops its copies of the applied effects. Before the engine's commit, that would let the next
 	// command read the old values.

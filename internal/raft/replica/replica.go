@@ -62,7 +62,7 @@ type Config struct {
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
 	Backlogged func(katakv.ShardID) bool
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
-	PartCache *partcache.Pool
+	SubkeyCache *partcache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Grants are the lease grants between this node and others.

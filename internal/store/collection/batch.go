@@ -30,7 +30,7 @@ func Doubled[T any](items []T, n int) []T {
 func (b *Batch) Len() int { return len(b.ends) }
 
 // Cost returns how much of a [Budget] it takes to write or delete one subkey for each element.
-func (b *Batch) Cost() int { return len(b.Data) + PartCost*b.Len() }
+func (b *Batch) Cost() int { return len(b.Data) + SubkeyCost*b.Len() }
 
 // At returns an element, which aliases the batch.
 func (b *Batch) At(i int) (key, value []byte) {

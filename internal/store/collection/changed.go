@@ -9,31 +9,31 @@ type Changed struct {
 
 // ElementSubkeys decodes the subkeys of a type that stores one for each element, so that CDC can report changes of
 // single elements.
-type ElementParts interface {
+type ElementSubkeys interface {
 	// HasSubkeys reports whether the collection with this head stores its elements in subkeys, rather than in the head.
-	HasParts(head []byte) bool
+	HasSubkeys(head []byte) bool
 	// ChangedBy returns the element that the write of a subkey changes; a nil value is a deletion. counts is false for
 	// a subkey that only indexes elements. ok is false if the element cannot be identified: the deletion of a long name
 	// contains only its prefix and hash.
-	ChangedBy(part, value []byte) (e Changed, counts, ok bool)
+	ChangedBy(subkey, value []byte) (e Changed, counts, ok bool)
 }
 
 // MapSubkeys decodes the subkeys of a [Map]. Expiring is set for a hash, whose fields have expiry times.
-type MapParts struct{ Expiring bool }
+type MapSubkeys struct{ Expiring bool }
 
 // HasSubkeys implements [ElementSubkeys].
-func (MapParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagParts != 0 }
+func (MapSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && head[0]&flagSubkeys != 0 }
 
 // ChangedBy implements [ElementSubkeys].
-func (p MapParts) ChangedBy(part, value []byte) (e Changed, counts, ok bool) {
-	if len(part) > 0 && part[0]&OrderFirst != 0 { // in the expiry index, or in a sorted set's tree
+func (p MapSubkeys) ChangedBy(subkey, value []byte) (e Changed, counts, ok bool) {
+	if len(subkey) > 0 && subkey[0]&OrderFirst != 0 { // in the expiry index, or in a sorted set's tree
 		return e, false, true
 	}
-	if len(part) < HashBytes {
+	if len(subkey) < HashBytes {
 		return e, true, false
 	}
-	isLong := len(part) > HashBytes+MaxShortName
-	if e.Name, e.Deleted = part[HashBytes:], value == nil; e.Deleted {
+	isLong := len(subkey) > HashBytes+MaxShortName
+	if e.Name, e.Deleted = subkey[HashBytes:], value == nil; e.Deleted {
 		return e, true, !isLong
 	}
 	at, ok := 0, true

@@ -109,7 +109,7 @@ func (c *Counted) AppendState(dst []byte) []byte {
 
 // Get returns the value of an element, if it exists.
 func (c *Counted) Get(key []byte) (value []byte, found bool) {
-	return c.store.Part(c.briefName(0, key))
+	return c.store.Subkey(c.briefName(0, key))
 }
 
 // scratchName is subkeyName in a buffer that the next call overwrites. The bounds of a scan need subkeyName, because
@@ -130,7 +130,7 @@ func (c *Counted) keep(data []byte) []byte {
 }
 
 // subkeyName returns the name of the subkey for a node on a level, or for an element on level 0.
-func (c *Counted) partName(level int, key []byte) []byte {
+func (c *Counted) subkeyName(level int, key []byte) []byte {
 	return c.appendName(make([]byte, 0, 1+len(key)), level, key)
 }
 
@@ -139,21 +139,21 @@ func (c *Counted) appendName(dst []byte, level int, key []byte) []byte {
 }
 
 func (c *Counted) ascend(level int, from, to []byte, visit func(key, value []byte) bool) {
-	c.store.Ascend(c.partName(level, from), c.upperBound(level, to),
+	c.store.Ascend(c.subkeyName(level, from), c.upperBound(level, to),
 		func(name, value []byte) bool { return visit(name[1:], value) })
 }
 
 func (c *Counted) descend(level int, from, to []byte, visit func(key, value []byte) bool) {
-	c.store.Descend(c.partName(level, from), c.upperBound(level, to),
+	c.store.Descend(c.subkeyName(level, from), c.upperBound(level, to),
 		func(name, value []byte) bool { return visit(name[1:], value) })
 }
 
 // upperBound returns the exclusive end of a scan of a level's keys below to. A nil to means the whole level.
 func (c *Counted) upperBound(level int, to []byte) []byte {
 	if to == nil {
-		return c.partName(level+1, nil)
+		return c.subkeyName(level+1, nil)
 	}
-	return c.partName(level, to)
+	return c.subkeyName(level, to)
 }
 
 // Successor returns the smallest key above key.

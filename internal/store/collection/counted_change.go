@@ -9,7 +9,7 @@ import (
 // Insert adds an element, whose key must not exist.
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
-	c.store.SetPart(c.briefName(0, key), value)
+	c.store.SetSubkey(c.briefName(0, key), value)
 	// Update the path from the leaf up. Every node gains an element. Weight counts only direct children, so above the
 	// leaf a node gains weight only if its child was split. split reads a node's children from the store, so the
 	// element and each lower level must be written before the next level is handled.
@@ -40,7 +40,7 @@ func (c *Counted) Insert(key, value []byte) {
 // Replace changes the value of an existing element from old to value. It never splits: a leaf that becomes too heavy is
 // split by the next Insert into it.
 func (c *Counted) Replace(key, old, value []byte) {
-	c.store.SetPart(c.briefName(0, key), value)
+	c.store.SetSubkey(c.briefName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
 	switch {
 	case growth == 0:
@@ -55,7 +55,7 @@ func (c *Counted) Replace(key, old, value []byte) {
 
 // Remove removes an existing element, which has the given value.
 func (c *Counted) Remove(key, value []byte) {
-	c.store.DeletePart(c.briefName(0, key))
+	c.store.DeleteSubkey(c.briefName(0, key))
 	if c.levels == 0 {
 		c.weight -= weightOf(key, value)
 		return
@@ -97,7 +97,7 @@ func (c *Counted) covers(key []byte) bool {
 	}
 	if !c.endKnown {
 		c.end, c.endKnown = nil, true
-		c.store.Names(c.partName(1, Successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
+		c.store.Names(c.subkeyName(1, Successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
 			c.end = slices.Clone(name[1:])
 			return false
 		})
@@ -134,7 +134,7 @@ func (c *Counted) searchPath(key []byte) {
 func (c *Counted) setNode(level int, n *node) {
 	var buffer [2 * binary.MaxVarintLen64]byte
 	value := binary.AppendUvarint(binary.AppendUvarint(buffer[:0], uint64(n.weight)), uint64(n.elements))
-	c.store.SetPart(c.briefName(level, n.from), c.keep(value))
+	c.store.SetSubkey(c.briefName(level, n.from), c.keep(value))
 }
 
 // removeEmptyNodes removes the nodes of the path on levels 1 to level, which have all become empty, and lowers the
@@ -156,12 +156,12 @@ func (c *Counted) removeEmptyNodes(level int) {
 			return false
 		})
 		for l := 1; l <= level; l++ {
-			value, _ := c.store.Part(c.partName(l, removed))
-			c.store.SetPart(c.partName(l, from), slices.Clone(value))
+			value, _ := c.store.Subkey(c.subkeyName(l, removed))
+			c.store.SetSubkey(c.subkeyName(l, from), slices.Clone(value))
 		}
 	}
 	for l := 1; l <= level; l++ {
-		c.store.DeletePart(c.partName(l, removed))
+		c.store.DeleteSubkey(c.subkeyName(l, removed))
 	}
 	if level == c.levels {
 		c.weight = parent.weight
@@ -173,13 +173,13 @@ func (c *Counted) shrink() {
 	for c.levels > 0 && c.weight <= 1 {
 		top := node{}
 		if c.weight == 1 {
-			value, _ := c.store.Part(c.partName(c.levels, nil))
+			value, _ := c.store.Subkey(c.subkeyName(c.levels, nil))
 			top = c.readNode(value)
 		}
 		if top.weight > c.maxWeight/2 {
 			return
 		}
-		c.store.DeletePart(c.partName(c.levels, nil))
+		c.store.DeleteSubkey(c.subkeyName(c.levels, nil))
 		c.weight = top.weight
 		c.levels--
 	}

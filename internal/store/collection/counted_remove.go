@@ -52,7 +52,7 @@ func (c *Counted) RemoveAll(count int, down bool, element func(i int) (key, valu
 	for i := range count {
 		key, _ := ascending(i)
 		name = append(append(name[:0], c.firstByte), key...)
-		c.store.DeletePart(name)
+		c.store.DeleteSubkey(name)
 	}
 }
 
@@ -97,7 +97,7 @@ func (c *Counted) RemoveRange(from, to []byte) {
 			})
 		}
 	}
-	c.store.DeleteParts(c.partName(0, from), c.upperBound(0, to))
+	c.store.DeleteSubkeys(c.subkeyName(0, from), c.upperBound(0, to))
 	c.writeLeaves(leaves)
 }
 
@@ -132,22 +132,22 @@ func (c *Counted) writeLeaves(leaves []leaf) {
 	// Leaves may disappear and the first one may change its key, which would leave upper nodes whose keys are not on
 	// the level below. Those levels are small, so they are deleted and rebuilt instead of repaired.
 	var upper [][]byte
-	c.store.Names(c.partName(2, nil), c.upperBound(c.levels, nil), func(name []byte) bool {
+	c.store.Names(c.subkeyName(2, nil), c.upperBound(c.levels, nil), func(name []byte) bool {
 		upper = append(upper, slices.Clone(name))
 		return true
 	})
 	for _, name := range upper {
-		c.store.DeletePart(name)
+		c.store.DeleteSubkey(name)
 	}
 	var nodes []node
 	for i := range leaves {
 		l := &leaves[i]
 		if l.elements <= 0 {
-			c.store.DeletePart(c.partName(1, l.from))
+			c.store.DeleteSubkey(c.subkeyName(1, l.from))
 			continue
 		}
 		if len(nodes) == 0 && len(l.from) > 0 { // the first node of a level has the empty key
-			c.store.DeletePart(c.partName(1, l.from))
+			c.store.DeleteSubkey(c.subkeyName(1, l.from))
 			l.from, l.changed = nil, true
 		}
 		if l.changed {

@@ -12,7 +12,7 @@ func (c *Counted) Fill(count int, element func(i int) (key, value []byte)) {
 	for i := range nodes {
 		key, value := element(i)
 		name = append(append(name[:0], c.firstByte), key...)
-		c.store.SetPart(name, value)
+		c.store.SetSubkey(name, value)
 		nodes[i] = node{from: key, weight: weightOf(key, value), elements: 1}
 		weight += nodes[i].weight
 	}

@@ -154,7 +154,7 @@ func TestCountedIsASortedSlice(t *testing.T) {
 					r.check(kind.key(r), 3)
 				}
 			}
-			if n := r.store.Parts(); n != 0 {
+			if n := r.store.SubkeyCount(); n != 0 {
 				t.Fatalf("%d subkeys are left of nothing", n)
 			}
 			if got := r.AppendState(nil); !bytes.Equal(got, []byte{0, 0}) {
@@ -186,7 +186,7 @@ func TestFilledAtOnceIsTheSame(t *testing.T) {
 		for len(r.keys) > 0 {
 			r.remove(random.IntN(len(r.keys)))
 		}
-		if n := r.store.Parts(); n != 0 {
+		if n := r.store.SubkeyCount(); n != 0 {
 			t.Fatalf("%d subkeys are left of %d elements", n, count)
 		}
 	}

@@ -33,21 +33,21 @@ func damage(rng *rand.Rand, s *collectiontest.Store) (what string) {
 	size, head := s.Size(), bytes.Clone(s.Head())
 	change := damages[rng.IntN(len(damages))]
 	place := rng.IntN(4)
-	if place >= 2 && s.Parts() > 0 {
+	if place >= 2 && s.SubkeyCount() > 0 {
 		var name, value []byte
-		skip := rng.IntN(s.Parts())
+		skip := rng.IntN(s.SubkeyCount())
 		s.Ascend(nil, nil, func(n, v []byte) bool {
 			name, value = bytes.Clone(n), bytes.Clone(v)
 			skip--
 			return skip >= 0
 		})
 		if place == 2 && len(value) > 0 {
-			s.SetPart(name, change(rng, bytes.Clone(value)))
+			s.SetSubkey(name, change(rng, bytes.Clone(value)))
 			return fmt.Sprintf("the subkey %q, which was %q", name, value)
 		}
-		s.DeletePart(name)
+		s.DeleteSubkey(name)
 		if rng.IntN(2) == 0 {
-			s.SetPart(change(rng, bytes.Clone(name)), value)
+			s.SetSubkey(change(rng, bytes.Clone(name)), value)
 		}
 		return fmt.Sprintf("the name of the subkey %q", name)
 	}

@@ -17,7 +17,7 @@ type Group struct {
 	// Reads is how often the group must be asked for without a change in between before it is worth packing.
 	Reads int
 	// Pack encodes the subkeys for the cache, or returns nil if they should not be cached.
-	Pack func(parts iter.Seq2[[]byte, []byte]) []byte
+	Pack func(subkeys iter.Seq2[[]byte, []byte]) []byte
 }
 
 // Bounds returns the range [from, to) in which the whole names lie.
@@ -51,9 +51,9 @@ const (
 type packedGroup []byte
 
 // packElements is [Group.Pack] for elements.
-func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
+func packElements(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*MaxNodeWeight)
-	for name, value := range parts {
+	for name, value := range subkeys {
 		if len(packed)+len(name)+len(value) > maxGroupBytes {
 			return nil
 		}
@@ -65,11 +65,11 @@ func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
 }
 
 // packNodes is [Group.Pack] for nodes. It returns nil if one is damaged: the scan that follows reports that.
-func packNodes(parts iter.Seq2[[]byte, []byte]) []byte {
+func packNodes(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	sound := true
 	packed := packElements(func(yield func(name, value []byte) bool) {
 		before, encoded := 0, []byte(nil)
-		for name, value := range parts {
+		for name, value := range subkeys {
 			var n node
 			encoded = binary.LittleEndian.AppendUint64(encoded[:0], uint64(before))
 			if n, sound = decodeNode(value); !sound || !yield(name, encoded) {

@@ -28,7 +28,7 @@ type Map struct {
 const (
 	// The last bits of the flags are the [Encoding].
 	flagEncoding   = 1<<2 - 1
-	flagParts      = 1 << 2 // each element has a subkey
+	flagSubkeys    = 1 << 2 // each element has a subkey
 	flagTimes      = 1 << 3 // some element expires
 	flagTimeOffset = 1 << 4 // see map_shift.go
 )
@@ -65,14 +65,14 @@ func openMap(s Store, isSet bool) *Map {
 
 // headValid checks the head without its elements.
 func (m *Map) headValid() bool {
-	const withOffset = flagTimeOffset | flagTimes | flagParts
+	const withOffset = flagTimeOffset | flagTimes | flagSubkeys
 	flags := m.head[0] &^ flagEncoding
 	return (flags < flagTimeOffset || flags == withOffset && TimeOffset(m.head) != 0) &&
 		m.Encoding() <= Hashtable && m.elementsStart() <= len(m.head) &&
-		m.size > 0 && (m.inParts() || m.size <= len(m.head)-m.elementsStart())
+		m.size > 0 && (m.hasSubkeys() || m.size <= len(m.head)-m.elementsStart())
 }
 
-func (m *Map) inParts() bool { return m.head[0]&flagParts != 0 }
+func (m *Map) hasSubkeys() bool { return m.head[0]&flagSubkeys != 0 }
 
 // Len returns the number of elements.
 func (m *Map) Len() int { return max(m.size-m.countExpired(), 0) }
@@ -94,8 +94,8 @@ func (m *Map) Has(name []byte) bool {
 
 // lookup returns an element, even if it has expired.
 func (m *Map) lookup(name []byte) (e element, found bool) {
-	if m.inParts() {
-		return m.part(name)
+	if m.hasSubkeys() {
+		return m.subkey(name)
 	}
 	_, _, e, found = m.find(name)
 	return e, found
@@ -109,7 +109,7 @@ func (m *Map) set(e element) (added bool) {
 	if e.expireAt != 0 {
 		m.setHasTimes(true)
 	}
-	if !m.inParts() {
+	if !m.hasSubkeys() {
 		at, end, old, found := m.find(e.Name)
 		if found && m.isSet {
 			return false
@@ -122,9 +122,9 @@ func (m *Map) set(e element) (added bool) {
 		}
 		m.unpack()
 	}
-	old, found := m.part(e.Name)
+	old, found := m.subkey(e.Name)
 	if !found || !m.isSet {
-		m.setPart(&e, old.expireAt)
+		m.setSubkey(&e, old.expireAt)
 		m.count(&e, !found)
 	}
 	return !found || m.isExpired(old.expireAt)
@@ -133,12 +133,12 @@ func (m *Map) set(e element) (added bool) {
 // Fill adds names, which must all differ, to an empty set. That is cheaper than to add them one by one.
 func (m *Map) Fill(names [][]byte) {
 	for _, name := range names {
-		if !m.inParts() {
+		if !m.hasSubkeys() {
 			m.Set(name, nil)
 			continue
 		}
 		e := element{Element{Name: name}, 0}
-		m.setPart(&e, 0)
+		m.setSubkey(&e, 0)
 		m.count(&e, true)
 	}
 }
@@ -157,7 +157,7 @@ func (m *Map) count(e *element, added bool) {
 
 // Delete deletes an element and reports whether it existed.
 func (m *Map) Delete(name []byte) bool {
-	if !m.inParts() {
+	if !m.hasSubkeys() {
 		at, end, old, found := m.find(name)
 		if found {
 			m.splice(at, end, nil)
@@ -166,11 +166,11 @@ func (m *Map) Delete(name []byte) bool {
 		}
 		return found && !m.isExpired(old.expireAt)
 	}
-	old, found := m.part(name)
+	old, found := m.subkey(name)
 	if !found {
 		return false
 	}
-	m.deletePart(PartName(name), old.expireAt)
+	m.deleteSubkey(SubkeyName(name), old.expireAt)
 	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 { // seldom: large values may prevent packing
 		m.pack()
 	}
@@ -192,7 +192,7 @@ func (m *Map) All(visit func(name, value []byte) bool) {
 
 // each visits all elements, also expired ones.
 func (m *Map) each(visit func(e element) bool) {
-	if m.inParts() {
+	if m.hasSubkeys() {
 		m.ascend(0, func(_ uint32, e element) bool { return visit(e) })
 		return
 	}
@@ -213,7 +213,7 @@ func (m *Map) Save() {
 	switch {
 	case m.size > 0:
 		m.updateNextExpiry()
-	case !m.inParts() && len(m.head) > m.elementsStart():
+	case !m.hasSubkeys() && len(m.head) > m.elementsStart():
 		m.store.Damaged("corrupt head: more packed elements than the stored count")
 	}
 	m.changed, m.ownsHead = false, false

@@ -14,7 +14,7 @@ const (
 )
 
 // CanRead is [Meter.CanRead] for n elements.
-func (m *Map) CanRead(n int) bool { return !m.inParts() || m.store.CanRead(n) }
+func (m *Map) CanRead(n int) bool { return !m.hasSubkeys() || m.store.CanRead(n) }
 
 // Names returns all names. The caller owns them.
 func (m *Map) Names() [][]byte {

@@ -19,7 +19,7 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 		return nil
 	}
 	drawn := make([]Element, 0, n)
-	if m.inParts() && n < m.size/drawCost {
+	if m.hasSubkeys() && n < m.size/drawCost {
 		for len(drawn) < n {
 			name, value, found := m.Random(random)
 			if !found {
@@ -59,7 +59,7 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 		return nil
 	}
 	drawn := make([]Element, 0, n)
-	if m.inParts() && n < m.size/drawCost {
+	if m.hasSubkeys() && n < m.size/drawCost {
 		seen := make(map[string]bool, n)
 		for range 2*n + drawCost { // few are drawn twice, unless names were chosen to have similar hashes
 			name, value, found := m.Random(random)
@@ -88,10 +88,10 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
 	// A range deletion makes later draws less uniform, so it is the last resort: for when both deleting the popped
 	// members and rewriting the others would exceed the budget.
-	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*PartCost > m.store.Budget().Available() {
+	if n = min(n, m.size); m.hasSubkeys() && min(n, m.size-n)*2*SubkeyCost > m.store.Budget().Available() {
 		return m.popRun(n, random)
 	}
-	if m.inParts() && n >= m.size/drawCost && n*PartCost > SmallRemoval {
+	if m.hasSubkeys() && n >= m.size/drawCost && n*SubkeyCost > SmallRemoval {
 		return m.popMany(n, random)
 	}
 	drawn := m.DrawDistinct(n, random)
@@ -135,15 +135,15 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	}
 	names := popped.Values()
 	if rewrite {
-		m.store.ClearParts()
+		m.store.ClearSubkeys()
 		m.size, m.changed = 0, true
 		m.Fill(kept.Values())
 		return names
 	}
-	var part []byte
+	var subkey []byte
 	for _, name := range names {
-		part = AppendPartName(part[:0], name)
-		m.deletePart(part, 0)
+		subkey = AppendSubkeyName(subkey[:0], name)
+		m.deleteSubkey(subkey, 0)
 	}
 	return names
 }
@@ -161,16 +161,16 @@ func (m *Map) popRun(n int, random func() uint64) [][]byte {
 		}
 		end := span[1]
 		m.store.Skim(func() {
-			m.store.Ascend(span[0], span[1], func(part, data []byte) bool {
+			m.store.Ascend(span[0], span[1], func(subkey, data []byte) bool {
 				if popped.Len() == n {
-					end = bytes.Clone(part)
+					end = bytes.Clone(subkey)
 					return false
 				}
-				popped.Add(nil, m.readPart(part, data).Name)
+				popped.Add(nil, m.decodeSubkey(subkey, data).Name)
 				return m.store.CanReturn(popped.Len(), len(popped.Data))
 			})
 		})
-		m.store.DeleteParts(span[0], end)
+		m.store.DeleteSubkeys(span[0], end)
 	}
 	m.size, m.changed = m.size-popped.Len(), true
 	return popped.Values()

@@ -110,10 +110,10 @@ func (m *Map) splice(at, end int, with []byte) {
 // unpack writes a subkey for each element of a packed map.
 func (m *Map) unpack() {
 	m.each(func(e element) bool {
-		m.setPart(&e, 0)
+		m.setSubkey(&e, 0)
 		return true
 	})
-	m.head, m.ownsHead, m.changed = append([]byte{m.head[0] | flagParts}, m.head[1:m.elementsStart()]...), true, true
+	m.head, m.ownsHead, m.changed = append([]byte{m.head[0] | flagSubkeys}, m.head[1:m.elementsStart()]...), true, true
 }
 
 // pack moves all elements from their subkeys into the head, unless they are too large.
@@ -135,9 +135,9 @@ func (m *Map) pack() {
 			return cmp.Compare(x, y)
 		})
 	}
-	packed := append([]byte{m.head[0] &^ (flagParts | flagTimeOffset)}, m.head[1:min(len(m.head), 1+timeBytes)]...)
+	packed := append([]byte{m.head[0] &^ (flagSubkeys | flagTimeOffset)}, m.head[1:min(len(m.head), 1+timeBytes)]...)
 	for _, e := range all {
-		m.deletePart(PartName(e.Name), e.expireAt)
+		m.deleteSubkey(SubkeyName(e.Name), e.expireAt)
 		packed = m.appendElement(packed, e)
 	}
 	m.head, m.ownsHead, m.size = packed, true, len(all)

@@ -14,7 +14,7 @@ const MaxScanBytes = 256 << 10
 //
 // As in Redis, an intset or a listpack is visited whole.
 func (m *Map) Scan(cursor uint64, count int, visit func(name, value []byte)) (next uint64) {
-	if !m.inParts() || m.Encoding() != Hashtable {
+	if !m.hasSubkeys() || m.Encoding() != Hashtable {
 		m.All(func(name, value []byte) bool {
 			visit(name, value)
 			return true
@@ -56,7 +56,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 	if n == 0 {
 		return nil, nil, false
 	}
-	if !m.inParts() {
+	if !m.hasSubkeys() {
 		skip := int(random() % uint64(n))
 		m.All(func(n, v []byte) bool {
 			name, value, found = n, v, skip == 0

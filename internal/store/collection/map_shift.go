@@ -44,8 +44,8 @@ func TimeOffset(head []byte) int64 {
 // head must not be zero. A damaged head is left for the next command to report.
 func ShiftHead(head []byte, delta int64) []byte {
 	next := ShiftTime(NextExpiry(head), delta)
-	if head[0]&flagParts != 0 {
-		return partsHead(head[0], next, TimeOffset(head)+delta)
+	if head[0]&flagSubkeys != 0 {
+		return headWithSubkeys(head[0], next, TimeOffset(head)+delta)
 	}
 	shifted := binary.BigEndian.AppendUint64([]byte{head[0]}, uint64(next))
 	for at := 1 + timeBytes; at < len(head); {
@@ -61,7 +61,7 @@ func ShiftHead(head []byte, delta int64) []byte {
 
 // headWithSubkeys returns the head of a map with subkeys in which some element expires. next is the earliest expiry
 // time.
-func partsHead(flags byte, next, offset int64) []byte {
+func headWithSubkeys(flags byte, next, offset int64) []byte {
 	head := binary.BigEndian.AppendUint64([]byte{flags &^ flagTimeOffset}, uint64(next))
 	if offset != 0 {
 		head[0] |= flagTimeOffset
@@ -72,13 +72,13 @@ func partsHead(flags byte, next, offset int64) []byte {
 
 // HeadWithoutOffset returns head without its [TimeOffset], which must not be zero. The caller must add that offset to
 // each subkey with [ShiftSubkey].
-func HeadWithoutOffset(head []byte) []byte { return partsHead(head[0], NextExpiry(head), 0) }
+func HeadWithoutOffset(head []byte) []byte { return headWithSubkeys(head[0], NextExpiry(head), 0) }
 
 // ShiftSubkey returns the name and value of a hash's subkey with its expiry time moved by delta. The order of names is
 // preserved.
-func ShiftPart(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
-	if len(name) >= 1+timeBytes && name[0] == firstTimePart {
-		return timePart(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
+func ShiftSubkey(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
+	if len(name) >= 1+timeBytes && name[0] == expiryPrefix {
+		return expirySubkey(ShiftTime(int64(binary.BigEndian.Uint64(name[1:])), delta), name[1+timeBytes:]), value
 	}
 	at, end, ok := readTime(value, 0)
 	if !ok || at == 0 {

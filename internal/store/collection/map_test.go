@@ -146,8 +146,8 @@ func (m *mapModel) purge(t *testing.T) {
 	if got := collection.NextExpiry(m.store.Head()); len(m.times) == 0 && got != 0 || len(m.times) > 0 && got != next {
 		t.Fatalf("the next element expires at %d, want %d", got, next)
 	}
-	if parts := m.store.Parts(); m.store.Size() != len(m.want) || parts > 0 && parts != len(m.want)+len(m.times) {
-		t.Fatalf("%d elements of %d remain, in %d subkeys", m.store.Size(), len(m.want), parts)
+	if subkeys := m.store.SubkeyCount(); m.store.Size() != len(m.want) || subkeys > 0 && subkeys != len(m.want)+len(m.times) {
+		t.Fatalf("%d elements of %d remain, in %d subkeys", m.store.Size(), len(m.want), subkeys)
 	}
 }
 
@@ -201,9 +201,9 @@ func TestMapAgainstPlainMap(t *testing.T) {
 	for _, isSet := range []bool{false, true} {
 		for _, names := range []int{10, 300, 3000} {
 			m := newMapModel(require.Seed(t), isSet, names)
-			wasPacked, wasInParts := false, false
+			wasPacked, hadSubkeys := false, false
 			metAll := func() bool {
-				return m.scans >= 10 && (names <= 100 || wasInParts) && (isSet || names != 300 || wasPacked)
+				return m.scans >= 10 && (names <= 100 || hadSubkeys) && (isSet || names != 300 || wasPacked)
 			}
 			for i := 0; i < 6000 || !metAll() && i < 100_000; i++ {
 				m.step(t, i/1500%2 == 0)
@@ -214,12 +214,12 @@ func TestMapAgainstPlainMap(t *testing.T) {
 				if i%100 == 0 {
 					m.purge(t)
 				}
-				wasPacked = wasPacked || wasInParts && len(m.want) > 0 && m.store.Parts() == 0
-				wasInParts = wasInParts || m.store.Parts() > 0
+				wasPacked = wasPacked || hadSubkeys && len(m.want) > 0 && m.store.SubkeyCount() == 0
+				hadSubkeys = hadSubkeys || m.store.SubkeyCount() > 0
 			}
 			m.check(t)
 			if !metAll() {
-				t.Errorf("%d names: %d scans, had subkeys %v, packed again %v", names, m.scans, wasInParts, wasPacked)
+				t.Errorf("%d names: %d scans, had subkeys %v, packed again %v", names, m.scans, hadSubkeys, wasPacked)
 			}
 		}
 	}
@@ -309,12 +309,12 @@ func TestNamesThatResembleLongOnes(t *testing.T) {
 	long := []byte(strings.Repeat("x", 2000))
 	s.Set(long, []byte("v"))
 	s.Save()
-	var part []byte
+	var subkey []byte
 	store.Ascend(nil, nil, func(name, _ []byte) bool {
-		part = bytes.Clone(name)
+		subkey = bytes.Clone(name)
 		return true
 	})
-	for _, name := range [][]byte{part, part[4:], part[5:], long[:64], long[:65], long[:1999]} {
+	for _, name := range [][]byte{subkey, subkey[4:], subkey[5:], long[:64], long[:65], long[:1999]} {
 		if s.Has(name) || !s.Set(name, nil) || s.Delete(long[:100]) {
 			t.Errorf("%d bytes are taken for another name", len(name))
 		}

@@ -5,16 +5,16 @@ import "encoding/binary"
 const (
 	timeBytes = 8
 	// expiryPrefix is the first byte of the subkey names in the expiry index.
-	firstTimePart = 0x80
+	expiryPrefix = 0x80
 )
 
 // expirySubkey returns the name of the entry in the expiry index for an element, given the name of the element's
 // subkey.
-func timePart(at int64, part []byte) []byte { return append(timeBound(at), part...) }
+func expirySubkey(at int64, subkey []byte) []byte { return append(timeBound(at), subkey...) }
 
 func timeBound(at int64) []byte {
 	return binary.BigEndian.AppendUint64(
-		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), firstTimePart), uint64(at))
+		append(make([]byte, 0, 1+timeBytes+4+MaxShortName+1), expiryPrefix), uint64(at))
 }
 
 func (m *Map) isExpired(at int64) bool { return at != 0 && m.store.Expired(at) }
@@ -38,7 +38,7 @@ func (m *Map) setHasTimes(hasTimes bool) {
 	if hasTimes {
 		m.head = append(m.head, make([]byte, timeBytes)...)
 	}
-	if !old.inParts() {
+	if !old.hasSubkeys() {
 		old.each(func(e element) bool {
 			m.head = m.appendElement(m.head, e)
 			return true
@@ -56,7 +56,7 @@ func (m *Map) updateNextExpiry() {
 		if next == 0 || at < next {
 			next = at
 		}
-		return !m.inParts()
+		return !m.hasSubkeys()
 	})
 	if next == 0 {
 		m.setHasTimes(false)
@@ -69,13 +69,13 @@ func (m *Map) updateNextExpiry() {
 // visitExpiring visits the elements that have an expiry time until visit returns false. In a map with subkeys they come
 // in order of time, and name is that of the element's subkey.
 func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
-	if m.inParts() {
-		m.store.Ascend([]byte{firstTimePart}, nil, func(part, _ []byte) bool {
-			if len(part) < 1+timeBytes {
+	if m.hasSubkeys() {
+		m.store.Ascend([]byte{expiryPrefix}, nil, func(subkey, _ []byte) bool {
+			if len(subkey) < 1+timeBytes {
 				m.store.Damaged("corrupt expiry index: truncated time")
 				return false
 			}
-			return visit(m.actualTime(int64(binary.BigEndian.Uint64(part[1:]))), part[1+timeBytes:])
+			return visit(m.actualTime(int64(binary.BigEndian.Uint64(subkey[1:]))), subkey[1+timeBytes:])
 		})
 		return
 	}
@@ -92,7 +92,7 @@ func (m *Map) countExpired() (n int) {
 			n++
 			return true
 		}
-		return !m.inParts()
+		return !m.hasSubkeys()
 	})
 	return n
 }
@@ -115,11 +115,11 @@ func (m *Map) Purge(limit, bytes int) int {
 			all = append(all, due{at, append([]byte{}, name...)})
 			bytes -= len(name)
 		}
-		return len(all) < limit && bytes > 0 && (!m.inParts() || m.isExpired(at))
+		return len(all) < limit && bytes > 0 && (!m.hasSubkeys() || m.isExpired(at))
 	})
 	for _, d := range all {
-		if m.inParts() {
-			m.deletePart(d.name, d.at)
+		if m.hasSubkeys() {
+			m.deleteSubkey(d.name, d.at)
 		} else {
 			m.Delete(d.name)
 		}

@@ -4,7 +4,7 @@ package collection
 type Meter interface {
 	// CanRead reports whether the command may read so many more subkeys, and refuses it if not. With zero it only
 	// reports whether the command is still running.
-	CanRead(parts int) bool
+	CanRead(subkeys int) bool
 	// CanReturn reports whether a reply may hold so many values with so many bytes, and refuses the command if not.
 	CanReturn(values, bytes int) bool
 	// Skim calls read under a much higher read limit. It is for scans that do little with each subkey, and that bound
@@ -28,7 +28,7 @@ const (
 	RemovalBudget = 24 << 20
 
 	// SubkeyCost is the fixed cost of writing a subkey, as the number of bytes that take equally long to write.
-	PartCost = 64
+	SubkeyCost = 64
 	// SmallRemoval is the cost up to which elements are always removed one by one.
 	SmallRemoval = 64 << 10
 	// unlimited is more than any command may read.

@@ -43,8 +43,8 @@ func TestCountedRemovesManyAtOnce(t *testing.T) {
 	for len(r.keys) > 0 {
 		r.remove(random.IntN(len(r.keys)))
 	}
-	if r.store.Parts() != 0 || r.store.Damage != "" {
-		t.Errorf("%d subkeys are left, damage: %q", r.store.Parts(), r.store.Damage)
+	if r.store.SubkeyCount() != 0 || r.store.Damage != "" {
+		t.Errorf("%d subkeys are left, damage: %q", r.store.SubkeyCount(), r.store.Damage)
 	}
 }
 
@@ -62,8 +62,8 @@ func TestPopRemovesWhatDrawDistinctDraws(t *testing.T) {
 		s.Save()
 		s = collection.OpenSet(store)
 		same := slices.EqualFunc(drawn, popped, func(e collection.Element, name []byte) bool { return slices.Equal(e.Name, name) })
-		if left := max(size-n, 0); !same || slices.ContainsFunc(popped, s.Has) || s.Len() != left || store.Parts() != left {
-			t.Errorf("pop %d: same members: %t; %d members and %d subkeys are left", n, same, s.Len(), store.Parts())
+		if left := max(size-n, 0); !same || slices.ContainsFunc(popped, s.Has) || s.Len() != left || store.SubkeyCount() != left {
+			t.Errorf("pop %d: same members: %t; %d members and %d subkeys are left", n, same, s.Len(), store.SubkeyCount())
 		}
 	}
 }
@@ -84,8 +84,8 @@ func TestPopBeyondTheBudgetDeletesRanges(t *testing.T) {
 		s.Save()
 		first[string(popped[0])] = true
 		if writes := store.Writes - full.Writes; len(popped) != n || slices.ContainsFunc(popped, s.Has) ||
-			store.Size() != size-n || store.Parts() != size-n || writes > 3 {
-			t.Errorf("seed %d: popped %d in %d writes, and left %d subkeys", seed, len(popped), writes, store.Parts())
+			store.Size() != size-n || store.SubkeyCount() != size-n || writes > 3 {
+			t.Errorf("seed %d: popped %d in %d writes, and left %d subkeys", seed, len(popped), writes, store.SubkeyCount())
 		}
 	}
 	if len(first) < 9 {

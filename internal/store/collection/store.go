@@ -23,7 +23,7 @@ type Store interface {
 	Expired(at int64) bool
 
 	// Subkey returns the value of a subkey, if it exists.
-	Part(name []byte) (value []byte, found bool)
+	Subkey(name []byte) (value []byte, found bool)
 	// Ascend visits the subkeys whose names lie in [from, to), in order, until visit returns false. Descend visits them
 	// in reverse order. A nil to means no upper bound. name and value are valid during the call of visit, which must
 	// not write to the Store.
@@ -41,14 +41,14 @@ type Store interface {
 	MayRead(bytes int) bool
 	// SetSubkey writes a subkey. The name must not be empty: [command.Tx.Move] deletes the subkey with the empty name
 	// to leave a mark in the change log.
-	SetPart(name, value []byte)
+	SetSubkey(name, value []byte)
 	// DeleteSubkey deletes a subkey, if it exists.
-	DeletePart(name []byte)
+	DeleteSubkey(name []byte)
 	// DeleteSubkeys deletes the subkeys whose names lie in [from, to), however many there are. Unless the store has a
 	// [Budget], no such name may be read or written again: older releases overlook the range until it is applied.
-	DeleteParts(from, to []byte)
+	DeleteSubkeys(from, to []byte)
 	// ClearSubkeys deletes all subkeys, however many there are.
-	ClearParts()
+	ClearSubkeys()
 
 	// Damaged reports corrupt stored data. The command is refused, as when it reads too much.
 	Damaged(what string)

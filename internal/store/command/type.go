@@ -61,7 +61,7 @@ type DataType struct {
 	Items *Items
 	// Elements lets CDC report the changed elements of a large value, and needs Items. Alternatively, Journaled says
 	// that commands record their changes in a [collection.Journal]. With neither, consumers read the whole value.
-	Elements  collection.ElementParts
+	Elements  collection.ElementSubkeys
 	Journaled bool
 	// Text lets CDC report a value that its head holds completely. It returns false for any other.
 	Text func(head []byte) ([]byte, bool)
@@ -69,7 +69,7 @@ type DataType struct {
 	MayBeEmpty bool
 	// PacksElements is set if a subkey holds many elements. CDC includes the dump of such a value only if it has a
 	// Text.
-	SharesParts bool
+	PacksElements bool
 	// AppendOnly is set if the names in a deleted range of subkeys are never used again.
 	AppendOnly bool
 	// Grew reports, from two heads of a value, whether blocked readers may find something new; nil means always.

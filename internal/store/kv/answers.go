@@ -60,7 +60,7 @@ func (a *Answers) Guard(s StateCheck) { a.tx.meter.stateCheck = s }
 
 // StopLongReads limits how much of collections is read, so that other requests do not wait for long. If a command needs
 // more, [TakesTooLong] is true of its reply.
-func (a *Answers) StopLongReads() { a.tx.meter.partsLeft = maxBriefParts }
+func (a *Answers) StopLongReads() { a.tx.meter.subkeysLeft = maxBriefSubkeys }
 
 // TakesTooLong reports whether a read was stopped because it would delay others: see [Answers.StopLongReads].
 func TakesTooLong(r *command.Reply) bool { return r.Err == errTakesTooLong }

@@ -16,10 +16,10 @@ import (
 const (
 	// maxVisitedSubkeys limits the subkeys that one command reads. Reading so many takes a second on Pebble, during
 	// which other commands may have to wait.
-	maxVisitedParts = 1 << 20
+	maxVisitedSubkeys = 1 << 20
 	// maxBriefSubkeys is how much of collections is read while other commands wait: about a millisecond's worth. A
 	// subkey counts once, and once more for each briefSubkeyBytes.
-	maxBriefParts, briefPartBytes = 4096, 512
+	maxBriefSubkeys, briefSubkeyBytes = 4096, 512
 	// visitedAtOnce is how many subkeys are read before the command checks again whether its reply is still wanted.
 	visitedAtOnce = 1024
 )
@@ -33,9 +33,9 @@ var (
 		Code:    katakv.CodeNotLeader,
 		Message: "the read is too large for the fast path: retry it",
 	}
-	errChanged   = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
-	errManyParts = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedParts)}
+	errChanged     = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
+	errManySubkeys = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
+		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedSubkeys)}
 	errLargeChange = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the command changes more than %d MiB: nothing was changed; modify fewer elements per command",
 		maxChangeBytes>>20)}
@@ -124,12 +124,12 @@ func (c *elements) Damaged(what string) {
 }
 
 // Subkey implements [collection.Store].
-func (c *elements) Part(name []byte) (value []byte, found bool) {
+func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	t, r := c.tx, c.load()
 	if r.Written == 0 || t.refusal != nil {
 		return nil, false
 	}
-	t.key = append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
+	t.key = append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
 	p, ok := t.view.drafted(t.key)
 	switch {
 	case ok:
@@ -137,7 +137,7 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has subkeys of a new collection
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
-			value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
+			value, found = t.view.readBeforeDraft(t.key, t.view.subkeyGetter())
 		}
 	}
 	if !t.meter.mayReadMore(len(value)) {
@@ -161,13 +161,13 @@ func (c *elements) Set(size int, head []byte) {
 	if size > 0 || head != nil {
 		t.addNewEvent(c.key)
 	}
-	absent, beside, expireAt := !old.stored, old.record.MayHaveParts(), old.record.ExpireAt
+	absent, hadSubkeys, expireAt := !old.stored, old.record.MayHaveSubkeys(), old.record.ExpireAt
 	t.last, c.changing, c.changes = found{}, false, t.changes
 	if size == 0 && head == nil {
 		if c.record = (layout.Record{}); absent && r.Written == 0 {
 			return
 		}
-		t.writer.deleteParts(c.slot, &r)
+		t.writer.deleteSubkeys(c.slot, &r)
 		t.writer.records.forgetExpiry(t.database, c.key, expireAt)
 		t.writer.draft.deleteRecord(t.database, c.key)
 		return
@@ -180,7 +180,7 @@ func (c *elements) Set(size int, head []byte) {
 		return
 	}
 	t.writer.draft.setRecord(t.database, c.key, r)
-	if expireAt != 0 && beside != r.MayHaveParts() {
+	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
 		t.writer.records.expires(t.database, c.key, &r)
 	}
 	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
@@ -190,8 +190,8 @@ func (c *elements) Set(size int, head []byte) {
 	c.record = r
 }
 
-// SetPart implements [collection.Store].
-func (c *elements) SetPart(name, value []byte) {
+// SetSubkey implements [collection.Store].
+func (c *elements) SetSubkey(name, value []byte) {
 	t, r := c.tx, c.load()
 	if r.Creation == 0 && t.refusal == nil {
 		r.Creation = t.creation()
@@ -199,17 +199,17 @@ func (c *elements) SetPart(name, value []byte) {
 	if t.refusal != nil {
 		return
 	}
-	if l := t.writer.limited; l != nil && r.Written == layout.ManyParts-1 && r.IsCollection() {
+	if l := t.writer.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
 		l.noteFew(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
 	}
-	c.changing, r.Written = true, min(r.Written+1, layout.ManyParts)
+	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.writer.records.addsExtraKeys(c.slot)
 	t.meter.step()
 	t.writer.draft.set(c.draftKey(name), value)
 }
 
-// DeletePart implements [collection.Store].
-func (c *elements) DeletePart(name []byte) {
+// DeleteSubkey implements [collection.Store].
+func (c *elements) DeleteSubkey(name []byte) {
 	if r := c.load(); r.Written == 0 || c.tx.refusal != nil {
 		return
 	}
@@ -218,13 +218,13 @@ func (c *elements) DeletePart(name []byte) {
 	c.tx.writer.draft.delete(c.draftKey(name))
 }
 
-// DeleteParts implements [collection.Store].
-func (c *elements) DeleteParts(from, to []byte) {
+// DeleteSubkeys implements [collection.Store].
+func (c *elements) DeleteSubkeys(from, to []byte) {
 	r := c.load()
 	if r.Written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
 		return
 	}
-	if r.Written == layout.ManyParts {
+	if r.Written == layout.ManySubkeys {
 		c.changing = true
 		c.tx.writer.draft.deleteRange(c.draftKey(from), c.draftKey(to))
 		return
@@ -235,21 +235,21 @@ func (c *elements) DeleteParts(from, to []byte) {
 		return true
 	})
 	for _, name := range names {
-		c.DeletePart(name)
+		c.DeleteSubkey(name)
 	}
 }
 
-// ClearParts implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
-func (c *elements) ClearParts() {
+// ClearSubkeys implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
+func (c *elements) ClearSubkeys() {
 	if r := c.load(); c.tx.refusal == nil {
-		c.tx.writer.deleteParts(c.slot, r)
+		c.tx.writer.deleteSubkeys(c.slot, r)
 		c.changing, r.Creation, r.Written = true, 0, 0
 	}
 }
 
 // engineKey returns the engine key of a subkey. It is valid until the pending entry is cleared.
 func (c *elements) draftKey(name []byte) []byte {
-	return c.tx.writer.draft.partKey(c.tx.database, c.slot, c.record.Creation, name)
+	return c.tx.writer.draft.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
 // creation returns a revision for a new collection or long string, which no other one has: the keys of its subkeys
@@ -292,7 +292,7 @@ func (c *elements) mayScan(r *layout.Record) bool {
 	}
 	// This look-up starts the index of pending subkeys. From then on a write replaces the earlier one of the same
 	// subkey, so the entry holds each tree node only once.
-	c.tx.view.drafted([]byte{layout.PrefixPart})
+	c.tx.view.drafted([]byte{layout.PrefixSubkey})
 	return true
 }
 
@@ -335,12 +335,12 @@ func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
 // spanOf returns the span of the engine's keys of the subkeys between two names, and how many bytes of these keys
 // precede the names.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
-	prefix := layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation)
+	prefix := layout.AppendSubkeyPrefix(nil, c.tx.database, c.slot, c.record.Creation)
 	span = engine.Span{
 		Start: append(prefix[:len(prefix):len(prefix)], from...), End: append(prefix[:len(prefix):len(prefix)], to...),
 	}
 	if to == nil {
-		span.End = layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation+1)
+		span.End = layout.AppendSubkeyPrefix(nil, c.tx.database, c.slot, c.record.Creation+1)
 	}
 	return span, len(prefix)
 }

@@ -14,7 +14,7 @@ import (
 //	revision of the collection(u64)  how often it was asked for(1 B)  the packed subkeys, once that was often enough
 //
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
-const groupReadsAt, groupPartsAt = 8, 9
+const groupReadsAt, groupSubkeysAt = 8, 9
 
 // Kept implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that the
 // engine does not have yet.
@@ -24,12 +24,12 @@ func (c *elements) Kept(g collection.Group) []byte {
 	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {
 		return nil
 	}
-	t.key = append(append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
+	t.key = append(append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
 	t.key[0] |= engine.DerivedBit
 	reads := 1
 	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
-		if len(kept) > groupPartsAt {
-			return kept[groupPartsAt:]
+		if len(kept) > groupSubkeysAt {
+			return kept[groupSubkeysAt:]
 		}
 		reads += int(kept[groupReadsAt])
 	}
@@ -37,7 +37,7 @@ func (c *elements) Kept(g collection.Group) []byte {
 	if reads >= g.Reads {
 		packed, reads = c.pack(g), 0
 	}
-	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupPartsAt+len(packed)), uint64(r.Revision))
+	kept := binary.BigEndian.AppendUint64(make([]byte, 0, groupSubkeysAt+len(packed)), uint64(r.Revision))
 	keeper.KeepDerived(t.key, append(append(kept, byte(reads)), packed...))
 	return packed
 }

@@ -75,8 +75,8 @@ func (g *gatherer) fail(format string, args ...any) {
 	g.t.Fatalf("%s\n%s", strings.Join(g.log, "\n"), fmt.Sprintf(format, args...))
 }
 
-// drawPart returns names that are often the same, and often lie side by side.
-func (g *gatherer) drawPart() []byte {
+// drawSubkey returns names that are often the same, and often lie side by side.
+func (g *gatherer) drawSubkey() []byte {
 	switch g.rng.IntN(10) {
 	case 1:
 		return []byte{0xff, 0xff}[:1+g.rng.IntN(2)]
@@ -93,14 +93,14 @@ func (g *gatherer) compare(key string, got collection.Store, want *collectiontes
 		g.fail("%s: got %d elements and the head %q, want %d and %q", key, got.Size(), got.Head(), want.Size(), want.Head())
 	}
 	for range g.rng.IntN(4) {
-		name := g.drawPart()
-		value, found := got.Part(name)
-		if wantValue, there := want.Part(name); found != there || string(value) != string(wantValue) {
+		name := g.drawSubkey()
+		value, found := got.Subkey(name)
+		if wantValue, there := want.Subkey(name); found != there || string(value) != string(wantValue) {
 			g.fail("%s: got %q, %v for part %q, want %q, %v", key, value, found, name, wantValue, there)
 		}
 	}
 	for range g.rng.IntN(3) {
-		from, to, limit := g.drawPart(), g.drawPart(), 1+g.rng.IntN(200)
+		from, to, limit := g.drawSubkey(), g.drawSubkey(), 1+g.rng.IntN(200)
 		if g.rng.IntN(3) == 0 {
 			from, to = nil, nil
 		}
@@ -146,13 +146,13 @@ func (g *gatherer) change(tx command.Tx, key string) {
 			many = 150 // more than are deleted one by one
 		}
 		for range g.rng.IntN(6) * many {
-			name, value := g.drawPart(), fmt.Appendf(nil, "%d", g.rng.IntN(1000))
+			name, value := g.drawSubkey(), fmt.Appendf(nil, "%d", g.rng.IntN(1000))
 			if g.rng.IntN(3) > 0 {
-				s.SetPart(name, value)
-				held.elements.SetPart(name, value)
+				s.SetSubkey(name, value)
+				held.elements.SetSubkey(name, value)
 			} else {
-				s.DeletePart(name)
-				held.elements.DeletePart(name)
+				s.DeleteSubkey(name)
+				held.elements.DeleteSubkey(name)
 			}
 		}
 		size, head := g.rng.IntN(6), fmt.Appendf(nil, "head %d", g.rng.IntN(1000))
@@ -161,7 +161,7 @@ func (g *gatherer) change(tx command.Tx, key string) {
 		}
 		s.Set(size, head)
 		held.elements.Set(size, head)
-		g.note("%s: %d elements, %q and %d parts", key, size, head, held.elements.Parts())
+		g.note("%s: %d elements, %q and %d parts", key, size, head, held.elements.SubkeyCount())
 		g.keys[key] = held
 		if head == nil {
 			delete(g.keys, key)
@@ -304,7 +304,7 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 	for _, m := range waiting {
 		l.apply(t, m.data)
 	}
-	checkParts(t, l.engine)
+	checkSubkeys(t, l.engine)
 	checkNotes(t, l.engine)
 	checkTransfer(t, l)
 }
@@ -366,12 +366,12 @@ func onElements(do func(command.Tx, collection.Store) command.Reply) command.Ope
 }
 
 // fill returns a command that makes so many parts.
-func fill(parts int) command.Operation {
+func fill(subkeys int) command.Operation {
 	return onElements(func(_ command.Tx, s collection.Store) command.Reply {
-		for i := range parts {
-			s.SetPart(fmt.Appendf(nil, "%07d", i), []byte("value"))
+		for i := range subkeys {
+			s.SetSubkey(fmt.Appendf(nil, "%07d", i), []byte("value"))
 		}
-		s.Set(parts, nil)
+		s.Set(subkeys, nil)
 		return command.OKReply()
 	})
 }
@@ -396,26 +396,26 @@ func TestLargeCollectionGoesAtOnce(t *testing.T) {
 			t.Errorf("%s makes an entry of %d bytes", op.Spec.Name, len(data))
 		}
 		l.apply(t, data)
-		checkParts(t, l.engine)
+		checkSubkeys(t, l.engine)
 	}
 }
 
 // A range of parts is deleted one by one or at once, and the others stay.
-func TestPartsOfARangeGo(t *testing.T) {
-	for _, parts := range []int{5, 5000} {
+func TestSubkeysOfARangeAreDeleted(t *testing.T) {
+	for _, subkeys := range []int{5, 5000} {
 		l := newLeader(t)
-		data, _ := l.propose(t, noon, fill(parts))
+		data, _ := l.propose(t, noon, fill(subkeys))
 		l.apply(t, data)
 		data, _ = l.propose(t, noon, onElements(func(_ command.Tx, s collection.Store) command.Reply {
-			s.DeleteParts([]byte("0000001x"), []byte("9"))
+			s.DeleteSubkeys([]byte("0000001x"), []byte("9"))
 			s.Set(2, nil)
 			return command.OKReply()
 		}))
 		if l.apply(t, data); len(data) > 400 {
-			t.Errorf("%d parts: an entry of %d bytes", parts, len(data))
+			t.Errorf("%d parts: an entry of %d bytes", subkeys, len(data))
 		}
 		if got := text(read(l.machine, l.engine, count())); got != "2" {
-			t.Errorf("%d parts: %s are left", parts, got)
+			t.Errorf("%d parts: %s are left", subkeys, got)
 		}
 	}
 }
@@ -433,14 +433,14 @@ func TestCollectionsHaveALevel(t *testing.T) {
 
 // A core does not answer what takes long, but whoever has time does.
 func TestLongReadsOfCollections(t *testing.T) {
-	const parts = 10_000
+	const subkeys = 10_000
 	l := newLeader(t)
-	data, _ := l.propose(t, noon, fill(parts))
+	data, _ := l.propose(t, noon, fill(subkeys))
 	l.apply(t, data)
 	if replies := l.machine.ReadAll(l.engine, []command.Operation{get("k"), count()}, noon, true); kv.TakesTooLong(&replies[0]) || !kv.TakesTooLong(&replies[1]) {
 		t.Errorf("beside others: got %s", texts(replies))
 	}
-	if got := text(read(l.machine, l.engine, count())); got != fmt.Sprint(parts) {
+	if got := text(read(l.machine, l.engine, count())); got != fmt.Sprint(subkeys) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -460,7 +460,7 @@ func TestReadsStopWhenTheStateChanges(t *testing.T) {
 	op.Spec.Exec = func(tx command.Tx, _ [][]byte) command.Reply {
 		s := tx.Collection([]byte("{t}set"), command.TypeSet)
 		s.Ascend(nil, nil, func(_, _ []byte) bool { seen++; return true })
-		if _, found := s.Part([]byte("0000001")); found || s.Size() != 0 {
+		if _, found := s.Subkey([]byte("0000001")); found || s.Size() != 0 {
 			t.Error("it goes on reading")
 		}
 		return command.OKReply()
@@ -476,7 +476,7 @@ func TestLargeChangeIsRefused(t *testing.T) {
 	value := make([]byte, 1<<20)
 	data, replies := l.propose(t, noon, set("{t}a", "v"), onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		for i := range 66 {
-			s.SetPart([]byte{byte(i)}, value)
+			s.SetSubkey([]byte{byte(i)}, value)
 		}
 		s.Set(66, nil)
 		return command.OKReply()

@@ -82,11 +82,11 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	}
 	t.clear(to, t.lookupEvenDamaged(to))
 	t.last = found{}
-	s, beside := slot.In(t.database, to), r.MayHaveParts()
+	s, hasSubkeys := slot.In(t.database, to), r.MayHaveSubkeys()
 	r.Creation, r.Revision, r.Written = t.creation(), t.writer.revision(), 0
 	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
-	case !beside || t.copyParts(source, s, &r, bounded):
+	case !hasSubkeys || t.copySubkeys(source, s, &r, bounded):
 		t.writer.records.put(t.database, to, r)
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
@@ -97,8 +97,8 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 
 // copySubkeys copies the subkeys of a collection to that of the record r in a slot. If bounded is set, it gives up and
 // returns false after maxInlineCopyBytes.
-func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
-	if !bounded && !r.DataType().SharesParts && !t.meter.canRead(r.Size) {
+func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
+	if !bounded && !r.DataType().PacksElements && !t.meter.canRead(r.Size) {
 		return true
 	}
 	span, size := source.Span(), 0
@@ -107,9 +107,9 @@ func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, b
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
-		copied := t.writer.draft.partKey(t.database, s, r.Creation, key[len(span.Start):])
+		copied := t.writer.draft.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
 		t.writer.draft.set(copied, bytes.Clone(value))
-		r.Written = min(r.Written+1, layout.ManyParts)
+		r.Written = min(r.Written+1, layout.ManySubkeys)
 		return t.meter.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
 	return !bounded || size <= maxInlineCopyBytes
@@ -124,12 +124,12 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
-	if r.IsCollection() && r.MayHaveParts() { // tells logical decoding of the rename
-		d.delete(d.partKey(t.database, s, r.Creation, nil))
+	if r.IsCollection() && r.MayHaveSubkeys() { // tells logical decoding of the rename
+		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
 	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
-		d.delete(d.partKey(t.database, s, layout.RenameMarkCreation, name))
+		d.delete(d.subkeyKey(t.database, s, layout.RenameMarkCreation, name))
 	}
 }
 
@@ -156,14 +156,14 @@ func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, 
 	d, prefix, s := &t.writer.draft, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
-			change.Key = d.partKey(t.database, s, f.record.Creation, name)
+			change.Key = d.subkeyKey(t.database, s, f.record.Creation, name)
 			if change.Effect == layout.EffectDeleteRange {
-				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
+				change.Value = d.subkeyKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
 			}
 			d.put(change)
 		}
 	}
-	r.Creation, r.Written = f.record.Creation, layout.ManyParts
+	r.Creation, r.Written = f.record.Creation, layout.ManySubkeys
 	t.attach(to, r)
 	return true
 }

@@ -201,16 +201,16 @@ func contents(t *testing.T, e engine.Engine) string {
 }
 
 // damageOf cuts the record short, or takes all parts away.
-func damageOf(t *testing.T, l *leader, parts bool) {
+func damageOf(t *testing.T, l *leader, subkeys bool) {
 	t.Helper()
 	span := engine.Span{Start: []byte("k"), End: []byte("l")}
-	if parts {
+	if subkeys {
 		span = engine.Span{Start: []byte("c"), End: []byte("d")}
 	}
 	b, found := l.engine.NewBatch(), false
 	if err := l.engine.Scan(span, func(key, value []byte) bool {
 		switch {
-		case parts:
+		case subkeys:
 			b.Delete(bytes.Clone(key))
 		case !bytes.HasSuffix(key, []byte("{t}k")):
 			return true

@@ -150,7 +150,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 }
 
 // CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
-func (e *Evaluator) CacheParts(pool *partcache.Pool) {
+func (e *Evaluator) CacheSubkeys(pool *partcache.Pool) {
 	e.draft.cache = pool.NewCache()
 }
 
@@ -261,7 +261,7 @@ func (e *Evaluator) Congested() bool {
 // records and forgotten requests. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.draft
-	sweeps := d.bytes <= maxSweptBytes && d.deletedParts <= maxSummedParts
+	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
 	}
@@ -394,37 +394,37 @@ const fullPosition = layout.MaxPosition / 16
 
 // deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
 // is being deleted or replaced, so that nobody reads the subkeys any more. It does nothing for other records.
-func (e *Evaluator) deleteParts(s katakv.Slot, r *layout.Record) {
-	var parts [][]byte
+func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
+	var subkeys [][]byte
 	size := 0
-	end := layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation+1)
+	end := layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation+1)
 	switch {
-	case !r.MayHaveParts(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
+	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return
 	case r.Kind == layout.KindLong:
 		count := r.Parts()
 		end = layout.AppendPartKey(nil, e.tx.database, s, r.Creation, count)
-		for n := range min(count, layout.ManyParts) {
-			parts = append(parts, layout.AppendPartKey(nil, e.tx.database, s, r.Creation, n))
+		for n := range min(count, layout.ManySubkeys) {
+			subkeys = append(subkeys, layout.AppendPartKey(nil, e.tx.database, s, r.Creation, n))
 		}
-	case r.Written < layout.ManyParts:
-		span := engine.Span{Start: layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), End: end}
+	case r.Written < layout.ManySubkeys:
+		span := engine.Span{Start: layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), End: end}
 		e.tx.fail(e.tx.view.merge(span, false, r.Creation.Index(), func(key, _ []byte) bool {
-			parts = append(parts, bytes.Clone(key))
+			subkeys = append(subkeys, bytes.Clone(key))
 			size += len(key)
 			return size <= maxSingleDeleteBytes
 		}), "delete a collection")
 	}
 	// The range contains only this value's creation revision, which is never used again. So later writes cannot fall
 	// into it, and reads of subkeys need not check it.
-	if len(parts) == layout.ManyParts || r.Written == layout.ManyParts || size > maxSingleDeleteBytes {
+	if len(subkeys) == layout.ManySubkeys || r.Written == layout.ManySubkeys || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
 			e.limited.noteFew(r.ValueID(e.tx.database, s))
 		}
-		e.draft.deleteRange(layout.AppendPartPrefix(nil, e.tx.database, s, r.Creation), end)
+		e.draft.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
 		return
 	}
-	for _, key := range parts {
+	for _, key := range subkeys {
 		e.draft.delete(key)
 	}
 }

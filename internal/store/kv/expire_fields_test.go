@@ -64,12 +64,12 @@ func TestFieldsReturnTheirSpace(t *testing.T) {
 				if got := text(read(l.machine, l.engine, do("hgetall", tt.key))); tt.left != "" && got != tt.left {
 					t.Errorf("in the end: got %.100s, want %s", got, tt.left)
 				}
-				parts := 0
-				for _, n := range partsIn(t, l.engine) {
-					parts += n
+				subkeys := 0
+				for _, n := range subkeysIn(t, l.engine) {
+					subkeys += n
 				}
-				if notes := notesIn(t, l.engine); parts > 2 || len(notes) != tt.keyNotes {
-					t.Errorf("%d parts remain, and the notes %v", parts, notes)
+				if notes := notesIn(t, l.engine); subkeys > 2 || len(notes) != tt.keyNotes {
+					t.Errorf("%d parts remain, and the notes %v", subkeys, notes)
 				}
 			})
 		}
@@ -115,8 +115,8 @@ func TestHashWithoutFieldsIsNoKey(t *testing.T) {
 			if got := text(read(l.machine, l.engine, do("hgetall", "{t}h"))); got != `["f" "v" ]` {
 				t.Errorf("later: %s", got)
 			}
-			if parts := partsIn(t, l.engine); len(parts) > 0 {
-				t.Errorf("parts remain: %v", parts)
+			if subkeys := subkeysIn(t, l.engine); len(subkeys) > 0 {
+				t.Errorf("parts remain: %v", subkeys)
 			}
 		})
 	}

@@ -100,8 +100,8 @@ func TestEverythingExpiresInTheEnd(t *testing.T) {
 			l.apply(t, data)
 			meanwhile(l)
 			l.expire(t, noon+100_000)
-			if notes, parts := notesIn(t, l.engine), partsIn(t, l.engine); len(notes)+len(parts) > 0 {
-				t.Errorf("there are still notes %v and parts %v", notes, parts)
+			if notes, subkeys := notesIn(t, l.engine), subkeysIn(t, l.engine); len(notes)+len(subkeys) > 0 {
+				t.Errorf("there are still notes %v and parts %v", notes, subkeys)
 			}
 			checkNotes(t, l.engine)
 		})

@@ -25,12 +25,12 @@ const (
 	FetchFew    = 4 // it ends after fewSubkeys subkeys
 
 	// fewSubkeys is about how many elements a group of scripts takes from one end of a queue.
-	fewParts = 8
+	fewSubkeys = 8
 
 	// MaxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
 	MaxFetchBytes = katakv.MaxReplyBytes / 2
 	// FetchSubkeyCost is what a subkey counts besides its bytes, because reading many small subkeys takes time.
-	FetchPartCost = 64
+	FetchSubkeyCost = 64
 )
 
 var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "malformed fetch request")
@@ -80,8 +80,8 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 			return command.ErrorReply(errNoFetch)
 		}
 		page, cost := []byte{1}, 0
-		if r.Budget = min(r.Budget, left); f.record.MayHaveParts() {
-			page, cost = t.fetchParts(of, &r)
+		if r.Budget = min(r.Budget, left); f.record.MayHaveSubkeys() {
+			page, cost = t.fetchSubkeys(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
 		if page[0] == 1 && len(r.From)+len(r.To) == 0 {
@@ -92,7 +92,7 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 }
 
 // fetchSubkeys returns the encoded subkeys of one range, and how much of the budget they take.
-func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
+func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
 	if string(span.Start) >= string(span.End) || !t.meter.mayReadMore(0) {
@@ -100,9 +100,9 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 	}
 	t.fail(t.view.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
-		size := len(name) + len(value) + FetchPartCost
+		size := len(name) + len(value) + FetchSubkeyCost
 		if r.Flags&FetchFew != 0 {
-			size = max(size, r.Budget/fewParts)
+			size = max(size, r.Budget/fewSubkeys)
 		}
 		if cost+size > r.Budget && (cost > 0 || r.Flags&FetchNeeded == 0) {
 			page[0] = 0

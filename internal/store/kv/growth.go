@@ -14,15 +14,15 @@ type counter struct {
 	ranges  int // how many of them are in [writes.ranges]
 	// subkeys is the entry's change in the bytes of each value's subkeys. large marks the values whose subkeys are
 	// deleted as one range.
-	parts map[layout.ValueID]int64
-	large map[layout.ValueID]bool
+	subkeys map[layout.ValueID]int64
+	large   map[layout.ValueID]bool
 	// few are collections that are deleted as a range although they were not large before the entry.
 	few map[layout.ValueID]bool
 }
 
 // maxSummedSubkeys limits how many subkeys are read to count what the deletion of some subkeys frees. After a larger
 // one, everything is counted anew outside the core.
-const maxSummedParts = 1 << 16
+const maxSummedSubkeys = 1 << 16
 
 // beginEntry must be called when an entry begins.
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
@@ -38,7 +38,7 @@ func (l *limited) noteFew(of layout.ValueID) {
 // countGrowth looks at the writes that were added to the pending entry since the last call.
 func (e *Evaluator) countGrowth() {
 	l, d := e.limited, &e.draft
-	if l.counter.counted == 0 && d.deletedParts > maxSummedParts {
+	if l.counter.counted == 0 && d.deletedSubkeys > maxSummedSubkeys {
 		l.recount = true
 		return
 	}
@@ -53,7 +53,7 @@ func (e *Evaluator) countGrowth() {
 			bytes.Equal(w.Key, d.ranges[c.ranges].Start) {
 			c.ranges++
 		}
-		if !record && !layout.IsPart(w.Key) || !l.counts(layout.DatabaseOf(w.Key)) {
+		if !record && !layout.IsSubkey(w.Key) || !l.counts(layout.DatabaseOf(w.Key)) {
 			continue
 		}
 		if w.Effect == layout.EffectDeleteRange {
@@ -66,7 +66,7 @@ func (e *Evaluator) countGrowth() {
 		if record {
 			e.countRecord(w)
 		} else {
-			e.countPart(w)
+			e.countSubkey(w)
 		}
 	}
 }
@@ -114,13 +114,13 @@ func (e *Evaluator) countRecord(w *layout.Write) {
 	}
 	l.counter.large[of] = true
 	if was.Creation == of.Creation && !was.IsLarge() { // it has just become large
-		l.growth.large = append(l.growth.large, largeChange{of: of, bytes: e.partsBefore(of, nil, nil)})
+		l.growth.large = append(l.growth.large, largeChange{of: of, bytes: e.subkeyBytesBefore(of, nil, nil)})
 	}
 }
 
 // countSubkey counts a write or deletion of a subkey.
-func (e *Evaluator) countPart(w *layout.Write) {
-	of, _ := layout.SplitPartKey(w.Key)
+func (e *Evaluator) countSubkey(w *layout.Write) {
+	of, _ := layout.SplitSubkey(w.Key)
 	change := int64(0)
 	if w.Effect == layout.EffectPut {
 		change = int64(len(w.Key) + len(w.Value))
@@ -130,29 +130,29 @@ func (e *Evaluator) countPart(w *layout.Write) {
 			change -= int64(len(w.Key) + len(old))
 		}
 	}
-	e.limited.addParts(of, change)
+	e.limited.addSubkeyBytes(of, change)
 }
 
-func (l *limited) addParts(of layout.ValueID, change int64) {
+func (l *limited) addSubkeyBytes(of layout.ValueID, change int64) {
 	l.growth.bytes[of.Database] += change
-	if l.counter.parts == nil {
-		l.counter.parts = map[layout.ValueID]int64{}
+	if l.counter.subkeys == nil {
+		l.counter.subkeys = map[layout.ValueID]int64{}
 	}
-	l.counter.parts[of] += change
+	l.counter.subkeys[of] += change
 }
 
 // countRange counts a deletion of all subkeys of a string or collection, or of some of them.
 func (e *Evaluator) countRange(w *layout.Write) {
 	l := e.limited
-	of, name := layout.SplitPartKey(w.Key)
+	of, name := layout.SplitSubkey(w.Key)
 	if len(name) > 0 {
-		l.addParts(of, -e.partsBefore(of, w.Key, w.Value))
+		l.addSubkeyBytes(of, -e.subkeyBytesBefore(of, w.Key, w.Value))
 		return
 	}
-	l.growth.bytes[of.Database] -= l.counter.parts[of] // of this entry
-	delete(l.counter.parts, of)
+	l.growth.bytes[of.Database] -= l.counter.subkeys[of] // of this entry
+	delete(l.counter.subkeys, of)
 	if l.counter.few[of] {
-		l.growth.bytes[of.Database] -= e.partsBefore(of, nil, nil)
+		l.growth.bytes[of.Database] -= e.subkeyBytesBefore(of, nil, nil)
 		return
 	}
 	l.growth.large = append(l.growth.large, largeChange{of: of, gone: true})
@@ -160,7 +160,7 @@ func (e *Evaluator) countRange(w *layout.Write) {
 
 // subkeyBytesBefore returns the size of a collection's subkeys before the pending entry. If from is set, it counts only
 // those between two engine keys that no earlier range of the entry has deleted.
-func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) {
+func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	span := engine.Span{Start: from, End: to}
 	if from != nil {
@@ -168,7 +168,7 @@ func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) 
 	} else {
 		span = of.Span()
 	}
-	left := maxSummedParts
+	left := maxSummedSubkeys
 	count := func(key, value []byte) bool {
 		sum += int64(len(key) + len(value))
 		left--
@@ -185,7 +185,7 @@ func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) 
 func (e *Evaluator) endGrowth() *growth {
 	l := e.limited
 	e.countGrowth()
-	for of, change := range l.counter.parts {
+	for of, change := range l.counter.subkeys {
 		if l.counter.large[of] && change != 0 {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}

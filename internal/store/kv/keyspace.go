@@ -161,7 +161,7 @@ func (k *walker) take(key []byte, r *layout.Record, present bool) bool {
 }
 
 // flushed are the prefixes of what is deleted when a database is flushed. Remembered requests stay.
-var flushed = []byte{layout.PrefixPart, layout.PrefixRecord, layout.PrefixExpiry}
+var flushed = []byte{layout.PrefixSubkey, layout.PrefixRecord, layout.PrefixExpiry}
 
 // Flush implements [command.Tx].
 func (t *tx) Flush(w command.Walk, all bool) (next int) {

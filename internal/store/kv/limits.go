@@ -275,10 +275,10 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 			return step()
 		})
 		failed = errors.Join(failed, err)
-		err = m.view.Scan(layout.DatabaseIn(m.slots, layout.PrefixPart, database), func(key, value []byte) bool {
+		err = m.view.Scan(layout.DatabaseIn(m.slots, layout.PrefixSubkey, database), func(key, value []byte) bool {
 			size := int64(len(key) + len(value))
 			done.bytes[database] += size
-			if of, _ := layout.SplitPartKey(key); len(done.large) > 0 {
+			if of, _ := layout.SplitSubkey(key); len(done.large) > 0 {
 				if bytes, large := done.large[of]; large {
 					done.large[of] = bytes + size
 				}

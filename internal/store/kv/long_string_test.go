@@ -12,26 +12,26 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// partsIn returns how many parts each long string has in an engine, by slot and creation.
-func partsIn(t testing.TB, r engine.Reader) map[string]int {
+// subkeysIn returns how many parts each long string has in an engine, by slot and creation.
+func subkeysIn(t testing.TB, r engine.Reader) map[string]int {
 	t.Helper()
-	parts := map[string]int{}
+	subkeys := map[string]int{}
 	for prefix, creation := range map[byte]int{'C': 4, 'c': 3} {
 		err := r.Scan(engine.Span{Start: []byte{prefix}, End: []byte{prefix + 1}}, func(key, _ []byte) bool {
-			parts[string(key[1:3])+string(key[creation:creation+8])]++
+			subkeys[string(key[1:3])+string(key[creation:creation+8])]++
 			return true
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	return parts
+	return subkeys
 }
 
-// checkParts wants the parts of strings that are there, and no others.
-func checkParts(t testing.TB, r engine.Reader) {
+// checkSubkeys wants the parts of strings that are there, and no others.
+func checkSubkeys(t testing.TB, r engine.Reader) {
 	t.Helper()
-	parts := partsIn(t, r)
+	subkeys := subkeysIn(t, r)
 	for _, prefix := range []byte{'K', 'k'} {
 		err := r.Scan(engine.Span{Start: []byte{prefix}, End: []byte{prefix + 1}}, func(key, value []byte) bool {
 			if value[0]&0xf == 0 {
@@ -39,25 +39,25 @@ func checkParts(t testing.TB, r engine.Reader) {
 			}
 			if value[0]&0xf > 1 {
 				creation := string(key[1:3]) + string(value[18:26])
-				if value[30] == 0 && parts[creation] > 0 || parts[creation] > int(value[30]) && value[30] <= 100 {
-					t.Errorf("key %x has %d parts, and %d were written", key, parts[creation], value[30])
+				if value[30] == 0 && subkeys[creation] > 0 || subkeys[creation] > int(value[30]) && value[30] <= 100 {
+					t.Errorf("key %x has %d parts, and %d were written", key, subkeys[creation], value[30])
 				}
-				delete(parts, creation)
+				delete(subkeys, creation)
 				return true
 			}
 			size, name := binary.BigEndian.Uint64(value[18:]), string(key[1:3])+string(value[26:34])
-			if want := int((size + 32<<10 - 1) / (32 << 10)); parts[name] != want {
-				t.Errorf("key %x of %d bytes has %d parts, want %d", key, size, parts[name], want)
+			if want := int((size + 32<<10 - 1) / (32 << 10)); subkeys[name] != want {
+				t.Errorf("key %x of %d bytes has %d parts, want %d", key, size, subkeys[name], want)
 			}
-			delete(parts, name)
+			delete(subkeys, name)
 			return true
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(parts) > 0 {
-		t.Errorf("parts of strings that are gone: %x", parts)
+	if len(subkeys) > 0 {
+		t.Errorf("parts of strings that are gone: %x", subkeys)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestAppendingIsCheap(t *testing.T) {
 	if got, want := text(read(l.machine, l.engine, get("k"))), quoted(strings.Repeat("x", size)+strings.Repeat("y", appended)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	checkParts(t, l.engine)
+	checkSubkeys(t, l.engine)
 }
 
 // Nothing is left of a long string that was overwritten or deleted, wherever it was then: in the engine, in an entry that is not
@@ -109,7 +109,7 @@ func TestPartsGoWithTheirString(t *testing.T) {
 					} else {
 						proposeApart(t, l, write, op, where)
 					}
-					checkParts(t, l.engine)
+					checkSubkeys(t, l.engine)
 					if got := text(read(l.machine, l.engine, do("strlen", "other"))); got != "40000" {
 						t.Errorf("another string: got %s", got)
 					}
@@ -184,5 +184,5 @@ func TestCommandWithoutRoomWritesNothing(t *testing.T) {
 	if got := text(read(l.machine, l.engine, do("exists", "a", "b", "c"))); got != "1" {
 		t.Errorf("%s keys are there", got)
 	}
-	checkParts(t, l.engine)
+	checkSubkeys(t, l.engine)
 }

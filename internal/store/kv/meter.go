@@ -10,11 +10,11 @@ import (
 
 // maxSkimmedSubkeys and maxSkimmedBytes limit what the removals of one operation scan, such as the list of an LREM.
 // Other writes wait meanwhile, and must not reach the request timeout.
-const maxSkimmedParts, maxSkimmedBytes = 1 << 23, 1 << 30
+const maxSkimmedSubkeys, maxSkimmedBytes = 1 << 23, 1 << 30
 
 var errLongScan = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 	"the command scans more than %d elements or %d MiB: nothing was changed; remove fewer elements at a time",
-	maxSkimmedParts, maxSkimmedBytes>>20)}
+	maxSkimmedSubkeys, maxSkimmedBytes>>20)}
 
 // meter enforces the limits on what commands read and return.
 type meter struct {
@@ -24,8 +24,8 @@ type meter struct {
 	// subkeysLeft is how much the commands of a request may still read of collections, in subkeys, before they would
 	// delay others for too long; zero means no limit. stateCheck reports whether the reader still shows the state that
 	// the command is for; nil means that it always does.
-	partsLeft  int
-	stateCheck StateCheck
+	subkeysLeft int
+	stateCheck  StateCheck
 	// goOn is asked from time to time whether the reply is still wanted; nil means that it is.
 	goOn func() bool
 	busy *func() // [Evaluator.Busy]; nil outside an evaluator
@@ -42,12 +42,12 @@ type replySize struct {
 
 // work counts the current operation's work on collections.
 type work struct {
-	steps          int // reads and writes of subkeys
-	parts, visited int // reads, and their bytes
-	budget         collection.Budget
+	steps            int // reads and writes of subkeys
+	subkeys, visited int // reads, and their bytes
+	budget           collection.Budget
 	// skimming is set during [elements.Skim]. Reads are then counted in skimmedSubkeys and skimmedBytes instead.
-	skimming                   bool
-	skimmedParts, skimmedBytes int
+	skimming                     bool
+	skimmedSubkeys, skimmedBytes int
 }
 
 // removalBudget is a variable so that tests can lower it.
@@ -80,11 +80,11 @@ func (m *meter) step() {
 }
 
 // CanRead implements [collection.Meter].
-func (c *elements) CanRead(parts int) bool { return c.tx.meter.canRead(parts) }
+func (c *elements) CanRead(subkeys int) bool { return c.tx.meter.canRead(subkeys) }
 
-func (m *meter) canRead(parts int) bool {
-	if m.parts+parts > maxVisitedParts {
-		m.refuse(errManyParts)
+func (m *meter) canRead(subkeys int) bool {
+	if m.subkeys+subkeys > maxVisitedSubkeys {
+		m.refuse(errManySubkeys)
 	}
 	return m.refusal == nil
 }
@@ -131,24 +131,24 @@ func (m *meter) addToReply(n int) bool {
 // it takes too long. It reports whether the command may read on.
 func (m *meter) mayReadMore(n int) bool {
 	if m.step(); m.skimming {
-		m.skimmedParts, m.skimmedBytes = m.skimmedParts+1, m.skimmedBytes+n
+		m.skimmedSubkeys, m.skimmedBytes = m.skimmedSubkeys+1, m.skimmedBytes+n
 	} else {
-		m.visited, m.parts = m.visited+n, m.parts+1
+		m.visited, m.subkeys = m.visited+n, m.subkeys+1
 	}
-	if m.partsLeft > 0 {
-		m.partsLeft = max(m.partsLeft-1-n/briefPartBytes, 1)
+	if m.subkeysLeft > 0 {
+		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
 	switch {
 	case m.refusal != nil:
 	case m.stateCheck != nil && !m.stateCheck.StateIsCurrent(): // all subkeys must come from one state
 		m.refuse(errChanged)
-	case m.partsLeft == 1:
+	case m.subkeysLeft == 1:
 		m.refuse(errTakesTooLong)
 	case m.visited > maxOperationReplyBytes:
 		m.refuse(errTooMuch)
-	case m.parts > maxVisitedParts:
-		m.refuse(errManyParts)
-	case m.skimmedParts > maxSkimmedParts || m.skimmedBytes > maxSkimmedBytes:
+	case m.subkeys > maxVisitedSubkeys:
+		m.refuse(errManySubkeys)
+	case m.skimmedSubkeys > maxSkimmedSubkeys || m.skimmedBytes > maxSkimmedBytes:
 		m.refuse(errLongScan)
 	case m.steps%visitedAtOnce == 0 && m.goOn != nil && !m.goOn():
 		m.fail(errUnwanted, "read a collection")

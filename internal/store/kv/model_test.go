@@ -471,7 +471,7 @@ func (w *world) finish() {
 				w.t.Fatalf("shard %d: checksums %x and %x", i, got, want)
 			}
 		}
-		checkParts(w.t, w.engine)
+		checkSubkeys(w.t, w.engine)
 		checkNotes(w.t, w.engine)
 		if notes := notesIn(w.t, w.engine); len(notes) > 0 {
 			w.t.Errorf("all has expired, and there are notes of %v", notes)

@@ -14,7 +14,7 @@ type overlay struct {
 	layers []layer // by ascending index
 	bytes  int     // of their effects
 	// subkeys holds the effects on subkeys, and others all other effects.
-	parts, others pendings
+	subkeys, others pendings
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
 	// unapplied holds the subkeys that the first inOrder layers write, sorted.
@@ -79,13 +79,13 @@ func (o *overlay) showExpired() {
 		l := &o.layers[i]
 		l.effects, l.hidden = l.effects[:len(l.effects)+l.hidden], 0
 	}
-	o.parts, o.others = pendings{}, pendings{}
+	o.subkeys, o.others = pendings{}, pendings{}
 }
 
 // effectsOn returns the map that is responsible for a key.
 func (o *overlay) effectsOn(key []byte) *pendings {
-	if layout.IsPart(key) {
-		return &o.parts
+	if layout.IsSubkey(key) {
+		return &o.subkeys
 	}
 	return &o.others
 }
@@ -148,10 +148,10 @@ func (o *overlay) drop(index katakv.Index) {
 	// Only applied effects may go. If a later entry writes the same key, its effect must go on hiding the engine's
 	// value.
 	applied := func(p pending) bool { return p.index <= index }
-	o.parts.byKey.DropWhile(applied)
+	o.subkeys.byKey.DropWhile(applied)
 	o.others.byKey.DropWhile(applied)
 	rest := copy(o.layers, o.layers[n:])
 	clear(o.layers[rest:])
 	o.layers, o.inOrder = o.layers[:rest], max(o.inOrder-n, 0)
-	o.parts.upTo, o.others.upTo = max(o.parts.upTo-n, 0), max(o.others.upTo-n, 0)
+	o.subkeys.upTo, o.others.upTo = max(o.subkeys.upTo-n, 0), max(o.others.upTo-n, 0)
 }

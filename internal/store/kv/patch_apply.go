@@ -69,7 +69,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		}
 	}
 	c := elements{tx: t, key: p.Key, kind: r.Kind, slot: slot.In(t.database, p.Key), record: r, changing: true}
-	if c.applyChanges(p.Parts); r.IsCollection() {
+	if c.applyChanges(p.Subkeys); r.IsCollection() {
 		r.Written = c.record.Written
 	}
 	if r.Revision = t.writer.revision(); r.Kind == layout.KindLong {
@@ -77,7 +77,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	}
 	t.last = found{}
 	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
-	if r.ExpireAt == was.ExpireAt && r.MayHaveParts() == was.MayHaveParts() &&
+	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
 		t.writer.draft.setRecord(t.database, p.Key, r)
 		return r.Revision
@@ -117,15 +117,15 @@ func recordOfPatch(p *patch.Patch) layout.Record {
 }
 
 // applyChanges applies a patch's changes to the subkeys.
-func (c *elements) applyChanges(changes []patch.PartChange) {
+func (c *elements) applyChanges(changes []patch.SubkeyChange) {
 	for i := range changes {
 		switch change := &changes[i]; change.Kind {
-		case patch.PartSet:
-			c.SetPart(change.Name, change.Value)
-		case patch.PartDelete:
-			c.DeletePart(change.Name)
-		case patch.PartDeleteRange:
-			c.DeleteParts(change.Name, change.Value)
+		case patch.SubkeySet:
+			c.SetSubkey(change.Name, change.Value)
+		case patch.SubkeyDelete:
+			c.DeleteSubkey(change.Name)
+		case patch.SubkeyDeleteRange:
+			c.DeleteSubkeys(change.Name, change.Value)
 		}
 	}
 }
@@ -170,8 +170,8 @@ func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
 	t.last = found{}
 	r.Revision, r.ExpireAt = t.writer.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
-		t.writer.draft.set(append(layout.AppendPartPrefix(nil, t.database, s, r.Creation), name...), value)
-		r.Written = min(r.Written+1, layout.ManyParts)
+		t.writer.draft.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
+		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
 	t.writer.records.addsExtraKeys(s)
 	if !t.needs(&r) {

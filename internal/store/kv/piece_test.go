@@ -18,10 +18,10 @@ import (
 func TestPieces(t *testing.T) {
 	from, to := newLeader(t), newLeader(t)
 	rng := rand.New(rand.NewPCG(1, 1))
-	parts := map[string]int{"{t}none": 0, "{t}one": 1, "{t}some": 90, "{t}large": 3, "{t}many": 20_000}
+	subkeys := map[string]int{"{t}none": 0, "{t}one": 1, "{t}some": 90, "{t}large": 3, "{t}many": 20_000}
 	show := func(l *leader) (all string) {
 		for _, database := range []uint8{0, 3} {
-			for _, key := range slices.Sorted(maps.Keys(parts)) {
+			for _, key := range slices.Sorted(maps.Keys(subkeys)) {
 				op := custom(func(tx command.Tx) command.Reply {
 					v := tx.Find([]byte(key))
 					s := tx.Collection([]byte(key), command.TypeSortedSet)
@@ -36,11 +36,11 @@ func TestPieces(t *testing.T) {
 		return all
 	}
 	for _, database := range []uint8{0, 3} {
-		for key, n := range parts {
+		for key, n := range subkeys {
 			data, _ := from.propose(t, noon, in(database, custom(func(tx command.Tx) command.Reply {
 				s := tx.Collection([]byte(key), command.TypeSortedSet)
 				for i := range n {
-					s.SetPart(fmt.Appendf(nil, "part %d", i), []byte(strings.Repeat("v", i%10)))
+					s.SetSubkey(fmt.Appendf(nil, "part %d", i), []byte(strings.Repeat("v", i%10)))
 				}
 				s.Set(n+1, []byte("head of "+key))
 				return command.OKReply()
@@ -87,15 +87,15 @@ func TestPieces(t *testing.T) {
 	if got, want := show(to), show(from); got != want {
 		t.Errorf("got %.2000s\nwant %.2000s", got, want)
 	}
-	checkParts(t, to.engine)
+	checkSubkeys(t, to.engine)
 	checkNotes(t, to.engine)
 }
 
 // A collection of which pieces are missing is not there, and what is written to its key takes its place.
 func TestUnfinishedCollection(t *testing.T) {
 	l := newLeader(t)
-	first := patch.Piece{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01a\x01b")}
-	last := patch.Piece{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Parts: []byte("\x01c\x01d")}
+	first := patch.Piece{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01a\x01b")}
+	last := patch.Piece{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01c\x01d")}
 	begin, end := patch.AddPiece([]byte("{t}set"), first.Append(nil), 0), patch.AddPiece([]byte("{t}set"), last.Append(nil), 0)
 	data, replies := l.propose(t, noon, begin, do("exists", "{t}set"), onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		s.Set(1, []byte("other"))
@@ -105,5 +105,5 @@ func TestUnfinishedCollection(t *testing.T) {
 		t.Errorf("got %s", replies)
 	}
 	l.apply(t, data)
-	checkParts(t, l.engine)
+	checkSubkeys(t, l.engine)
 }

@@ -38,7 +38,7 @@ func TestLongStringsOfOneEntryAreApart(t *testing.T) {
 					t.Errorf("%s holds %.3q...", key, got.Bulk)
 				}
 			}
-			checkParts(t, l.engine)
+			checkSubkeys(t, l.engine)
 		})
 	}
 }

@@ -46,7 +46,7 @@ func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 // searchExtraKeys marks slots with ifFound if the engine has extra keys in any of them, else with extraKeysNone.
 func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 	result := uint8(extraKeysNone)
-	for _, prefix := range []byte{layout.PrefixPart, layout.PrefixExpiry} {
+	for _, prefix := range []byte{layout.PrefixSubkey, layout.PrefixExpiry} {
 		if w.storesAny(layout.SlotSpan(prefix, slots)) || w.storesAny(layout.SlotSpan(prefix-layout.Capital, slots)) {
 			result = ifFound
 			break
@@ -135,7 +135,7 @@ func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 // putExpiryMarker writes the expiry marker of a record.
 func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
-	if r.MayHaveParts() {
+	if r.MayHaveSubkeys() {
 		n.Value = []byte{besideNote}
 	}
 	w.draft.put(n)

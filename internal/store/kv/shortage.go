@@ -86,7 +86,7 @@ func (t *tx) mustFitReserve() {
 func (w *writes) weigh(next *layout.Write) {
 	f := &w.footprint
 	switch layout.PrefixOf(next.Key) {
-	case layout.PrefixRecord, layout.PrefixPart, layout.PrefixExpiry:
+	case layout.PrefixRecord, layout.PrefixSubkey, layout.PrefixExpiry:
 	default: // request ids and transactions are deleted again by themselves
 		return
 	}

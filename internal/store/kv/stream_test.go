@@ -66,6 +66,6 @@ func TestStreamsTravel(t *testing.T) {
 	if got, want := write(to, claim), write(from, claim); got != want {
 		t.Errorf("to claim what was restored: got %s, want %s", got, want)
 	}
-	checkParts(t, to.engine)
-	checkParts(t, from.engine)
+	checkSubkeys(t, to.engine)
+	checkSubkeys(t, from.engine)
 }

@@ -400,7 +400,7 @@ func (t *tx) clear(key []byte, old *found) {
 		if !old.present {
 			t.addExpiredEvent(key, &old.record)
 		}
-		t.writer.deleteParts(slot.In(t.database, key), &old.record)
+		t.writer.deleteSubkeys(slot.In(t.database, key), &old.record)
 		t.writer.records.forgetExpiry(t.database, key, old.record.ExpireAt)
 	}
 }

@@ -15,8 +15,8 @@ func (w *writes) ordered() *parttree.Tree {
 		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, parttree.Gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
-		if next := &w.list[w.inOrder]; layout.IsPart(next.Key) && next.Effect != layout.EffectDeleteRange {
-			w.unapplied.ReplaceOrInsert(parttree.Part{Key: next.Key, At: w.inOrder})
+		if next := &w.list[w.inOrder]; layout.IsSubkey(next.Key) && next.Effect != layout.EffectDeleteRange {
+			w.unapplied.ReplaceOrInsert(parttree.Subkey{Key: next.Key, At: w.inOrder})
 		}
 	}
 	return w.unapplied
@@ -30,8 +30,8 @@ func (o *overlay) ordered() *parttree.Tree {
 	for ; o.inOrder < len(o.layers); o.inOrder++ {
 		l := &o.layers[o.inOrder]
 		l.each(func(kind layout.Effect, key, value []byte) {
-			if layout.IsPart(key) {
-				o.unapplied.ReplaceOrInsert(parttree.Part{
+			if layout.IsSubkey(key) {
+				o.unapplied.ReplaceOrInsert(parttree.Subkey{
 					Key: key, Index: l.index, Present: kind == layout.EffectPut, Value: value,
 				})
 			}
@@ -43,8 +43,8 @@ func (o *overlay) ordered() *parttree.Tree {
 // forget removes the subkeys of an entry that is applied.
 func (o *overlay) forget(l *layer) {
 	l.each(func(_ layout.Effect, key, _ []byte) {
-		if layout.IsPart(key) {
-			if p, ok := o.unapplied.Get(parttree.Part{Key: key}); ok && p.Index == l.index {
+		if layout.IsSubkey(key) {
+			if p, ok := o.unapplied.Get(parttree.Subkey{Key: key}); ok && p.Index == l.index {
 				o.unapplied.Delete(p)
 			}
 		}
@@ -67,7 +67,7 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		return nil
 	}
 	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
-		if !found && known.Passed-passed >= parttree.MinGapParts && v.refusal == nil { // else subkeys may be missing
+		if !found && known.Passed-passed >= parttree.MinGapSubkeys && v.refusal == nil { // else subkeys may be missing
 			known.Add(span, down, key)
 		}
 		found = true
@@ -85,7 +85,7 @@ func (v *view) mergeAhead(
 	if deleted != nil {
 		pieces = deleted.remainder(span, down)
 	}
-	resolve := func(p parttree.Part) parttree.Part {
+	resolve := func(p parttree.Subkey) parttree.Subkey {
 		if p.Index != 0 {
 			p.Present = p.Present && !deleted.hide(&p)
 			return p
@@ -111,10 +111,10 @@ func (v *view) mergeAhead(
 
 // recordRange must be called before the deletion of a range of subkeys is appended to the list.
 func (w *writes) noteRange(span engine.Span) {
-	if _, name := layout.SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
+	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
-	w.ordered().AscendRange(parttree.Part{Key: span.Start}, parttree.Part{Key: span.End}, func(p parttree.Part) bool {
+	w.ordered().AscendRange(parttree.Subkey{Key: span.Start}, parttree.Subkey{Key: span.End}, func(p parttree.Subkey) bool {
 		if w.list[p.At].Effect == layout.EffectPut {
 			w.delete(p.Key)
 		}
@@ -151,7 +151,7 @@ func overlap(a, b engine.Span) bool {
 }
 
 // hide reports whether a later entry deletes a subkey that a proposed one has written.
-func (all deletedRanges) hide(p *parttree.Part) bool {
+func (all deletedRanges) hide(p *parttree.Subkey) bool {
 	for _, c := range all {
 		if c.index > p.Index && within(c.spans, p.Key) {
 			return true

@@ -106,7 +106,7 @@ func (v *view) proposed(key []byte) (pending, bool) {
 
 // subkeyGetter returns the method that reads subkeys from the engine. What a command only reads may well be read again;
 // what it changes has another value then.
-func (v *view) partGetter() func(engine.Reader, []byte) ([]byte, error) {
+func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 	if v.draft == nil {
 		return engine.Reader.GetShared
 	}

@@ -26,10 +26,10 @@ type writes struct {
 	ranges      []engine.Span
 	afterRanges int
 	// deletedSubkeys counts the deletions of single subkeys.
-	deletedParts int
+	deletedSubkeys int
 	// subkeys finds writes of subkeys, and others all other writes. They are separate because a large collection is
 	// often written before anybody looks for one of its subkeys.
-	parts, others index
+	subkeys, others index
 	// kept is the length of list at the current savepoint. replaced holds the earlier values of writes below kept that
 	// were replaced since, to roll them back.
 	kept     int
@@ -87,12 +87,12 @@ func (w *writes) clear() {
 		return
 	}
 	clear(w.list)
-	w.parts.clear()
+	w.subkeys.clear()
 	w.others.clear()
 	clear(w.records)
 	w.cleared, w.list, w.bytes, w.keys, w.unapplied = nil, w.list[:0], 0, w.keys[:0], nil
 	w.records, w.changed, w.events, w.transactions = w.records[:0], nil, nil, 0
-	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedParts = 0, logical.Annotations{}, nil, 0, 0
+	w.sealed, w.annotations, w.ranges, w.afterRanges, w.deletedSubkeys = 0, logical.Annotations{}, nil, 0, 0
 	w.settle()
 }
 
@@ -121,7 +121,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 			w.list[i] = layout.Write{Effect: layout.EffectDelete, Key: key}
 		}
 	}
-	w.parts.clear()
+	w.subkeys.clear()
 	w.others.clear()
 	w.ranges = slices.DeleteFunc(slices.Clone(w.ranges), func(r engine.Span) bool { return within(spans, r.Start) })
 	w.bytes, w.unapplied, w.afterRanges = 0, nil, min(w.afterRanges, len(w.list))
@@ -176,10 +176,10 @@ func (w *writes) decide(before savepoint, counts bool) {
 		// Restoring the struct cuts off the appended writes, but the list shares its memory with the savepoint: writes
 		// that were replaced in place need putBack. The indexes may point beyond the cut, so they are rebuilt.
 		undone := w.undoneBy(&before)
-		w.parts.clear()
+		w.subkeys.clear()
 		w.others.clear()
-		before.parts, before.others, before.keys, before.unapplied, before.replaced =
-			w.parts, w.others, w.keys, nil, w.replaced
+		before.subkeys, before.others, before.keys, before.unapplied, before.replaced =
+			w.subkeys, w.others, w.keys, nil, w.replaced
 		*w = before.writes
 		w.putBack(before.replacements)
 		clear(w.replaced[before.replacements:])
@@ -188,7 +188,7 @@ func (w *writes) decide(before savepoint, counts bool) {
 		for i := range undone {
 			w.cache.Undo(&undone[i], w.view.raw)
 		}
-		w.parts.clear() // which writes are merged must not depend on the cache's look-ups
+		w.subkeys.clear() // which writes are merged must not depend on the cache's look-ups
 	case w.kept > 0: // it is zero if clearRanges has copied the list
 		w.kept = before.kept
 	}
@@ -217,10 +217,10 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 }
 
 // subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
-func (w *writes) partKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
+func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
 	w.makeRoom(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
-	w.keys = append(layout.AppendPartPrefix(w.keys, database, s, creation), name...)
+	w.keys = append(layout.AppendSubkeyPrefix(w.keys, database, s, creation), name...)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
@@ -265,12 +265,12 @@ func (w *writes) put(next layout.Write) {
 		w.gaps.Fill(next.Key)
 	}
 	appends := next.Effect == layout.EffectDeleteRange // it must follow the writes in its range
-	if appends && layout.IsPart(next.Key) {
+	if appends && layout.IsSubkey(next.Key) {
 		w.noteRange(engine.Span{Start: next.Key, End: next.Value})
 	}
-	if next.Effect == layout.EffectDelete && layout.IsPart(next.Key) {
-		w.deletedParts++
-		appends = w.deletedParts > maxKeptWrites // indexing a large removal would take longer than the rest of it
+	if next.Effect == layout.EffectDelete && layout.IsSubkey(next.Key) {
+		w.deletedSubkeys++
+		appends = w.deletedSubkeys > maxKeptWrites // indexing a large removal would take longer than the rest of it
 	}
 	// Invariant: the last write of a key in the list is its state after the entry. Appending always keeps that.
 	// Replacing in place only shortens the entry, and is not worth building an index for.
@@ -296,13 +296,13 @@ func (w *writes) replaceable(at int) bool {
 	// A record of an annotated participant must stay, or CDC would attribute the later write to its transaction. A
 	// subkey must not move in front of a range deletion, which would delete it.
 	key := w.list[at].Key
-	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsPart(key))
+	return (at >= w.sealed || !layout.IsRecordKey(key)) && (at >= w.afterRanges || !layout.IsSubkey(key))
 }
 
 // indexOf returns the index that is responsible for a key.
 func (w *writes) indexOf(key []byte) *index {
-	if layout.IsPart(key) {
-		return &w.parts
+	if layout.IsSubkey(key) {
+		return &w.subkeys
 	}
 	return &w.others
 }

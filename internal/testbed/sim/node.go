@@ -192,7 +192,7 @@ func (n *Node) recover() error {
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
 		Leases: leases, QuietUntil: n.now() + n.promise, Tickets: n.tickets, Indexes: indexes,
-		PartCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
+		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.promise = max(n.promise, liveness.LongestFirm(leases))
 	n.core.SetTime(n.time())

@@ -16,9 +16,9 @@ type Store struct {
 	// Removals is what Budget returns.
 	Removals *collection.Budget
 
-	size  int
-	head  []byte
-	parts *btree.BTreeG[part]
+	size    int
+	head    []byte
+	subkeys *btree.BTreeG[subkey]
 	// Writes is the number of writes, and Bytes their total size.
 	Writes, Bytes int
 	// Now is the time of its clock, in milliseconds since 1970.
@@ -40,22 +40,22 @@ type group struct {
 
 var _ collection.Store = (*Store)(nil)
 
-type part struct{ name, value []byte }
+type subkey struct{ name, value []byte }
 
-func less(a, b part) bool { return bytes.Compare(a.name, b.name) < 0 }
+func less(a, b subkey) bool { return bytes.Compare(a.name, b.name) < 0 }
 
 // New returns a collection without elements.
-func New() *Store { return &Store{parts: btree.NewG(32, less)} }
+func New() *Store { return &Store{subkeys: btree.NewG(32, less)} }
 
 // Clone returns an independent copy.
 func (s *Store) Clone() *Store {
 	c := *s
-	c.parts, c.deleted, c.groups = s.parts.Clone(), slices.Clone(s.deleted), nil
+	c.subkeys, c.deleted, c.groups = s.subkeys.Clone(), slices.Clone(s.deleted), nil
 	return &c
 }
 
 // SubkeyCount returns the number of subkeys.
-func (s *Store) Parts() int { return s.parts.Len() }
+func (s *Store) SubkeyCount() int { return s.subkeys.Len() }
 
 // Size implements [collection.Store].
 func (s *Store) Size() int {
@@ -79,7 +79,7 @@ func (s *Store) Set(size int, head []byte) {
 	s.size, s.head = size, slices.Clone(head)
 	if size == 0 && head == nil {
 		s.deleted = nil
-		s.parts.Clear(false)
+		s.subkeys.Clear(false)
 	}
 }
 
@@ -100,12 +100,12 @@ func (s *Store) Damaged(what string) {
 func (s *Store) Expired(at int64) bool { return at <= s.Now }
 
 // Subkey implements [collection.Store].
-func (s *Store) Part(name []byte) ([]byte, bool) {
+func (s *Store) Subkey(name []byte) ([]byte, bool) {
 	if s.Refuses {
 		return nil, false
 	}
 	s.use(name)
-	p, ok := s.parts.Get(part{name: name})
+	p, ok := s.subkeys.Get(subkey{name: name})
 	return p.value, ok
 }
 
@@ -114,7 +114,7 @@ func (s *Store) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	if s.Refuses {
 		return
 	}
-	s.parts.AscendGreaterOrEqual(part{name: from}, func(p part) bool {
+	s.subkeys.AscendGreaterOrEqual(subkey{name: from}, func(p subkey) bool {
 		return (to == nil || bytes.Compare(p.name, to) < 0) && visit(p.name, p.value)
 	})
 }
@@ -150,17 +150,17 @@ func (s *Store) Descend(from, to []byte, visit func(name, value []byte) bool) {
 	if s.Refuses {
 		return
 	}
-	down := func(p part) bool {
+	down := func(p subkey) bool {
 		if to != nil && bytes.Equal(p.name, to) {
 			return true
 		}
 		return bytes.Compare(p.name, from) >= 0 && visit(p.name, p.value)
 	}
 	if to == nil {
-		s.parts.Descend(down)
+		s.subkeys.Descend(down)
 		return
 	}
-	s.parts.DescendLessOrEqual(part{name: to}, down)
+	s.subkeys.DescendLessOrEqual(subkey{name: to}, down)
 }
 
 // Last implements [collection.Store].
@@ -169,28 +169,28 @@ func (s *Store) Last(from, to []byte) (name, value []byte, found bool) {
 }
 
 // SetSubkey implements [collection.Store].
-func (s *Store) SetPart(name, value []byte) {
+func (s *Store) SetSubkey(name, value []byte) {
 	s.use(name)
 	s.wrote(len(name) + len(value))
-	s.parts.ReplaceOrInsert(part{slices.Clone(name), slices.Clone(value)})
+	s.subkeys.ReplaceOrInsert(subkey{slices.Clone(name), slices.Clone(value)})
 }
 
 // DeleteSubkey implements [collection.Store].
-func (s *Store) DeletePart(name []byte) {
+func (s *Store) DeleteSubkey(name []byte) {
 	s.wrote(len(name))
-	s.parts.Delete(part{name: name})
+	s.subkeys.Delete(subkey{name: name})
 }
 
 // DeleteSubkeys implements [collection.Store].
-func (s *Store) DeleteParts(from, to []byte) {
+func (s *Store) DeleteSubkeys(from, to []byte) {
 	s.wrote(len(from) + len(to))
-	var gone []part
-	s.parts.AscendRange(part{name: from}, part{name: to}, func(p part) bool {
+	var gone []subkey
+	s.subkeys.AscendRange(subkey{name: from}, subkey{name: to}, func(p subkey) bool {
 		gone = append(gone, p)
 		return true
 	})
 	for _, p := range gone {
-		s.parts.Delete(p)
+		s.subkeys.Delete(p)
 	}
 	if s.Removals == nil {
 		s.deleted = append(s.deleted, [2]string{string(from), string(to)})
@@ -198,10 +198,10 @@ func (s *Store) DeleteParts(from, to []byte) {
 }
 
 // ClearSubkeys implements [collection.Store].
-func (s *Store) ClearParts() {
+func (s *Store) ClearSubkeys() {
 	s.wrote(0)
 	s.deleted = nil
-	s.parts.Clear(false)
+	s.subkeys.Clear(false)
 }
 
 // CanRead implements [collection.Meter].

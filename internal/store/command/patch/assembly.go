@@ -26,7 +26,7 @@ func (a *Assembly) Add(piece []byte) error {
 	case p.Type != a.kind:
 		return command.Malformed("corrupt collection: missing first chunk")
 	}
-	p.Each(func(name, value []byte) { a.store.parts = append(a.store.parts, assembledPart{name, value}) })
+	p.Each(func(name, value []byte) { a.store.subkeys = append(a.store.subkeys, assembledSubkey{name, value}) })
 	return nil
 }
 
@@ -48,29 +48,29 @@ func (a *Assembly) Dump(now int64) ([]byte, error) {
 // assembled is a read-only [collection.Store]. Its subkeys are sorted by name, as they are in chunks.
 type assembled struct {
 	collection.Unmetered
-	size   int
-	head   []byte
-	parts  []assembledPart
-	now    int64
-	damage string
+	size    int
+	head    []byte
+	subkeys []assembledSubkey
+	now     int64
+	damage  string
 }
 
-type assembledPart struct{ name, value []byte }
+type assembledSubkey struct{ name, value []byte }
 
 func (s *assembled) search(name []byte) (int, bool) {
-	return slices.BinarySearchFunc(s.parts, name, func(p assembledPart, name []byte) int {
+	return slices.BinarySearchFunc(s.subkeys, name, func(p assembledSubkey, name []byte) int {
 		return bytes.Compare(p.name, name)
 	})
 }
 
 // between returns the subkeys whose names lie in [from, to).
-func (s *assembled) between(from, to []byte) []assembledPart {
+func (s *assembled) between(from, to []byte) []assembledSubkey {
 	first, _ := s.search(from)
-	end := len(s.parts)
+	end := len(s.subkeys)
 	if to != nil {
 		end, _ = s.search(to)
 	}
-	return s.parts[first:max(first, end)]
+	return s.subkeys[first:max(first, end)]
 }
 
 // Size implements [collection.Store].
@@ -83,9 +83,9 @@ func (s *assembled) Head() []byte { return s.head }
 func (s *assembled) Expired(at int64) bool { return at <= s.now }
 
 // Subkey implements [collection.Store].
-func (s *assembled) Part(name []byte) ([]byte, bool) {
+func (s *assembled) Subkey(name []byte) ([]byte, bool) {
 	if i, found := s.search(name); found {
-		return s.parts[i].value, true
+		return s.subkeys[i].value, true
 	}
 	return nil, false
 }
@@ -130,17 +130,17 @@ func (s *assembled) Damaged(what string) { s.damage = what }
 // Set implements [collection.Store]. Like the other writes, it fails the dump.
 func (s *assembled) Set(int, []byte) { s.refuseWrite() }
 
-// SetPart implements [collection.Store].
-func (s *assembled) SetPart(_, _ []byte) { s.refuseWrite() }
+// SetSubkey implements [collection.Store].
+func (s *assembled) SetSubkey(_, _ []byte) { s.refuseWrite() }
 
-// DeletePart implements [collection.Store].
-func (s *assembled) DeletePart([]byte) { s.refuseWrite() }
+// DeleteSubkey implements [collection.Store].
+func (s *assembled) DeleteSubkey([]byte) { s.refuseWrite() }
 
-// DeleteParts implements [collection.Store].
-func (s *assembled) DeleteParts(_, _ []byte) { s.refuseWrite() }
+// DeleteSubkeys implements [collection.Store].
+func (s *assembled) DeleteSubkeys(_, _ []byte) { s.refuseWrite() }
 
-// ClearParts implements [collection.Store].
-func (s *assembled) ClearParts() { s.refuseWrite() }
+// ClearSubkeys implements [collection.Store].
+func (s *assembled) ClearSubkeys() { s.refuseWrite() }
 
 func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }
 

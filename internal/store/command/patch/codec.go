@@ -35,8 +35,8 @@ func (p *Patch) Append(dst []byte) []byte {
 func (p *Patch) Bytes() int {
 	const header, perItem = 32, 8
 	n := header + len(p.Key) + len(p.Head) + len(p.Edits)
-	for i := range p.Parts {
-		n += perItem + len(p.Parts[i].Name) + len(p.Parts[i].Value)
+	for i := range p.Subkeys {
+		n += perItem + len(p.Subkeys[i].Name) + len(p.Subkeys[i].Value)
 	}
 	for _, r := range p.Renames {
 		n += perItem + len(r.From) + len(r.To)
@@ -77,9 +77,9 @@ func (p *Patch) appendValue(dst []byte) []byte {
 	if form == patchEdited {
 		dst = command.AppendBytes(dst, p.Edits)
 	}
-	for i := range p.Parts {
-		c := &p.Parts[i]
-		if dst = command.AppendBytes(append(dst, byte(c.Kind)), c.Name); c.Kind != PartDelete {
+	for i := range p.Subkeys {
+		c := &p.Subkeys[i]
+		if dst = command.AppendBytes(append(dst, byte(c.Kind)), c.Name); c.Kind != SubkeyDelete {
 			dst = command.AppendBytes(dst, c.Value)
 		}
 	}
@@ -129,22 +129,22 @@ func (p *Patch) takeValue(d *codec.Decoder) bool {
 		p.Edits = d.BytesUpTo(katakv.MaxEntryBytes)
 	}
 	for len(d.Data) > 0 {
-		kind := PartChangeKind(d.Uvarint(uint64(PartDeleteRange)))
-		c := PartChange{Kind: kind, Name: d.BytesUpTo(katakv.MaxEntryBytes)}
-		if c.Kind != PartDelete {
+		kind := SubkeyChangeKind(d.Uvarint(uint64(SubkeyDeleteRange)))
+		c := SubkeyChange{Kind: kind, Name: d.BytesUpTo(katakv.MaxEntryBytes)}
+		if c.Kind != SubkeyDelete {
 			c.Value = d.BytesUpTo(katakv.MaxEntryBytes)
 		}
-		if c.Kind == 0 || len(c.Name) == 0 || p.Long && c.Kind != PartSet ||
-			c.Kind == PartDeleteRange && string(c.Name) >= string(c.Value) {
+		if c.Kind == 0 || len(c.Name) == 0 || p.Long && c.Kind != SubkeySet ||
+			c.Kind == SubkeyDeleteRange && string(c.Name) >= string(c.Value) {
 			return false
 		}
-		p.Parts = append(p.Parts, c)
+		p.Subkeys = append(p.Subkeys, c)
 	}
 	switch {
 	case p.Long:
 		return p.Type == command.TypeString && len(p.Head) == 0 && p.Size > 0 && p.Size <= katakv.MaxValueBytes
 	case p.Type == command.TypeString:
-		return p.Kind == KindReplace && p.Size == len(p.Head) && len(p.Parts) == 0
+		return p.Kind == KindReplace && p.Size == len(p.Head) && len(p.Subkeys) == 0
 	}
 	return p.Type != command.TypeNone
 }

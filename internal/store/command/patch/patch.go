@@ -31,7 +31,7 @@ type Patch struct {
 	ExpireAt int64
 	Head     []byte
 	// Subkeys are applied in order.
-	Parts []PartChange
+	Subkeys []SubkeyChange
 	// Edits describe the same KindUpdate of a list or stream for the change feed, if HasEdits is set.
 	Edits    collection.Edits
 	HasEdits bool
@@ -67,20 +67,20 @@ const (
 )
 
 // SubkeyChange is one change to the subkeys of a collection or long string.
-type PartChange struct {
-	Kind PartChangeKind
-	// Value is the exclusive end of the range for PartDeleteRange, and unused for PartDelete.
+type SubkeyChange struct {
+	Kind SubkeyChangeKind
+	// Value is the exclusive end of the range for SubkeyDeleteRange, and unused for SubkeyDelete.
 	Name, Value []byte
 }
 
-// PartChangeKind says what a [PartChange] does.
-type PartChangeKind uint8
+// SubkeyChangeKind says what a [SubkeyChange] does.
+type SubkeyChangeKind uint8
 
 // The kinds of subkey changes. Their numbers are part of the encoding.
 const (
-	PartSet PartChangeKind = iota + 1
-	PartDelete
-	PartDeleteRange
+	SubkeySet SubkeyChangeKind = iota + 1
+	SubkeyDelete
+	SubkeyDeleteRange
 )
 
 // Rename gives the value of the key From to the key To.
@@ -156,8 +156,8 @@ func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	if p.DB == slot.Indexes {
 		return feature.Search
 	}
-	for i := range p.Parts {
-		if p.Parts[i].Kind == PartDeleteRange && !p.Type.DataType().AppendOnly {
+	for i := range p.Subkeys {
+		if p.Subkeys[i].Kind == SubkeyDeleteRange && !p.Type.DataType().AppendOnly {
 			return feature.RangeDeletions
 		}
 	}

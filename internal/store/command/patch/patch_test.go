@@ -19,8 +19,8 @@ func TestInvalidPatchesAreRejected(t *testing.T) {
 		"no type":              {Kind: patch.KindReplace, Key: a},
 		"wrong length":         {Kind: patch.KindReplace, Key: a, Type: command.TypeString, Size: 1},
 		"long hash":            {Kind: patch.KindReplace, Key: a, Type: command.TypeHash, Long: true, Size: 1},
-		"unnamed subkey":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Parts: []patch.PartChange{{Kind: patch.PartSet}}},
-		"backward range":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Parts: []patch.PartChange{{Kind: patch.PartDeleteRange, Name: b, Value: a}}},
+		"unnamed subkey":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Subkeys: []patch.SubkeyChange{{Kind: patch.SubkeySet}}},
+		"backward range":       {Kind: patch.KindUpdate, Key: a, Type: command.TypeSet, Subkeys: []patch.SubkeyChange{{Kind: patch.SubkeyDeleteRange, Name: b, Value: a}}},
 		"one source twice":     {Kind: patch.KindRename, Key: b, Renames: []patch.Rename{{From: a, To: b}, {From: a, To: c}}},
 		"rename between slots": {Kind: patch.KindRename, Key: b, Renames: []patch.Rename{{From: []byte("x"), To: b}}},
 		"backward slots":       {Kind: patch.KindFlush, Slots: slot.Range{First: 2, Last: 1}},
@@ -36,10 +36,10 @@ func FuzzParsePatch(f *testing.F) {
 	for _, p := range []patch.Patch{
 		{Kind: patch.KindDelete, DB: 3, Key: a, Events: []patch.Event{{Class: keyevent.Generic, Name: "del"}}},
 		{Kind: patch.KindReplace, Key: a, Type: command.TypeString, Size: 4, Head: b, ExpireAt: 1 << 41},
-		{Kind: patch.KindUpdate, Key: a, Type: command.TypeStream, Size: 9, Head: b, Parts: []patch.PartChange{
-			{Kind: patch.PartSet, Name: a, Value: b},
-			{Kind: patch.PartDelete, Name: b},
-			{Kind: patch.PartDeleteRange, Name: a, Value: b},
+		{Kind: patch.KindUpdate, Key: a, Type: command.TypeStream, Size: 9, Head: b, Subkeys: []patch.SubkeyChange{
+			{Kind: patch.SubkeySet, Name: a, Value: b},
+			{Kind: patch.SubkeyDelete, Name: b},
+			{Kind: patch.SubkeyDeleteRange, Name: a, Value: b},
 		}},
 		{Kind: patch.KindRename, Key: b, Renames: []patch.Rename{{From: a, To: b}, {From: b, To: a}}},
 		{Kind: patch.KindFlush, Slots: slot.All},

@@ -24,7 +24,7 @@ type Piece struct {
 	Size        int
 	Head        []byte
 	// Subkeys holds alternating names and values, each after its length.
-	Parts []byte
+	Subkeys []byte
 }
 
 const (
@@ -42,7 +42,7 @@ func (p *Piece) Append(dst []byte) []byte {
 		flags |= pieceLast
 	}
 	dst = binary.AppendUvarint(append(dst, byte(p.Type), flags), uint64(p.Size))
-	return append(command.AppendBytes(dst, p.Head), p.Parts...)
+	return append(command.AppendBytes(dst, p.Head), p.Subkeys...)
 }
 
 // DecodePiece decodes a chunk, which aliases data. It checks the format only, not whether the elements are those of a
@@ -55,7 +55,7 @@ func DecodePiece(data []byte) (*Piece, error) {
 	size, rest, ok := command.TakeUvarint(data[2:])
 	if ok = ok && size < 1<<32 && (size > 0 || p.Type.DataType().MayBeEmpty); ok {
 		p.Size = int(size)
-		p.Head, p.Parts, ok = command.TakeBytes(rest, katakv.MaxValueBytes)
+		p.Head, p.Subkeys, ok = command.TakeBytes(rest, katakv.MaxValueBytes)
 	}
 	if !ok || !p.Each(func(_, _ []byte) {}) {
 		return nil, command.Malformed("corrupt collection chunk")
@@ -88,7 +88,7 @@ func CompletesCollection(op *command.Operation) bool {
 
 // Each calls visit for each subkey. It returns false if the subkeys are malformed.
 func (p *Piece) Each(visit func(name, value []byte)) bool {
-	for rest := p.Parts; len(rest) > 0; {
+	for rest := p.Subkeys; len(rest) > 0; {
 		var name, value []byte
 		var ok bool
 		if name, rest, ok = command.TakeBytes(rest, katakv.MaxCommandBytes); ok {

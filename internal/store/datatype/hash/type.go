@@ -13,7 +13,7 @@ var Type = &command.DataType{
 	ID: command.TypeHash, Name: "hash", Noun: "a hash", ReadCommand: "HGETALL",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.Hash, Dump: dumpHash, Restore: restoreHash, Valid: (*rdb.Value).HasDistinctNames,
-	Bytes: collection.Bytes, Elements: collection.MapParts{Expiring: true},
+	Bytes: collection.Bytes, Elements: collection.MapSubkeys{Expiring: true},
 	Encoding: func(s collection.Store) string { return collection.OpenMap(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
 	HeadLevel: func(head []byte) katakv.FeatureLevel {

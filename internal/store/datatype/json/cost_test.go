@@ -20,8 +20,8 @@ type meteredStore struct {
 	reads, work int
 }
 
-func (s *meteredStore) Part(name []byte) ([]byte, bool) { s.reads++; return s.Store.Part(name) }
-func (s *meteredStore) MayRead(int) bool                { s.work++; return true }
+func (s *meteredStore) Subkey(name []byte) ([]byte, bool) { s.reads++; return s.Store.Subkey(name) }
+func (s *meteredStore) MayRead(int) bool                  { s.work++; return true }
 
 // oneKey is a shard with a single document.
 type oneKey struct {

@@ -16,7 +16,7 @@ const ID command.Type = 7
 // Type defines the data type. The size of a value is the length of its canonical text.
 var Type = &command.DataType{
 	ID: ID, Name: rdb.DocumentModule, Noun: "a JSON document", ReadCommand: "JSON.GET",
-	Commands: []*command.Family{&commands}, SharesParts: true,
+	Commands: []*command.Family{&commands}, PacksElements: true,
 	RDB: rdb.ModuleType, Module: rdb.DocumentModule, Dump: dump, Valid: validDump, Restore: restore,
 	Text:     document.Inline,
 	Encoding: func(collection.Store) string { return "raw" },

@@ -19,7 +19,7 @@ type List struct {
 	store collection.Store
 	// packed has the elements of a list without subkeys.
 	packed [][]byte
-	parts  *collection.Counted // nil if the list is packed
+	tree   *collection.Counted // nil if the list is packed
 	// size is the number of elements, and first and last are their outermost positions, in a list with subkeys.
 	size        int
 	first, last position
@@ -37,9 +37,9 @@ const (
 
 const (
 	listPacked = 0
-	listParts  = 1
+	listTree   = 1
 	// listTreePrefix is the first byte of the subkey names of elements.
-	listFirstPart = 0
+	listTreePrefix = 0
 	// usualHeadBytes is enough for the head of a list with subkeys, unless elements were inserted in its middle.
 	usualHeadBytes = 32
 
@@ -57,12 +57,12 @@ func Open(store collection.Store) *List {
 	if len(head) == 0 {
 		return l
 	}
-	if head[0] == listParts {
+	if head[0] == listTree {
 		head = head[1:]
 		l.first, head = readPosition(head)
 		l.last, head = readPosition(head)
-		l.size, l.parts = store.Size(), collection.NewCounted(store, listFirstPart, head)
-		l.parts.Ends, l.journal = l, collection.JournalOf(store)
+		l.size, l.tree = store.Size(), collection.NewCounted(store, listTreePrefix, head)
+		l.tree.Ends, l.journal = l, collection.JournalOf(store)
 		return l
 	}
 	size := store.Size()
@@ -83,16 +83,16 @@ func Open(store collection.Store) *List {
 
 // Save writes all changes as one change of the key. Afterwards only Len may be called.
 func (l *List) Save() {
-	if l.parts == nil && !l.small() {
+	if l.tree == nil && !l.small() {
 		l.unpack()
 	}
 	if l.Len() == 0 {
 		l.store.Set(0, nil)
 		return
 	}
-	if l.parts != nil {
-		head := append(make([]byte, 0, usualHeadBytes), listParts)
-		l.store.Set(l.size, l.parts.AppendState(l.last.append(l.first.append(head))))
+	if l.tree != nil {
+		head := append(make([]byte, 0, usualHeadBytes), listTree)
+		l.store.Set(l.size, l.tree.AppendState(l.last.append(l.first.append(head))))
 		return
 	}
 	head := append(make([]byte, 0, 1+l.packedBytes()+8), listPacked) // a few lengths may take two bytes
@@ -117,7 +117,7 @@ func (l *List) packedBytes() (size int) {
 
 // Len returns the number of elements.
 func (l *List) Len() int {
-	if l.parts == nil {
+	if l.tree == nil {
 		return len(l.packed)
 	}
 	return l.size
@@ -126,10 +126,10 @@ func (l *List) Len() int {
 // Push adds elements at an end, one after the other. They must not change until the Raft entry is made.
 func (l *List) Push(at End, elements ...[]byte) {
 	switch {
-	case l.parts != nil:
+	case l.tree != nil:
 		recordPushed(l.journal, at, elements)
 		for _, element := range elements {
-			l.pushPart(at, element)
+			l.pushToTree(at, element)
 		}
 	case at == Right:
 		l.packed = append(l.packed, elements...)
@@ -144,9 +144,9 @@ func (l *List) Pop(at End, n int) [][]byte {
 	if n = min(n, l.Len()); n <= 0 {
 		return nil
 	}
-	if l.parts != nil {
+	if l.tree != nil {
 		recordPopped(l.journal, at, n)
-		return l.popParts(at, n)
+		return l.popFromTree(at, n)
 	}
 	if at == Left {
 		popped := l.packed[:n:n]
@@ -164,22 +164,22 @@ func (l *List) At(index int) (element []byte, found bool) {
 	switch {
 	case index < 0 || index >= l.Len():
 		return nil, false
-	case l.parts == nil:
+	case l.tree == nil:
 		return l.packed[index], true
 	}
-	key, element := l.partAt(index)
+	key, element := l.treeElementAt(index)
 	return element, key != nil
 }
 
 // Set replaces the element at an index, which must exist.
 func (l *List) Set(index int, element []byte) {
-	if l.parts == nil {
+	if l.tree == nil {
 		l.packed[index] = element
 		return
 	}
-	if key, old := l.partAt(index); key != nil {
+	if key, old := l.treeElementAt(index); key != nil {
 		recordReplaced(l.journal, index, element)
-		l.parts.Replace(key, old, element)
+		l.tree.Replace(key, old, element)
 	}
 }
 
@@ -202,14 +202,14 @@ func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
 // Insert adds an element before the one at an index, or at the end if index is Len.
 func (l *List) Insert(index int, element []byte) {
 	switch {
-	case l.parts == nil:
+	case l.tree == nil:
 		l.packed = slices.Insert(l.packed, index, element)
 	case index == 0:
-		l.pushPart(Left, element)
+		l.pushToTree(Left, element)
 	case index == l.size:
-		l.pushPart(Right, element)
+		l.pushToTree(Right, element)
 	default:
-		l.insertPart(index, element)
+		l.insertIntoTree(index, element)
 	}
 }
 
@@ -219,8 +219,8 @@ func (l *List) Ascend(index int, visit func(element []byte) bool) {
 	if index >= l.Len() {
 		return
 	}
-	if l.parts != nil {
-		l.parts.Ascend(l.keyAt(index), l.BehindLastKey(), func(_, element []byte) bool { return visit(element) })
+	if l.tree != nil {
+		l.tree.Ascend(l.keyAt(index), l.BehindLastKey(), func(_, element []byte) bool { return visit(element) })
 		return
 	}
 	for _, element := range l.packed[index:] {
@@ -235,8 +235,8 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 	if index < 0 || index >= l.Len() {
 		return
 	}
-	if l.parts != nil {
-		l.parts.Descend(l.FirstKey(), collection.Successor(l.keyAt(index)),
+	if l.tree != nil {
+		l.tree.Descend(l.FirstKey(), collection.Successor(l.keyAt(index)),
 			func(_, element []byte) bool { return visit(element) })
 		return
 	}
@@ -249,8 +249,8 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 
 // Remove removes up to n elements that equal element, starting at an end, and returns how many it removed.
 func (l *List) Remove(from End, element []byte, n int) int {
-	if l.parts != nil {
-		n = l.removeParts(from, element, n)
+	if l.tree != nil {
+		n = l.removeFromTree(from, element, n)
 		recordRemoved(l.journal, from, element, n)
 		return n
 	}
@@ -275,16 +275,16 @@ func (l *List) Remove(from End, element []byte, n int) int {
 
 // Trim keeps n elements from an index on and removes the others.
 func (l *List) Trim(index, n int) {
-	if l.parts == nil {
+	if l.tree == nil {
 		l.packed = l.packed[index : index+n]
 		return
 	}
-	l.trimParts(index, n)
+	l.trimTree(index, n)
 }
 
 // Elements returns up to n elements from an index on.
 func (l *List) Elements(index, n int) [][]byte {
-	if l.parts == nil {
+	if l.tree == nil {
 		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]
 	}
 	if n = min(n, l.size-index); n <= 0 || !l.store.CanRead(n) {

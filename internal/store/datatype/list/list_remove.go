@@ -7,7 +7,7 @@ import (
 )
 
 // popFromTree is Pop for a list with subkeys.
-func (l *List) popParts(at End, n int) [][]byte {
+func (l *List) popFromTree(at End, n int) [][]byte {
 	size := 0
 	popped, next, ok := l.readEnd(at, n, func(b *collection.Batch, element []byte) bool {
 		size += len(element)
@@ -25,19 +25,19 @@ func (l *List) popParts(at End, n int) [][]byte {
 }
 
 // trimTree is Trim for a list with subkeys.
-func (l *List) trimParts(index, n int) {
+func (l *List) trimTree(index, n int) {
 	budget, right := l.store.Budget(), l.size-index-n
 	if n == 0 {
-		l.replaceParts(nil)
+		l.replaceAll(nil)
 		return
 	}
 	// If fewer elements stay than go, it is cheaper to drop all subkeys and write the remaining elements again.
-	if n < index+right && n*collection.PartCost <= budget.Available() {
+	if n < index+right && n*collection.SubkeyCost <= budget.Available() {
 		var kept collection.Batch
-		if l.parts.Collect(&kept, l.skimKeyAt(index), collection.Successor(l.skimKeyAt(index+n-1)),
+		if l.tree.Collect(&kept, l.skimKeyAt(index), collection.Successor(l.skimKeyAt(index+n-1)),
 			budget.Available()) {
 			budget.Spend(kept.Cost())
-			l.replaceParts(kept.Values())
+			l.replaceAll(kept.Values())
 			return
 		}
 	}
@@ -51,7 +51,7 @@ func (l *List) trimEnd(at End, n int) {
 		return
 	}
 	recordPopped(l.journal, at, n)
-	if limit := l.store.Budget().Available(); n*collection.PartCost <= limit {
+	if limit := l.store.Budget().Available(); n*collection.SubkeyCost <= limit {
 		if removed, next, ok := l.readEnd(at, n,
 			func(b *collection.Batch, _ []byte) bool { return b.Cost() <= limit }); ok {
 			l.removeEnd(at, removed, next)
@@ -94,7 +94,7 @@ func (l *List) readEnd(
 		})
 	})
 	if !read.tooLarge && read.Len() < n {
-		l.parts.ReportMissing()
+		l.tree.ReportMissing()
 	}
 	return &read.Batch, read.next, !read.tooLarge && read.Len() == n
 }
@@ -102,7 +102,7 @@ func (l *List) readEnd(
 // removeEnd removes the elements that readEnd has returned one by one.
 func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
 	l.store.Budget().Spend(removed.Cost())
-	l.parts.RemoveAll(removed.Len(), at == Right, removed.At)
+	l.tree.RemoveAll(removed.Len(), at == Right, removed.At)
 	l.size -= removed.Len()
 	l.setEnd(at, next)
 }
@@ -111,21 +111,21 @@ func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
 func (l *List) cutEnd(at End, n int, next position) {
 	switch {
 	case n == l.size:
-		l.replaceParts(nil)
+		l.replaceAll(nil)
 		return
 	case at == Left:
-		l.parts.RemoveRange(l.FirstKey(), next.key())
+		l.tree.RemoveRange(l.FirstKey(), next.key())
 	default:
-		l.parts.RemoveRange(collection.Successor(next.key()), l.BehindLastKey())
+		l.tree.RemoveRange(collection.Successor(next.key()), l.BehindLastKey())
 	}
 	l.size -= n
 	l.setEnd(at, next)
 }
 
 // replaceAll deletes all subkeys, and makes elements the whole list. Save unpacks it again if it is large.
-func (l *List) replaceParts(elements [][]byte) {
-	l.store.ClearParts()
-	l.packed, l.parts, l.size = elements, nil, 0
+func (l *List) replaceAll(elements [][]byte) {
+	l.store.ClearSubkeys()
+	l.packed, l.tree, l.size = elements, nil, 0
 }
 
 // matches is the result of searching a list for equal elements.
@@ -161,19 +161,19 @@ func (l *List) search(from End, element []byte, n int) (m matches) {
 
 // removeFromTree is Remove for a list with subkeys. The matches are scattered, so no range deletion can remove them: it
 // either deletes each one, or rewrites the remaining elements.
-func (l *List) removeParts(from End, element []byte, n int) int {
+func (l *List) removeFromTree(from End, element []byte, n int) int {
 	m := l.search(from, element, n)
 	if n = len(m.positions); n == 0 || !l.store.CanRead(0) {
 		return 0
 	}
-	if m.complete && n*collection.PartCost > l.store.Budget().Available() &&
+	if m.complete && n*collection.SubkeyCost > l.store.Budget().Available() &&
 		collection.CheaperToRewrite(l.size-n, m.otherBytes, n, 0) {
 		l.keepOthers(element, &m)
 		return n
 	}
 	var key []byte
-	l.store.Budget().Spend(n * collection.PartCost)
-	l.parts.RemoveAll(n, from == Right, func(i int) (_, _ []byte) {
+	l.store.Budget().Spend(n * collection.SubkeyCost)
+	l.tree.RemoveAll(n, from == Right, func(i int) (_, _ []byte) {
 		key = m.positions[i].appendKey(key[:0])
 		return key, element
 	})
@@ -192,12 +192,12 @@ func (l *List) removeParts(from End, element []byte, n int) int {
 func (l *List) keepOthers(element []byte, m *matches) {
 	var kept collection.Batch
 	l.store.Skim(func() {
-		l.parts.Ascend(m.first.key(), collection.Successor(m.last.key()), func(_, other []byte) bool {
+		l.tree.Ascend(m.first.key(), collection.Successor(m.last.key()), func(_, other []byte) bool {
 			if !bytes.Equal(other, element) {
 				kept.Add(nil, other)
 			}
 			return true
 		})
 	})
-	l.replaceParts(kept.Values())
+	l.replaceAll(kept.Values())
 }

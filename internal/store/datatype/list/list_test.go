@@ -112,8 +112,8 @@ func (m *modelList) check() {
 		m.Fatalf("got %d elements, want %d", l.Len(), len(m.want))
 	}
 	if len(m.want) == 0 {
-		if m.store.Parts() > 0 {
-			m.Fatalf("an empty list has %d subkeys", m.store.Parts())
+		if m.store.SubkeyCount() > 0 {
+			m.Fatalf("an empty list has %d subkeys", m.store.SubkeyCount())
 		}
 		return
 	}

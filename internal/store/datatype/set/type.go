@@ -12,7 +12,7 @@ var Type = &command.DataType{
 	ID: command.TypeSet, Name: "set", Noun: "a set", ReadCommand: "SMEMBERS",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.Set, Dump: dumpSet, Restore: restoreSet, Valid: (*rdb.Value).HasDistinctNames,
-	Bytes: collection.Bytes, Elements: collection.MapParts{},
+	Bytes: collection.Bytes, Elements: collection.MapSubkeys{},
 	Encoding: func(s collection.Store) string { return collection.OpenSet(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
 }

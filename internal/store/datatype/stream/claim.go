@@ -48,7 +48,7 @@ func (g *Group) Nack(id ID, deliveries uint64) {
 // PrepareClaims builds the index that [Group.EachIdle] needs for many pending entries. It reports whether that has
 // changed the stream.
 func (g *Group) PrepareClaims() (changed bool) {
-	if changed = g.pending.inParts && !g.claims.enabled; changed {
+	if changed = g.pending.inSubkeys && !g.claims.enabled; changed {
 		g.enableClaims()
 	}
 	return changed
@@ -60,7 +60,7 @@ func (g *Group) enableClaims() {
 	}
 	g.pending.saveLists()
 	g.claims.enabled, g.stream.extended, g.pending.all = true, true, nil
-	if !g.pending.inParts {
+	if !g.pending.inSubkeys {
 		return
 	}
 	l := g.listed()
@@ -73,7 +73,7 @@ func (g *Group) enableClaims() {
 		return len(entries) > 0
 	})
 	for _, name := range names {
-		g.stream.store.SetPart(name, []byte{})
+		g.stream.store.SetSubkey(name, []byte{})
 	}
 }
 
@@ -99,7 +99,7 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 		}
 	}
 	queue.add(g.pending.packed, upTo)
-	if g.pending.inParts && g.claims.enabled {
+	if g.pending.inSubkeys && g.claims.enabled {
 		l := g.listed()
 		l.save()
 		g.stream.store.Names(l.index, after(l.index), func(name []byte) bool {
@@ -107,7 +107,7 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 			if ok && first.at > upTo {
 				return false
 			}
-			if l.openPart(first.id); !bytes.Equal(name, l.indexed) {
+			if l.openSubkey(first.id); !bytes.Equal(name, l.indexed) {
 				g.stream.damaged("corrupt claim index: does not match the pending list")
 				return false
 			}
@@ -144,10 +144,10 @@ func (l *pendingList) updateIndex() {
 		return
 	}
 	if l.indexed != nil {
-		l.stream.store.DeletePart(l.indexed)
+		l.stream.store.DeleteSubkey(l.indexed)
 	}
 	if l.indexed = name; name != nil {
-		l.stream.store.SetPart(name, []byte{})
+		l.stream.store.SetSubkey(name, []byte{})
 	}
 }
 

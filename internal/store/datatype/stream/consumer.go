@@ -42,18 +42,18 @@ const maxPackedConsumers = 16
 
 // consumers are those of one group.
 type consumers struct {
-	count   int
-	highest uint64 // number that a consumer has had
-	inParts bool
+	count     int
+	highest   uint64 // number that a consumer has had
+	inSubkeys bool
 	// opened are all consumers if they are packed, else those that the command has used, ordered by number.
 	opened []*Consumer
 }
 
 // read decodes the consumers in a group's subkey. If inSubkeys is set, only the counters are there, and each consumer
 // is read when it is needed.
-func (c *consumers) read(r *codec.Decoder, inParts bool) {
-	c.inParts, c.count, c.highest = inParts, readCount(r), r.Uint64()
-	if inParts {
+func (c *consumers) read(r *codec.Decoder, inSubkeys bool) {
+	c.inSubkeys, c.count, c.highest = inSubkeys, readCount(r), r.Uint64()
+	if inSubkeys {
 		return
 	}
 	if c.count > maxPackedConsumers {
@@ -74,7 +74,7 @@ func readConsumer(r *codec.Decoder) *Consumer {
 
 func (c *consumers) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(c.count)), c.highest)
-	if !c.inParts {
+	if !c.inSubkeys {
 		for _, one := range c.opened {
 			dst = one.append(dst)
 		}
@@ -102,7 +102,7 @@ func (g *Group) Consumers() int { return g.consumers.count }
 
 // Consumer returns the consumer with a name; nil if there is none.
 func (g *Group) Consumer(name []byte) *Consumer {
-	if !g.consumers.inParts {
+	if !g.consumers.inSubkeys {
 		for _, c := range g.consumers.opened {
 			if bytes.Equal(c.Name, name) {
 				return c
@@ -110,7 +110,7 @@ func (g *Group) Consumer(name []byte) *Consumer {
 		}
 		return nil
 	}
-	value, found := g.stream.store.Part(appendName(g.part(consumerNamesPrefix), name))
+	value, found := g.stream.store.Subkey(appendName(g.subkeyPrefix(consumerNamesPrefix), name))
 	if !found {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (g *Group) consumer(number uint64) *Consumer {
 		return g.consumers.opened[at]
 	}
 	c := &Consumer{number: number}
-	if value, found := g.stream.store.Part(appendNumber(g.part(consumersPrefix), number)); found {
+	if value, found := g.stream.store.Subkey(appendNumber(g.subkeyPrefix(consumersPrefix), number)); found {
 		c = g.stream.readConsumer(value)
 	}
 	if len(c.stored) == 0 || c.number != number {
@@ -153,8 +153,8 @@ func (s *Stream) readConsumer(value []byte) *Consumer {
 // EachConsumer visits all consumers, ordered by name, until visit returns false. They must not be changed.
 func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	all := slices.Clone(g.consumers.opened)
-	if g.consumers.inParts {
-		prefix := g.part(consumersPrefix)
+	if g.consumers.inSubkeys {
+		prefix := g.subkeyPrefix(consumersPrefix)
 		g.stream.store.Ascend(prefix, after(prefix), func(_, value []byte) bool {
 			c := g.stream.readConsumer(bytes.Clone(value))
 			if _, opened := g.consumers.find(c.number); !opened {
@@ -190,10 +190,10 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	created := &Consumer{Name: bytes.Clone(name), SeenAt: now, number: c.highest}
 	c.opened = append(c.opened, created)
 	switch {
-	case c.inParts:
+	case c.inSubkeys:
 		g.nameConsumer(created)
 	case c.count > maxPackedConsumers:
-		c.inParts = true
+		c.inSubkeys = true
 		for _, one := range c.opened {
 			g.nameConsumer(one)
 		}
@@ -203,8 +203,8 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 
 // nameConsumer writes the subkey that maps a consumer's name to its number.
 func (g *Group) nameConsumer(c *Consumer) {
-	g.stream.store.SetPart(
-		appendName(g.part(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
+	g.stream.store.SetSubkey(
+		appendName(g.subkeyPrefix(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
 }
 
 // DeleteConsumer deletes a consumer with its pending entries, and returns how many it had.
@@ -215,25 +215,25 @@ func (g *Group) DeleteConsumer(c *Consumer) int {
 	if at, found := g.consumers.find(c.number); found {
 		g.consumers.opened = slices.Delete(g.consumers.opened, at, at+1)
 	}
-	if g.consumers.inParts {
-		g.stream.store.DeletePart(appendNumber(g.part(consumersPrefix), c.number))
-		g.stream.store.DeletePart(appendName(g.part(consumerNamesPrefix), c.Name))
+	if g.consumers.inSubkeys {
+		g.stream.store.DeleteSubkey(appendNumber(g.subkeyPrefix(consumersPrefix), c.number))
+		g.stream.store.DeleteSubkey(appendName(g.subkeyPrefix(consumerNamesPrefix), c.Name))
 	}
 	if g.consumers.count--; g.consumers.count == 0 {
-		g.consumers.inParts = false
+		g.consumers.inSubkeys = false
 	}
 	return pending
 }
 
 // saveConsumers writes the subkeys of consumers that have changed.
 func (g *Group) saveConsumers() {
-	if !g.consumers.inParts {
+	if !g.consumers.inSubkeys {
 		return
 	}
 	for _, c := range g.consumers.opened {
 		if value := c.append(make([]byte, 0, len(c.stored)+16)); !bytes.Equal(value, c.stored) {
 			c.stored = value
-			g.stream.store.SetPart(appendNumber(g.part(consumersPrefix), c.number), value)
+			g.stream.store.SetSubkey(appendNumber(g.subkeyPrefix(consumersPrefix), c.number), value)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // damageSubkey truncates a random subkey, flips one of its bits, or deletes it.
-func changePart(r *rand.Rand, s *collectiontest.Store) (what string) {
+func damageSubkey(r *rand.Rand, s *collectiontest.Store) (what string) {
 	var name, value []byte
-	skip := r.IntN(s.Parts())
+	skip := r.IntN(s.SubkeyCount())
 	s.Ascend(nil, nil, func(n, v []byte) bool {
 		name, value = bytes.Clone(n), bytes.Clone(v)
 		skip--
@@ -23,14 +23,14 @@ func changePart(r *rand.Rand, s *collectiontest.Store) (what string) {
 	what = fmt.Sprintf("subkey %q, which was %q", name, value)
 	switch {
 	case len(value) == 0 || r.IntN(8) == 0:
-		s.DeletePart(name)
+		s.DeleteSubkey(name)
 		return what
 	case r.IntN(2) == 0:
 		value = value[:r.IntN(len(value))]
 	default:
 		value[r.IntN(len(value))] ^= 1 << r.IntN(8)
 	}
-	s.SetPart(name, value)
+	s.SetSubkey(name, value)
 	return what
 }
 
@@ -89,7 +89,7 @@ func TestDamagedGroups(t *testing.T) {
 	const rounds = 1000
 	for range rounds {
 		s := whole.Clone()
-		what := changePart(r, s)
+		what := damageSubkey(r, s)
 		func() {
 			defer func() {
 				if err := recover(); err != nil {

@@ -28,17 +28,17 @@ func (s *Stream) remove(id ID) bool {
 	} else {
 		var name, rest []byte
 		left := 0
-		s.store.Ascend(partName(id), []byte(entriesEnd), func(part, block []byte) bool {
-			name = bytes.Clone(part)
+		s.store.Ascend(blockLowerBound(id), []byte(entriesEnd), func(subkey, block []byte) bool {
+			name = bytes.Clone(subkey)
 			rest, left, found = s.without(block, id)
 			return false
 		})
 		if found {
-			s.store.DeletePart(name)
+			s.store.DeleteSubkey(name)
 		}
 		if found && left > 0 {
 			_, upTo := readBlockName(name)
-			s.store.SetPart(blockName(upTo, left), rest)
+			s.store.SetSubkey(blockName(upTo, left), rest)
 		}
 	}
 	if !found {
@@ -82,14 +82,14 @@ func (s *Stream) without(block []byte, id ID) (rest []byte, left int, found bool
 func (s *Stream) SetLastID(id ID) {
 	if s.size > 0 && id.Less(s.last) { // entries that follow must not be below the name of the last stored block
 		var name, block []byte
-		s.store.Descend(partName(id), []byte(entriesEnd), func(part, data []byte) bool {
-			name, block = bytes.Clone(part), bytes.Clone(data)
+		s.store.Descend(blockLowerBound(id), []byte(entriesEnd), func(subkey, data []byte) bool {
+			name, block = bytes.Clone(subkey), bytes.Clone(data)
 			return false
 		})
 		if name != nil {
-			s.store.DeletePart(name)
+			s.store.DeleteSubkey(name)
 			n, _ := readBlockName(name)
-			s.store.SetPart(blockName(id, n), block)
+			s.store.SetSubkey(blockName(id, n), block)
 		}
 	}
 	s.last, s.exists = id, true

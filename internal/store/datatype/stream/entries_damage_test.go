@@ -69,9 +69,9 @@ func FuzzDamage(f *testing.F) {
 	if n < 5 {
 		f.Fatalf("only %d subkeys", n)
 	}
-	f.Fuzz(func(t *testing.T, part int, data []byte, at uint64) {
+	f.Fuzz(func(t *testing.T, subkey int, data []byte, at uint64) {
 		store := whole.Clone()
-		if part == 0 {
+		if subkey == 0 {
 			store.Set(store.Size(), append([]byte{}, data...))
 		}
 		var names [][]byte
@@ -79,8 +79,8 @@ func FuzzDamage(f *testing.F) {
 			names = append(names, name)
 			return true
 		})
-		if part > 0 && part <= len(names) {
-			store.SetPart(names[part-1], data)
+		if subkey > 0 && subkey <= len(names) {
+			store.SetSubkey(names[subkey-1], data)
 		}
 		use(stream.Open(store), stream.ID{Ms: at, Seq: 3 * at})
 	})
@@ -94,7 +94,7 @@ func TestDamage(t *testing.T) {
 	const rounds = 500
 	for range rounds {
 		store := whole.Clone()
-		changePart(r, store)
+		damageSubkey(r, store)
 		use(stream.Open(store), stream.ID{Ms: uint64(r.IntN(70))})
 		if store.Damage != "" {
 			noticed++

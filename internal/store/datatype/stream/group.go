@@ -55,9 +55,9 @@ const (
 	pendingByOwnerPrefix = 'q'
 	claimIndexPrefix     = 't'
 
-	flagConsumersInParts = 1 << 0
-	flagPendingInParts   = 1 << 1
-	flagClaims           = 1 << 2 // the value ends with two uvarints: released entries, and releases
+	flagConsumersInSubkeys = 1 << 0
+	flagPendingInSubkeys   = 1 << 1
+	flagClaims             = 1 << 2 // the value ends with two uvarints: released entries, and releases
 
 	// maxShortName is the longest name that appears in full in a subkey's name: engines keep those names in their
 	// indexes. A longer one is shortened to its first bytes and its SHA-256.
@@ -66,34 +66,34 @@ const (
 )
 
 // groupCounterSubkey holds how many groups the stream has ever had, and sourceSubkey what [Stream.SetSource] has set.
-var madePart, sourcePart = []byte{'m'}, []byte{'s'}
+var groupCounterSubkey, sourceSubkey = []byte{'m'}, []byte{'s'}
 
 // appendName appends a name of any length to the name of a subkey.
-func appendName(part, name []byte) []byte {
+func appendName(dst, name []byte) []byte {
 	if len(name) <= maxShortName {
-		return append(part, name...)
+		return append(dst, name...)
 	}
 	digest := sha256.Sum256(name)
-	return append(append(part, name[:longNamePrefix]...), digest[:]...)
+	return append(append(dst, name[:longNamePrefix]...), digest[:]...)
 }
 
 // appendNumber appends a number to a subkey name. The encoding, a length and big-endian bytes, sorts like the numbers,
 // and none is a prefix of another.
-func appendNumber(part []byte, n uint64) []byte {
+func appendNumber(dst []byte, n uint64) []byte {
 	length := (bits.Len64(n) + 7) / 8
-	part = append(part, byte(length))
+	dst = append(dst, byte(length))
 	for i := length - 1; i >= 0; i-- {
-		part = append(part, byte(n>>(8*i)))
+		dst = append(dst, byte(n>>(8*i)))
 	}
-	return part
+	return dst
 }
 
-func groupPart(name []byte) []byte {
+func groupSubkey(name []byte) []byte {
 	return appendName(append(make([]byte, 0, 1+maxShortName+1), groupPrefix), name)
 }
 
 // subkeyPrefix returns the common prefix of the group's subkeys of one kind, such as consumersPrefix.
-func (g *Group) part(prefix byte) []byte {
+func (g *Group) subkeyPrefix(prefix byte) []byte {
 	return append(appendNumber(append(make([]byte, 0, 48), membersPrefix), g.number), prefix)
 }
 
@@ -113,7 +113,7 @@ func (s *Stream) Group(name []byte) *Group {
 	if s.groups == 0 {
 		return nil
 	}
-	value, found := s.store.Part(groupPart(name))
+	value, found := s.store.Subkey(groupSubkey(name))
 	if !found {
 		return nil
 	}
@@ -151,11 +151,11 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 		return nil
 	}
 	number := uint64(1)
-	if value, found := s.store.Part(madePart); found {
+	if value, found := s.store.Subkey(groupCounterSubkey); found {
 		r := &codec.Decoder{Data: value}
 		number += r.Uint64()
 	}
-	s.store.SetPart(madePart, binary.AppendUvarint(nil, number))
+	s.store.SetSubkey(groupCounterSubkey, binary.AppendUvarint(nil, number))
 	g := &Group{Name: bytes.Clone(name), LastID: last, EntriesRead: entriesRead, stream: s, number: number}
 	s.opened = slices.Insert(s.opened, at, g)
 	s.groups++
@@ -170,10 +170,10 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	if g == nil {
 		return false
 	}
-	s.store.DeletePart(groupPart(name))
-	if g.consumers.inParts || g.pending.inParts {
+	s.store.DeleteSubkey(groupSubkey(name))
+	if g.consumers.inSubkeys || g.pending.inSubkeys {
 		prefix := []byte{membersPrefix}
-		s.store.DeleteParts(appendNumber(prefix, g.number), appendNumber(prefix, g.number+1))
+		s.store.DeleteSubkeys(appendNumber(prefix, g.number), appendNumber(prefix, g.number+1))
 	}
 	at, _ := s.findGroup(name)
 	s.opened = slices.Delete(s.opened, at, at+1)
@@ -190,8 +190,8 @@ func (s *Stream) readGroup(value []byte) *Group {
 	g.LastID = ID{r.Uint64(), r.Uint64()}
 	g.EntriesRead = int64(r.Uint64()) - 1
 	g.journaled = groupPosition{g.LastID, g.EntriesRead}
-	g.consumers.read(r, flags&flagConsumersInParts != 0)
-	g.pending.read(r, flags&flagPendingInParts != 0)
+	g.consumers.read(r, flags&flagConsumersInSubkeys != 0)
+	g.pending.read(r, flags&flagPendingInSubkeys != 0)
 	if flags&flagClaims != 0 {
 		g.claims = claims{enabled: true, released: readCount(r), releases: r.Uint64()}
 	}
@@ -210,11 +210,11 @@ func (g *Group) save() {
 	g.saveConsumers()
 	g.pending.saveLists()
 	value := make([]byte, 1, len(g.stored)+64)
-	if g.consumers.inParts {
-		value[0] |= flagConsumersInParts
+	if g.consumers.inSubkeys {
+		value[0] |= flagConsumersInSubkeys
 	}
-	if g.pending.inParts {
-		value[0] |= flagPendingInParts
+	if g.pending.inSubkeys {
+		value[0] |= flagPendingInSubkeys
 	}
 	value = appendTexts(value, [][]byte{g.Name}, 1)
 	for _, n := range [...]uint64{g.number, g.LastID.Ms, g.LastID.Seq, uint64(g.EntriesRead + 1)} {
@@ -227,7 +227,7 @@ func (g *Group) save() {
 	}
 	if !bytes.Equal(value, g.stored) {
 		g.stored = value
-		g.stream.store.SetPart(groupPart(g.Name), value)
+		g.stream.store.SetSubkey(groupSubkey(g.Name), value)
 	}
 }
 

@@ -207,7 +207,7 @@ func TestGroups(t *testing.T) {
 			if i%100 == 99 {
 				m.check()
 			}
-			most = max(most, m.store.Parts())
+			most = max(most, m.store.SubkeyCount())
 		}
 		if most < 1000 {
 			t.Errorf("there were never more than %d subkeys", most)
@@ -217,7 +217,7 @@ func TestGroups(t *testing.T) {
 
 // What a delivery and an acknowledgement write does not depend on how much is pending.
 func TestGroupCosts(t *testing.T) {
-	for _, test := range []struct{ pending, parts, bytes int }{{10, 1, 150}, {100_000, 3, 500}} {
+	for _, test := range []struct{ pending, subkeys, bytes int }{{10, 1, 150}, {100_000, 3, 500}} {
 		store := newStore()
 		do := func(change func(g *stream.Group, c *stream.Consumer)) {
 			s := stream.Open(store)
@@ -246,9 +246,9 @@ func TestGroupCosts(t *testing.T) {
 			"acknowledge": func(g *stream.Group, c *stream.Consumer) { g.DeletePending(entry(c, 5).ID) },
 		} {
 			store.Writes, store.Bytes = 0, 0
-			if do(change); store.Writes > 1+test.parts || store.Bytes > test.bytes {
+			if do(change); store.Writes > 1+test.subkeys || store.Bytes > test.bytes {
 				t.Errorf("%s with %d pending entries: got %d writes and %d bytes, want at most %d and %d",
-					name, test.pending, store.Writes, store.Bytes, 1+test.parts, test.bytes)
+					name, test.pending, store.Writes, store.Bytes, 1+test.subkeys, test.bytes)
 			}
 			t.Logf("%s with %d pending entries: %d writes of %d bytes", name, test.pending, store.Writes, store.Bytes)
 		}

@@ -53,7 +53,7 @@ const (
 	maxCountedProducers = 1000
 )
 
-var idempotencyPart = []byte{'i'}
+var idempotencySubkey = []byte{'i'}
 
 // producer has the idempotency ids at the positions from first up to, but not including, next.
 type producer struct {
@@ -71,7 +71,7 @@ func (s *Stream) Idempotency() *Idempotency {
 	}
 	d := &Idempotency{stream: s, window: DefaultWindow}
 	if s.extended {
-		if value, found := s.store.Part(idempotencyPart); found {
+		if value, found := s.store.Subkey(idempotencySubkey); found {
 			r := &codec.Decoder{Data: value}
 			for _, n := range d.numbers() {
 				*n = r.Uint64()
@@ -93,7 +93,7 @@ func (d *Idempotency) SetWindow(w Window) {
 		[]byte("IDMP-DURATION"), decimal(int64(w.Duration)), []byte("IDMP-MAXSIZE"), decimal(int64(w.MaxSize)))
 	if d.producers > 0 {
 		prefix := []byte{producersPrefix}
-		d.stream.store.DeleteParts(appendNumber(prefix, d.generation), appendNumber(prefix, d.generation+1))
+		d.stream.store.DeleteSubkeys(appendNumber(prefix, d.generation), appendNumber(prefix, d.generation+1))
 		d.generation++
 	}
 	d.window, d.producers, d.ids, d.sweepFrom = w, 0, 0, nil
@@ -105,7 +105,7 @@ func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	if !found {
 		return ID{}, false
 	}
-	value, found := d.stream.store.Part(d.positionPart(&p, iid))
+	value, found := d.stream.store.Subkey(d.positionSubkey(&p, iid))
 	if !found {
 		return ID{}, false
 	}
@@ -132,8 +132,8 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	}
 	d.shorten(&p, d.window.MaxSize-1)
 	store := d.stream.store
-	store.SetPart(d.queuePart(&p, p.next), appendNumbers(appendTexts(nil, [][]byte{iid}, 1), entry.Ms, entry.Seq))
-	store.SetPart(d.positionPart(&p, iid), appendNumbers(nil, p.next))
+	store.SetSubkey(d.queueSubkey(&p, p.next), appendNumbers(appendTexts(nil, [][]byte{iid}, 1), entry.Ms, entry.Seq))
+	store.SetSubkey(d.positionSubkey(&p, iid), appendNumbers(nil, p.next))
 	p.next++
 	d.ids++
 	d.saveProducer(&p)
@@ -142,7 +142,7 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 // Each visits the ids that have not expired, producer by producer, oldest first. visit may keep its arguments.
 func (d *Idempotency) Each(visit func(producer, iid []byte, entry ID)) {
 	for _, p := range d.list(nil, math.MaxInt) {
-		d.stream.store.Ascend(d.queuePart(&p, p.first), d.queuePart(&p, p.next), func(_, value []byte) bool {
+		d.stream.store.Ascend(d.queueSubkey(&p, p.first), d.queueSubkey(&p, p.next), func(_, value []byte) bool {
 			iid, entry, ok := d.readQueued(bytes.Clone(value))
 			if ok && !d.expired(entry) {
 				visit(p.name, iid, entry)
@@ -180,11 +180,11 @@ func (d *Idempotency) shorten(p *producer, most uint64) {
 			return
 		}
 		// An id that expired before older ones may have been recorded again.
-		position := d.positionPart(p, iid)
-		if value, _ := store.Part(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
-			store.DeletePart(position)
+		position := d.positionSubkey(p, iid)
+		if value, _ := store.Subkey(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
+			store.DeleteSubkey(position)
 		}
-		store.DeletePart(d.queuePart(p, p.first))
+		store.DeleteSubkey(d.queueSubkey(p, p.first))
 		d.ids--
 	}
 }
@@ -208,7 +208,7 @@ func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 	if d.producers == 0 {
 		return nil
 	}
-	prefix := d.part(producerPrefix)
+	prefix := d.subkeyPrefix(producerPrefix)
 	d.stream.store.Ascend(append(prefix, from...), after(prefix), func(_, value []byte) bool {
 		producers = append(producers, d.readProducer(bytes.Clone(value)))
 		return len(producers) < most
@@ -217,7 +217,7 @@ func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 }
 
 func (d *Idempotency) producer(name []byte) (p producer, found bool) {
-	value, found := d.stream.store.Part(appendName(d.part(producerPrefix), name))
+	value, found := d.stream.store.Subkey(appendName(d.subkeyPrefix(producerPrefix), name))
 	if found {
 		p = d.readProducer(value)
 	}
@@ -238,18 +238,18 @@ func (d *Idempotency) readProducer(value []byte) producer {
 
 // saveProducer writes a producer, or deletes it if it has no ids.
 func (d *Idempotency) saveProducer(p *producer) {
-	name := appendName(d.part(producerPrefix), p.name)
+	name := appendName(d.subkeyPrefix(producerPrefix), p.name)
 	if p.first == p.next {
-		d.stream.store.DeletePart(name)
+		d.stream.store.DeleteSubkey(name)
 		d.producers--
 		return
 	}
-	d.stream.store.SetPart(name, appendNumbers(appendTexts(nil, [][]byte{p.name}, 1), p.number, p.first, p.next))
+	d.stream.store.SetSubkey(name, appendNumbers(appendTexts(nil, [][]byte{p.name}, 1), p.number, p.first, p.next))
 }
 
 // at returns the id at a position of a producer's queue.
 func (d *Idempotency) at(p *producer, position uint64) (iid []byte, entry ID, ok bool) {
-	value, _ := d.stream.store.Part(d.queuePart(p, position))
+	value, _ := d.stream.store.Subkey(d.queueSubkey(p, position))
 	return d.readQueued(value)
 }
 
@@ -267,16 +267,16 @@ func (d *Idempotency) check(r *codec.Decoder) (ok bool) {
 	return ok
 }
 
-func (d *Idempotency) part(prefix byte) []byte {
+func (d *Idempotency) subkeyPrefix(prefix byte) []byte {
 	return append(appendNumber(append(make([]byte, 0, 48), producersPrefix), d.generation), prefix)
 }
 
-func (d *Idempotency) queuePart(p *producer, position uint64) []byte {
-	return appendNumber(appendNumber(d.part(queuePrefix), p.number), position)
+func (d *Idempotency) queueSubkey(p *producer, position uint64) []byte {
+	return appendNumber(appendNumber(d.subkeyPrefix(queuePrefix), p.number), position)
 }
 
-func (d *Idempotency) positionPart(p *producer, iid []byte) []byte {
-	return appendName(appendNumber(d.part(positionPrefix), p.number), iid)
+func (d *Idempotency) positionSubkey(p *producer, iid []byte) []byte {
+	return appendName(appendNumber(d.subkeyPrefix(positionPrefix), p.number), iid)
 }
 
 // numbers returns the numeric fields in the order in which they are stored. sweepFrom follows them.
@@ -296,7 +296,7 @@ func (d *Idempotency) encode() (value []byte) {
 func (d *Idempotency) save() {
 	if value := d.encode(); !bytes.Equal(value, d.stored) {
 		d.stored, d.stream.extended = value, true
-		d.stream.store.SetPart(idempotencyPart, value)
+		d.stream.store.SetSubkey(idempotencySubkey, value)
 	}
 }
 

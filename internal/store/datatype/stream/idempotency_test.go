@@ -70,9 +70,9 @@ func TestProducersThatNeverReturnAreSwept(t *testing.T) {
 		s.Idempotency().Record(fmt.Append(nil, i), []byte("id"), stream.ID{Ms: store.now})
 		s.Save()
 	}
-	parts := 0
-	store.Names([]byte{0}, nil, func([]byte) bool { parts++; return true })
-	if parts > 3*200 {
-		t.Errorf("%d subkeys are stored for 100 live producers", parts)
+	subkeys := 0
+	store.Names([]byte{0}, nil, func([]byte) bool { subkeys++; return true })
+	if subkeys > 3*200 {
+		t.Errorf("%d subkeys are stored for 100 live producers", subkeys)
 	}
 }

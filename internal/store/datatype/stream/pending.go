@@ -44,10 +44,10 @@ func (p *Pending) Owner() []byte {
 //
 // They go back into the group's subkey when none is left.
 type pending struct {
-	count   int
-	inParts bool
-	packed  []owned
-	all     *pendingList
+	count     int
+	inSubkeys bool
+	packed    []owned
+	all       *pendingList
 	// of is the list of the consumer that was used last, whose number is owner.
 	of    *pendingList
 	owner uint64
@@ -57,9 +57,9 @@ type pending struct {
 // an entry in lists writes half as much, but two further records.
 const maxPackedPending = 100
 
-func (p *pending) read(r *codec.Decoder, inParts bool) {
-	p.inParts, p.count = inParts, readCount(r)
-	if inParts {
+func (p *pending) read(r *codec.Decoder, inSubkeys bool) {
+	p.inSubkeys, p.count = inSubkeys, readCount(r)
+	if inSubkeys {
 		return
 	}
 	if p.count > maxPackedPending {
@@ -81,9 +81,9 @@ func (p *pending) append(dst []byte) []byte {
 // listed returns the list of all pending entries.
 func (g *Group) listed() *pendingList {
 	if g.pending.all == nil {
-		g.pending.all = &pendingList{stream: g.stream, prefix: g.part(pendingPrefix)}
+		g.pending.all = &pendingList{stream: g.stream, prefix: g.subkeyPrefix(pendingPrefix)}
 		if g.claims.enabled {
-			g.pending.all.index = g.part(claimIndexPrefix)
+			g.pending.all.index = g.subkeyPrefix(claimIndexPrefix)
 		}
 	}
 	return g.pending.all
@@ -96,7 +96,7 @@ func (g *Group) listedOf(owner uint64) *pendingList {
 		if p.of != nil {
 			p.of.save()
 		}
-		prefix := appendNumber(g.part(pendingByOwnerPrefix), owner)
+		prefix := appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), owner)
 		p.of, p.owner = &pendingList{stream: g.stream, prefix: prefix}, owner
 	}
 	return p.of
@@ -125,7 +125,7 @@ func (g *Group) Pending(id ID) (p Pending, found bool) {
 }
 
 func (g *Group) owned(id ID) (o owned, found bool) {
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		return g.listed().get(id)
 	}
 	at, found := findOwned(g.pending.packed, id)
@@ -167,7 +167,7 @@ func (g *Group) setOwned(next owned) {
 			g.release(&old)
 		}
 	}
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listed().set(next)
 		g.listedOf(next.owner).set(next)
 		return
@@ -187,7 +187,7 @@ func (g *Group) setOwned(next owned) {
 // two lists: the group's and its consumer's.
 func (g *Group) unpackPending() {
 	packed := g.pending.packed
-	g.pending.packed, g.pending.inParts = nil, true
+	g.pending.packed, g.pending.inSubkeys = nil, true
 	for _, o := range packed {
 		g.listed().set(o)
 	}
@@ -203,7 +203,7 @@ func (g *Group) release(o *owned) {
 	if *count--; *count < 0 {
 		g.stream.damaged("corrupt consumer: pending count too low")
 	}
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listedOf(o.owner).delete(o.id)
 	}
 }
@@ -217,7 +217,7 @@ func (g *Group) DeletePending(id ID) bool {
 	g.stream.journal.acknowledged(g, id)
 	g.release(&o)
 	g.pending.count--
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listed().delete(id)
 		g.packPending()
 		return true
@@ -231,14 +231,14 @@ func (g *Group) DeletePending(id ID) bool {
 func (g *Group) packPending() {
 	if g.pending.count <= 0 {
 		g.pending.saveLists()
-		g.pending.inParts = false
+		g.pending.inSubkeys = false
 	}
 }
 
 // deletePendingOf deletes the pending entries of a consumer that is being deleted.
 func (g *Group) deletePendingOf(c *Consumer) {
 	g.pending.count -= c.pending
-	if !g.pending.inParts {
+	if !g.pending.inSubkeys {
 		g.pending.packed = slices.DeleteFunc(g.pending.packed, func(o owned) bool { return o.owner == c.number })
 		return
 	}
@@ -251,7 +251,7 @@ func (g *Group) deletePendingOf(c *Consumer) {
 	for _, id := range ids {
 		g.listed().delete(id)
 	}
-	g.stream.store.DeleteParts(own.prefix, appendNumber(g.part(pendingByOwnerPrefix), c.number+1))
+	g.stream.store.DeleteSubkeys(own.prefix, appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), c.number+1))
 	g.pending.of = nil
 	g.packPending()
 }
@@ -261,9 +261,9 @@ func (g *Group) deletePendingOf(c *Consumer) {
 func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 	each := func(o *owned) bool { return visit(g.resolve(o)) }
 	switch {
-	case g.pending.inParts && of != nil:
+	case g.pending.inSubkeys && of != nil:
 		g.listedOf(of.number).ascend(from, each)
-	case g.pending.inParts:
+	case g.pending.inSubkeys:
 		g.listed().ascend(from, each)
 	default:
 		at, _ := findOwned(g.pending.packed, from)
@@ -277,7 +277,7 @@ func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 
 // LastPending returns the highest id of a pending entry; 0-0 if there is none.
 func (g *Group) LastPending() (last ID) {
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		return g.listed().highest()
 	}
 	if n := len(g.pending.packed); n > 0 {

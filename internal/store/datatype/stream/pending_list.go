@@ -77,7 +77,7 @@ func findOwned(entries []owned, id ID) (at int, found bool) {
 	return slices.BinarySearchFunc(entries, id, func(o owned, id ID) int { return o.id.Compare(id) })
 }
 
-func (l *pendingList) part(id ID) []byte { return id.Append(slices.Clone(l.prefix)) }
+func (l *pendingList) subkeyName(id ID) []byte { return id.Append(slices.Clone(l.prefix)) }
 
 // read decodes a subkey.
 func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
@@ -96,7 +96,7 @@ func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 }
 
 // openSubkey reads the subkey to which an id belongs, unless it is open already. It saves the one that was open.
-func (l *pendingList) openPart(id ID) {
+func (l *pendingList) openSubkey(id ID) {
 	if l.opened && !id.Less(l.from) {
 		if l.upTo.Less(id) {
 			l.upTo = l.last()
@@ -107,7 +107,7 @@ func (l *pendingList) openPart(id ID) {
 	}
 	l.save()
 	l.opened, l.from, l.upTo, l.entries = true, id, id, nil
-	l.stream.store.Descend(l.prefix, append(l.part(id), 0), func(name, value []byte) bool {
+	l.stream.store.Descend(l.prefix, append(l.subkeyName(id), 0), func(name, value []byte) bool {
 		l.from, l.entries = l.read(name, value)
 		return false
 	})
@@ -120,7 +120,7 @@ func (l *pendingList) openPart(id ID) {
 // last returns the last id that belongs to the open subkey: the one before the next subkey.
 func (l *pendingList) last() ID {
 	last := MaxID
-	l.stream.store.Ascend(append(l.part(l.upTo), 0), after(l.prefix), func(name, _ []byte) bool {
+	l.stream.store.Ascend(append(l.subkeyName(l.upTo), 0), after(l.prefix), func(name, _ []byte) bool {
 		if next, ok := ReadID(name[len(l.prefix):]); ok {
 			last, _ = next.Prev()
 		}
@@ -137,14 +137,14 @@ func (l *pendingList) save() {
 	l.changed = false
 	l.updateIndex()
 	if len(l.entries) == 0 {
-		l.stream.store.DeletePart(l.part(l.from))
+		l.stream.store.DeleteSubkey(l.subkeyName(l.from))
 		return
 	}
-	l.stream.store.SetPart(l.part(l.from), appendOwned(make([]byte, 0, 10*len(l.entries)), l.entries))
+	l.stream.store.SetSubkey(l.subkeyName(l.from), appendOwned(make([]byte, 0, 10*len(l.entries)), l.entries))
 }
 
 func (l *pendingList) get(id ID) (o owned, found bool) {
-	l.openPart(id)
+	l.openSubkey(id)
 	at, found := findOwned(l.entries, id)
 	if !found {
 		return owned{}, false
@@ -154,7 +154,7 @@ func (l *pendingList) get(id ID) (o owned, found bool) {
 
 // set adds an entry, or replaces the one with its id.
 func (l *pendingList) set(o owned) {
-	l.openPart(o.id)
+	l.openSubkey(o.id)
 	at, found := findOwned(l.entries, o.id)
 	if found {
 		l.entries[at], l.changed = o, true
@@ -178,7 +178,7 @@ func (l *pendingList) set(o owned) {
 }
 
 func (l *pendingList) delete(id ID) {
-	l.openPart(id)
+	l.openSubkey(id)
 	if at, found := findOwned(l.entries, id); found {
 		l.entries, l.changed = slices.Delete(l.entries, at, at+1), true
 	}
@@ -186,9 +186,9 @@ func (l *pendingList) delete(id ID) {
 
 // ascend visits the entries from an id on until visit returns false. visit must not change anything.
 func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
-	l.openPart(from)
+	l.openSubkey(from)
 	l.save()
-	l.stream.store.Ascend(l.part(l.from), after(l.prefix), func(name, value []byte) bool {
+	l.stream.store.Ascend(l.subkeyName(l.from), after(l.prefix), func(name, value []byte) bool {
 		_, entries := l.read(name, value)
 		for i := range entries {
 			if !entries[i].id.Less(from) && !visit(&entries[i]) {

@@ -50,7 +50,7 @@ func (s *Stream) Ascend(from, to ID, visit func(Entry) bool) {
 		return more
 	}
 	if len(s.tail) == 0 || from.Less(s.tailID()) {
-		s.store.Ascend(partName(from), []byte(entriesEnd), func(_, block []byte) bool {
+		s.store.Ascend(blockLowerBound(from), []byte(entriesEnd), func(_, block []byte) bool {
 			return s.each(block, within) && more
 		})
 	}
@@ -87,13 +87,13 @@ func (s *Stream) Descend(from, to ID, visit func(Entry) bool) {
 	}
 	end := []byte(entriesEnd)
 	if to.Less(s.last) { // entries up to this id may lie in the first block after it
-		end = partName(to)
+		end = blockLowerBound(to)
 		s.store.Ascend(end, []byte(entriesEnd), func(_, block []byte) bool {
 			reverse(block)
 			return false
 		})
 	}
-	if start := partName(from); more && bytes.Compare(start, end) < 0 {
+	if start := blockLowerBound(from); more && bytes.Compare(start, end) < 0 {
 		s.store.Descend(start, end, func(_, block []byte) bool { return reverse(block) })
 	}
 }

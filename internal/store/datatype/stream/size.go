@@ -3,9 +3,9 @@ package stream
 const (
 	// maxSamples and maxSampledBytes bound what Bytes reads, and maxCountedSubkeys the subkeys of groups that it
 	// counts.
-	maxSamples      = 10_000
-	maxSampledBytes = 1 << 20
-	maxCountedParts = 10_000
+	maxSamples        = 10_000
+	maxSampledBytes   = 1 << 20
+	maxCountedSubkeys = 10_000
 )
 
 // Bytes returns about how many bytes the stream takes. It reads up to samples blocks and as many subkeys of groups, and
@@ -14,11 +14,11 @@ func (s *Stream) Bytes(samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples
 	}
-	entries, parts, blocks, all := 0, 0, 0, true
-	s.store.Ascend(partName(s.first), []byte(entriesEnd), func(name, block []byte) bool {
-		if all = parts < samples && blocks < maxSampledBytes; all {
+	entries, sampled, blocks, all := 0, 0, 0, true
+	s.store.Ascend(blockLowerBound(s.first), []byte(entriesEnd), func(name, block []byte) bool {
+		if all = sampled < samples && blocks < maxSampledBytes; all {
 			n, _ := readBlockName(name)
-			blocks, entries, parts = blocks+len(name)+len(block), entries+n, parts+1
+			blocks, entries, sampled = blocks+len(name)+len(block), entries+n, sampled+1
 		}
 		return all
 	})
@@ -33,15 +33,15 @@ func (s *Stream) groupBytes(samples int) int {
 	if s.groups == 0 && !s.extended {
 		return 0
 	}
-	parts, bytes, read := 0, 0, 0
+	subkeys, bytes, read := 0, 0, 0
 	from := []byte(entriesEnd)
 	s.store.Names(from, nil, func([]byte) bool {
-		parts++
-		return parts < maxCountedParts
+		subkeys++
+		return subkeys < maxCountedSubkeys
 	})
 	s.store.Ascend(from, nil, func(name, value []byte) bool {
 		bytes, read = bytes+len(name)+len(value), read+1
 		return read < samples && bytes < maxSampledBytes
 	})
-	return int(float64(bytes) / float64(max(read, 1)) * float64(parts))
+	return int(float64(bytes) / float64(max(read, 1)) * float64(subkeys))
 }

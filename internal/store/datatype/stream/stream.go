@@ -122,12 +122,12 @@ func (s *Stream) EntriesAdded() uint64 { return s.added }
 
 // Source returns what SetSource has set, or nil.
 func (s *Stream) Source() []byte {
-	value, _ := s.store.Part(sourcePart)
+	value, _ := s.store.Subkey(sourceSubkey)
 	return value
 }
 
 // SetSource stores, beside the entries, up to where their source was read.
-func (s *Stream) SetSource(data []byte) { s.store.SetPart(sourcePart, data) }
+func (s *Stream) SetSource(data []byte) { s.store.SetSubkey(sourceSubkey, data) }
 
 // Add adds an entry. Its id must be higher than LastID. fields are names and values in turn.
 func (s *Stream) Add(id ID, fields [][]byte) {
@@ -140,7 +140,7 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 		s.makeRoom(bytes)
 	}
 	if bytes > maxBlock {
-		s.store.SetPart(blockName(id, 1), appendEntry(nil, id, fields))
+		s.store.SetSubkey(blockName(id, 1), appendEntry(nil, id, fields))
 	} else {
 		if !s.ownsTail {
 			s.tail, s.ownsTail = append(make([]byte, 0, len(s.tail)+bytes), s.tail...), true
@@ -164,7 +164,7 @@ func (s *Stream) makeRoom(bytes int) {
 		return
 	}
 	if n > 0 {
-		s.store.SetPart(blockName(s.last, n), rest)
+		s.store.SetSubkey(blockName(s.last, n), rest)
 	}
 	s.tail, s.ownsTail = nil, false
 }
@@ -189,12 +189,12 @@ func (s *Stream) Save() {
 }
 
 // blockLowerBound returns the subkey name at which to start a scan for the block that holds an id.
-func partName(id ID) []byte {
+func blockLowerBound(id ID) []byte {
 	return id.Append(append(make([]byte, 0, 1+idBytes+binary.MaxVarintLen16), entriesPrefix))
 }
 
 // blockName returns the subkey name of a block of n entries whose ids are at most upTo.
-func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(partName(upTo), uint64(n)) }
+func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(blockLowerBound(upTo), uint64(n)) }
 
 // readBlockName reads what blockName wrote. n is 0 if the name is damaged.
 func readBlockName(name []byte) (n int, upTo ID) {

@@ -115,7 +115,7 @@ func (s *Stream) findCut(allows func(n int, upTo ID) bool) (c cut) {
 		}
 		c.end = append(append(c.end[:0], name...), 0) // the next possible name
 	}
-	c.end = partName(s.first)
+	c.end = blockLowerBound(s.first)
 	for more := len(s.tail) == 0 || s.first.Less(s.tailID()); more && c.first.IsZero(); {
 		more = false
 		s.store.Ascend(bytes.Clone(c.end), []byte(entriesEnd), func(name, block []byte) bool {
@@ -154,10 +154,10 @@ func (s *Stream) applyCut(c cut) int {
 		return 0
 	}
 	if c.blocks > rangeBlocks {
-		s.store.DeleteParts(partName(s.first), c.end)
+		s.store.DeleteSubkeys(blockLowerBound(s.first), c.end)
 	} else {
 		for _, name := range c.dead {
-			s.store.DeletePart(name)
+			s.store.DeleteSubkey(name)
 		}
 	}
 	s.first = c.first

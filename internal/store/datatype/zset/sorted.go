@@ -25,7 +25,7 @@ type SortedSet struct {
 	// unpacked has the scores of a set that has just become too large to be packed. writeSubkeys turns it into subkeys
 	// when the order is needed, or in Save.
 	unpacked map[string]float64
-	parts    *collection.Counted
+	tree     *collection.Counted
 	stale    staleMembers
 	size     int
 	changed  bool
@@ -46,9 +46,9 @@ type sortKey struct {
 }
 
 const (
-	flagSkiplist   = 1
-	flagSortedPart = 2
-	flagStale      = 4
+	flagSkiplist = 1
+	flagSubkeys  = 2
+	flagStale    = 4
 
 	scoreBytes = 8
 	// usualHeadBytes is enough for the head of a set with subkeys.
@@ -73,14 +73,14 @@ func Open(store collection.Store) *SortedSet {
 	}
 	flags, head := head[0], head[1:]
 	s.skiplist = flags&flagSkiplist != 0
-	if flags&flagSortedPart != 0 {
+	if flags&flagSubkeys != 0 {
 		if flags&flagStale != 0 {
 			var ok bool
 			if head, ok = s.stale.read(head); !ok {
 				store.Damaged("corrupt head: invalid sweep position")
 			}
 		}
-		s.parts = collection.NewCounted(store, collection.OrderFirst, head)
+		s.tree = collection.NewCounted(store, collection.OrderFirst, head)
 		return s
 	}
 	s.packed = make([]sortKey, 0, min(s.size, len(head))+1)
@@ -104,7 +104,7 @@ func Open(store collection.Store) *SortedSet {
 func (s *SortedSet) Len() int { return s.size }
 
 // CanRead is [collection.Meter.CanRead] for n elements.
-func (s *SortedSet) CanRead(n int) bool { return s.parts == nil || s.store.CanRead(n) }
+func (s *SortedSet) CanRead(n int) bool { return s.tree == nil || s.store.CanRead(n) }
 
 // Encoding returns the encoding that Redis would use with its default limits.
 func (s *SortedSet) Encoding() string {
@@ -120,8 +120,8 @@ func (s *SortedSet) Score(member []byte) (score float64, found bool) {
 		score, found = s.unpacked[string(member)]
 		return score, found
 	}
-	if s.parts != nil {
-		return s.partScore(member)
+	if s.tree != nil {
+		return s.subkeyScore(member)
 	}
 	if i := s.index(member); i >= 0 {
 		return s.packed[i].scored().Score, true
@@ -154,8 +154,8 @@ func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 		return
 	}
 	p := sortKeyOf(member, score)
-	if s.parts != nil {
-		s.addPart(member, score, p)
+	if s.tree != nil {
+		s.addSubkeys(member, score, p)
 		return
 	}
 	i := s.search(p.key)
@@ -183,8 +183,8 @@ func (s *SortedSet) remove(member []byte, score float64) {
 		delete(s.unpacked, string(member))
 		return
 	}
-	if s.parts != nil {
-		s.removePart(member, sortKeyOf(member, score))
+	if s.tree != nil {
+		s.removeSubkeys(member, sortKeyOf(member, score))
 		return
 	}
 	i := s.index(member)
@@ -202,18 +202,18 @@ func (s *SortedSet) Save() {
 		*s = SortedSet{store: s.store}
 		return
 	}
-	s.writeParts()
+	s.writeSubkeys()
 	var flags byte
 	if s.skiplist {
 		flags |= flagSkiplist
 	}
-	if s.parts != nil {
-		head := append(make([]byte, 0, usualHeadBytes), flags|flagSortedPart)
+	if s.tree != nil {
+		head := append(make([]byte, 0, usualHeadBytes), flags|flagSubkeys)
 		if s.sweep(); s.stale.any() {
 			head[0] |= flagStale
 			head = s.stale.append(head)
 		}
-		s.store.Set(s.size, s.parts.AppendState(head))
+		s.store.Set(s.size, s.tree.AppendState(head))
 		return
 	}
 	head := append(make([]byte, 0, s.packedBytes()), flags)

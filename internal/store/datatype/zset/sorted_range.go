@@ -39,9 +39,9 @@ type Range struct {
 
 // Rank returns how many elements lie before a position.
 func (s *SortedSet) Rank(b Bound) int {
-	s.writeParts()
-	if s.parts != nil {
-		return s.parts.Rank(b)
+	s.writeSubkeys()
+	if s.tree != nil {
+		return s.tree.Rank(b)
 	}
 	return s.search(b)
 }
@@ -84,7 +84,7 @@ func (s *SortedSet) Visit(r Range, visit func(Scored) bool) {
 }
 
 func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
-	s.writeParts()
+	s.writeSubkeys()
 	if r.Limit == 0 {
 		return
 	}
@@ -92,10 +92,10 @@ func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
 		r.Limit--
 		return visit(p) && r.Limit != 0
 	}
-	part := func(key, value []byte) bool { return each(sortKey{key, len(value) > 0}) }
-	if s.parts != nil && r.Skip > 0 && !r.Reverse {
-		s.parts.AscendAt(s.Rank(r.From)+r.Skip, func(key, value []byte) bool {
-			return (r.To == nil || bytes.Compare(key, r.To) < 0) && part(key, value)
+	visitElement := func(key, value []byte) bool { return each(sortKey{key, len(value) > 0}) }
+	if s.tree != nil && r.Skip > 0 && !r.Reverse {
+		s.tree.AscendAt(s.Rank(r.From)+r.Skip, func(key, value []byte) bool {
+			return (r.To == nil || bytes.Compare(key, r.To) < 0) && visitElement(key, value)
 		})
 		return
 	}
@@ -103,10 +103,10 @@ func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
 		return
 	}
 	switch {
-	case s.parts != nil && r.Reverse:
-		s.parts.Descend(r.From, r.To, part)
-	case s.parts != nil:
-		s.parts.Ascend(r.From, r.To, part)
+	case s.tree != nil && r.Reverse:
+		s.tree.Descend(r.From, r.To, visitElement)
+	case s.tree != nil:
+		s.tree.Ascend(r.From, r.To, visitElement)
 	default:
 		s.visitPacked(&r, each)
 	}
@@ -154,10 +154,10 @@ func (s *SortedSet) skip(r *Range) bool {
 
 // boundAt returns the position before the element with a rank, which must exist.
 func (s *SortedSet) boundAt(rank int) Bound {
-	if s.parts == nil {
+	if s.tree == nil {
 		return s.packed[rank].key
 	}
-	key, _, _ := s.parts.At(rank)
+	key, _, _ := s.tree.At(rank)
 	return key
 }
 
@@ -185,7 +185,7 @@ func (s *SortedSet) AtRanks(ranks []int) []Scored {
 		rank := ranks[wanted[0]]
 		s.Visit(Range{Skip: rank, Limit: -1}, func(e Scored) bool {
 			for again := false; len(wanted) > 0 && ranks[wanted[0]] == rank; again, wanted = true, wanted[1:] {
-				if again && s.parts != nil && !s.store.MayRead(len(e.Member)) { // limits the size of the reply
+				if again && s.tree != nil && !s.store.MayRead(len(e.Member)) { // limits the size of the reply
 					wanted = nil
 					break
 				}

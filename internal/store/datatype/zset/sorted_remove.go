@@ -54,7 +54,7 @@ func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
 func (s *SortedSet) removeRanks(first, n int) {
 	left, limit := s.size-n, s.affordable()
 	if left <= 0 {
-		s.replaceParts(nil)
+		s.replaceAll(nil)
 		return
 	}
 	from, to := s.boundAt(first), Bound(nil)
@@ -65,16 +65,16 @@ func (s *SortedSet) removeRanks(first, n int) {
 	// fails if it is over the limit. Nothing is written until a case has succeeded.
 	var kept, removed collection.Batch
 	switch {
-	case left < n && left*collection.PartCost <= limit && s.parts.Collect(&kept, nil, from, limit) &&
-		(to == nil || s.parts.Collect(&kept, to, nil, limit)):
+	case left < n && left*collection.SubkeyCost <= limit && s.tree.Collect(&kept, nil, from, limit) &&
+		(to == nil || s.tree.Collect(&kept, to, nil, limit)):
 		s.store.Budget().Spend(2 * kept.Cost())
-		s.replaceParts(scoredOf(&kept))
-	case n*collection.PartCost <= limit && s.parts.Collect(&removed, from, to, limit):
+		s.replaceAll(scoredOf(&kept))
+	case n*collection.SubkeyCost <= limit && s.tree.Collect(&removed, from, to, limit):
 		s.removeAll(&removed, false)
 	default:
 		// The removed members stay in the member index, at any hash. Unless the sweep restarts, lookups would take them
 		// for live ones.
-		s.parts.RemoveRange(from, to)
+		s.tree.RemoveRange(from, to)
 		s.size, s.changed = left, true
 		s.stale.restart()
 	}
@@ -83,28 +83,28 @@ func (s *SortedSet) removeRanks(first, n int) {
 // removeAll removes existing elements, which ascend, or descend if down is set.
 func (s *SortedSet) removeAll(b *collection.Batch, down bool) {
 	s.store.Budget().Spend(2 * b.Cost())
-	if b.Len() <= collection.MaxNodeWeight || s.parts == nil {
+	if b.Len() <= collection.MaxNodeWeight || s.tree == nil {
 		for i := range b.Len() {
 			e := scoredAt(b, i)
 			s.remove(e.Member, e.Score)
 		}
 		return
 	}
-	s.parts.RemoveAll(b.Len(), down, b.At)
+	s.tree.RemoveAll(b.Len(), down, b.At)
 	names := make([][]byte, b.Len())
 	for i := range names {
-		names[i] = collection.PartName(scoredAt(b, i).Member)
+		names[i] = collection.SubkeyName(scoredAt(b, i).Member)
 	}
 	slices.SortFunc(names, bytes.Compare) // once here, instead of in the engine of each replica
 	for _, name := range names {
-		s.store.DeletePart(name)
+		s.store.DeleteSubkey(name)
 	}
 	s.size, s.changed = s.size-b.Len(), true
 }
 
 // replaceAll deletes all subkeys, and makes elements the whole set.
-func (s *SortedSet) replaceParts(elements []Scored) {
-	s.store.ClearParts()
+func (s *SortedSet) replaceAll(elements []Scored) {
+	s.store.ClearSubkeys()
 	*s = SortedSet{store: s.store, skiplist: s.skiplist, changed: true}
 	s.Fill(elements)
 }

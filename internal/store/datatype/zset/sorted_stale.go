@@ -57,7 +57,7 @@ func (s *SortedSet) isStale(e Scored) bool {
 	if !s.stale.any() {
 		return false
 	}
-	_, found := s.parts.Get(sortKeyOf(e.Member, e.Score).key)
+	_, found := s.tree.Get(sortKeyOf(e.Member, e.Score).key)
 	return !found
 }
 
@@ -90,7 +90,7 @@ func (s *SortedSet) sweepSteps(steps int) {
 		})
 	})
 	for _, name := range stale {
-		s.store.DeletePart(name)
+		s.store.DeleteSubkey(name)
 	}
 	m.next, m.left = end%collection.Hashes, m.left-(end-m.next)
 }

@@ -59,8 +59,8 @@ func TestSortedSetIsASortedMap(t *testing.T) {
 			s.Remove([]byte(member))
 		}
 		s.Save()
-		if store.Size() != 0 || store.Parts() != 0 {
-			t.Fatalf("%d elements and %d subkeys are left of nothing", store.Size(), store.Parts())
+		if store.Size() != 0 || store.SubkeyCount() != 0 {
+			t.Fatalf("%d elements and %d subkeys are left of nothing", store.Size(), store.SubkeyCount())
 		}
 	}
 }
@@ -183,8 +183,8 @@ func TestStaleMembersAreHiddenAndSwept(t *testing.T) {
 		if round < 2 {
 			continue
 		}
-		if zset.HasStaleMembers(store.Head()) && round == 29 || store.Parts() > 2*len(want)+step {
-			t.Fatalf("round %d: %d subkeys for %d members, head %x", round, store.Parts(), len(want), store.Head())
+		if zset.HasStaleMembers(store.Head()) && round == 29 || store.SubkeyCount() > 2*len(want)+step {
+			t.Fatalf("round %d: %d subkeys for %d members, head %x", round, store.SubkeyCount(), len(want), store.Head())
 		}
 		s := zset.Open(store)
 		s.RemoveRange(zset.Range{Limit: step})

@@ -14,7 +14,7 @@ var Type = &command.DataType{
 	ID: command.TypeSortedSet, Name: "zset", Noun: "a sorted set", ReadCommand: "ZRANGE",
 	Commands: []*command.Family{&commands, &geoCommands},
 	RDB:      rdb.SortedSet, Dump: dumpSortedSet, Restore: restoreSortedSet, Valid: validSortedSet,
-	Bytes: collection.Bytes, Elements: elementParts{},
+	Bytes: collection.Bytes, Elements: elementSubkeys{},
 	Encoding: func(s collection.Store) string { return Open(s).Encoding() },
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
 		return command.LevelIf(HasStaleMembers(head), feature.RangeDeletions)

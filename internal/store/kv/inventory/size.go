@@ -28,10 +28,10 @@ func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64,
 // HalfBytes returns the slot at which a split would divide a shard's records, with their subkeys, into halves of about
 // equal size on disk. See [placement.Halfway].
 func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
-	const part, record = layout.PrefixPart, layout.PrefixRecord
+	const subkey, record = layout.PrefixSubkey, layout.PrefixRecord
 	var failed error
 	records := func(first, last katakv.Slot) (total int64) { // zero if last is below first
-		for _, prefix := range []byte{part - layout.Capital, record - layout.Capital, part, record} {
+		for _, prefix := range []byte{subkey - layout.Capital, record - layout.Capital, subkey, record} {
 			if last < first || failed != nil {
 				return 0
 			}

@@ -36,7 +36,7 @@ import (
 // slot, so that a few ranges hold a whole database. Their records also have the CRC-32C of the client's key before that
 // key, so that a walk over all keys can continue from a number.
 const (
-	PrefixPart        = 'c'
+	PrefixSubkey      = 'c'
 	PrefixRequest     = 'd'
 	PrefixForget      = 'e'
 	PrefixHistory     = 'h'
@@ -65,9 +65,9 @@ const (
 
 // slotPrefixes are all prefixes that are followed by a slot, ascending.
 var slotPrefixes = []byte{
-	PrefixPart - Capital, PrefixRequest - Capital, PrefixForget - Capital, PrefixRecord - Capital,
+	PrefixSubkey - Capital, PrefixRequest - Capital, PrefixForget - Capital, PrefixRecord - Capital,
 	PrefixExpiry - Capital,
-	PrefixPart, PrefixRequest, PrefixForget, PrefixRecord, PrefixTransaction, PrefixExpiry,
+	PrefixSubkey, PrefixRequest, PrefixForget, PrefixRecord, PrefixTransaction, PrefixExpiry,
 }
 
 // AppendSlotKey appends the common beginning of all keys with a prefix, a database and a slot. prefix is that of
@@ -117,13 +117,13 @@ func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, e
 
 // AppendSubkeyPrefix appends the common beginning of the keys of all subkeys of one string or collection, which was
 // created at the revision creation.
-func AppendPartPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
-	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixPart, database, s), uint64(creation))
+func AppendSubkeyPrefix(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision) []byte {
+	return binary.BigEndian.AppendUint64(AppendSlotKey(dst, PrefixSubkey, database, s), uint64(creation))
 }
 
 // AppendChunkKey appends the engine key of one chunk of the long string that was created at the revision creation.
 func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(AppendPartPrefix(dst, database, s, creation), number)
+	return binary.BigEndian.AppendUint32(AppendSubkeyPrefix(dst, database, s, creation), number)
 }
 
 // MetaKey returns the engine key of one of a shard's own records, such as [SubMeta].
@@ -143,7 +143,7 @@ func PrefixOf(key []byte) byte { return key[0] | Capital }
 func IsRecordKey(key []byte) bool { return PrefixOf(key) == PrefixRecord }
 
 // IsSubkey reports whether an engine key is that of a subkey of a collection or long string.
-func IsPart(key []byte) bool { return PrefixOf(key) == PrefixPart }
+func IsSubkey(key []byte) bool { return PrefixOf(key) == PrefixSubkey }
 
 // ClientKey returns the client's key from a valid engine key of a record.
 func ClientKey(key []byte) []byte { return key[recordKeyHeadBytes(key):] }
@@ -187,20 +187,20 @@ type ValueID struct {
 // Span returns the span of the subkeys of a collection or long string. Its start is the prefix of their keys.
 func (of ValueID) Span() engine.Span {
 	return engine.Span{
-		Start: AppendPartPrefix(nil, of.Database, of.Slot, of.Creation),
-		End:   AppendPartPrefix(nil, of.Database, of.Slot, of.Creation+1),
+		Start: AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation),
+		End:   AppendSubkeyPrefix(nil, of.Database, of.Slot, of.Creation+1),
 	}
 }
 
 // SplitSubkey returns to which string or collection a subkey belongs, and the rest of its key.
-func SplitPartKey(key []byte) (of ValueID, name []byte) {
-	head := PartPrefixBytes(key)
+func SplitSubkey(key []byte) (of ValueID, name []byte) {
+	head := SubkeyPrefixBytes(key)
 	return ValueID{DatabaseOf(key), SlotOf(key), katakv.Revision(binary.BigEndian.Uint64(key[head-8:]))}, key[head:]
 }
 
 // SubkeyPrefixBytes returns the length of what precedes the name in the engine key of a subkey.
-func PartPrefixBytes(key []byte) int {
-	if key[0] == PrefixPart {
+func SubkeyPrefixBytes(key []byte) int {
+	if key[0] == PrefixSubkey {
 		return CreationBytes
 	}
 	return CreationBytes + 1

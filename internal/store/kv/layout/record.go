@@ -54,7 +54,7 @@ const (
 	CollectionBytes = 13
 	// ManySubkeys is the number of subkeys from which on they are deleted as a range. On Pebble, that is cheaper than
 	// single deletions from about a hundred keys on.
-	ManyParts = 101
+	ManySubkeys = 101
 
 	// Unfinished is the expiry time of a collection whose last chunk is still to come. It makes the collection count as
 	// expired, so that nobody sees it. There is no expiry marker, so it is not deleted either.
@@ -97,7 +97,7 @@ type Record struct {
 func (r *Record) IsCollection() bool { return r.Kind > KindLong }
 
 // MayHaveSubkeys reports whether the record may have subkeys, which are stored under keys of their own.
-func (r *Record) MayHaveParts() bool { return r.Kind == KindLong || r.Written > 0 }
+func (r *Record) MayHaveSubkeys() bool { return r.Kind == KindLong || r.Written > 0 }
 
 // Bytes returns the length of the encoded record.
 func (r *Record) Bytes() int {
@@ -172,7 +172,7 @@ func DecodeRecord(data []byte) (Record, error) {
 
 // IsLarge reports whether the subkeys of a record are deleted as one range, whatever their size.
 func (r *Record) IsLarge() bool {
-	return r.Written == ManyParts || r.Kind == KindLong && r.Parts() >= ManyParts
+	return r.Written == ManySubkeys || r.Kind == KindLong && r.Parts() >= ManySubkeys
 }
 
 // HasEdits reports whether changes of the value are journaled for change data capture.

@@ -46,7 +46,7 @@ func Changes(
 		return err
 	}
 	if q.Elements {
-		if d.parts, err = partsIn(&e); err != nil {
+		if d.subkeys, err = subkeysIn(&e); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ type describer struct {
 	query       *cdc.Query
 	expired     map[string]bool
 	annotations Annotations
-	parts       partsWritten
+	subkeys     subkeysWritten
 	edits       editsByValue
 	seen        EffectCount
 	visit       func(*cdc.KeyChange)
@@ -122,7 +122,7 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 		return nil
 	}
 	if d.query.Elements {
-		d.parts.describe(c, &r)
+		d.subkeys.describe(c, &r)
 	}
 	if d.query.Dumps {
 		c.Dump = dumpOf(&r, d.time)
@@ -159,7 +159,7 @@ func dumpOf(r *layout.Record, now int64) []byte {
 		if _, small := r.DataType().Text(r.Payload); !small {
 			return nil
 		}
-	case r.MayHaveParts(), r.DataType().SharesParts:
+	case r.MayHaveSubkeys(), r.DataType().PacksElements:
 		return nil
 	}
 	return patch.DumpSmall(r.ValueType(), r.Size, r.Payload, now)
@@ -218,15 +218,15 @@ func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 
 // subkeysWritten has the subkeys that an entry has written or deleted, by the beginning of their keys, which names the
 // collection. The deletion of a subkey with an empty name, which never exists, marks a rename.
-type partsWritten map[string]*writtenParts
+type subkeysWritten map[string]*writtenSubkeys
 
-type writtenParts struct {
+type writtenSubkeys struct {
 	names, values [][]byte       // each subkey once; a nil value: it was deleted
 	places        map[string]int // of a name
 	ranges        bool           // others were deleted as well
 }
 
-func (w *writtenParts) add(name, value []byte) {
+func (w *writtenSubkeys) add(name, value []byte) {
 	at, known := w.places[string(name)]
 	if known {
 		w.values[at] = value
@@ -237,16 +237,16 @@ func (w *writtenParts) add(name, value []byte) {
 }
 
 // subkeysIn returns the subkeys that an entry has written. They alias its data.
-func partsIn(e *layout.Entry) (partsWritten, error) {
-	all := partsWritten{}
+func subkeysIn(e *layout.Entry) (subkeysWritten, error) {
+	all := subkeysWritten{}
 	return all, e.EachEffect(func(kind layout.Effect, key, value []byte) error {
-		head := layout.PartPrefixBytes(key)
-		if !layout.IsPart(key) || len(key) < head {
+		head := layout.SubkeyPrefixBytes(key)
+		if !layout.IsSubkey(key) || len(key) < head {
 			return nil
 		}
 		w := all[string(key[:head])]
 		if w == nil {
-			w = &writtenParts{places: map[string]int{}}
+			w = &writtenSubkeys{places: map[string]int{}}
 			all[string(key[:head])] = w
 		}
 		switch kind {
@@ -263,18 +263,18 @@ func partsIn(e *layout.Entry) (partsWritten, error) {
 
 // describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
 // anyway. It leaves out collections that are new or packed, or have just become so large that they have subkeys.
-func (p partsWritten) describe(c *cdc.KeyChange, r *layout.Record) {
+func (p subkeysWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 	kind := r.DataType().Elements
-	if kind == nil || r.Creation.Index() == c.Index || !kind.HasParts(r.Payload) {
+	if kind == nil || r.Creation.Index() == c.Index || !kind.HasSubkeys(r.Payload) {
 		return
 	}
-	w := p[string(layout.AppendPartPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.Creation))]
+	w := p[string(layout.AppendSubkeyPrefix(nil, c.Database, slot.In(c.Database, c.Key), r.Creation))]
 	offset := layout.FieldTimeOffset(r)
 	if w == nil && offset != 0 { // a clock step may have moved the expiry times of all fields
 		return
 	}
 	if w == nil { // only its expiry
-		w = &writtenParts{}
+		w = &writtenSubkeys{}
 	}
 	if w.ranges || len(w.names) >= r.Size {
 		return

@@ -23,10 +23,10 @@ func CopyPatches(
 ) (patches []patch.Patch, next []byte, err error) {
 	// A cursor is the engine key of the next record, with its length in front, and the name of its next subkey if the
 	// record has been copied already.
-	var from, part []byte
+	var from, subkey []byte
 	if len(cursor) > 0 {
 		d := codec.Decoder{Data: cursor}
-		if from, part = d.Bytes(), d.Data; d.Failed {
+		if from, subkey = d.Bytes(), d.Data; d.Failed {
 			return nil, nil, fmt.Errorf("malformed copy cursor %x", cursor)
 		}
 	}
@@ -40,9 +40,9 @@ func CopyPatches(
 		}
 		err := r.Scan(span, func(key, data []byte) bool {
 			if !bytes.Equal(key, from) {
-				part = nil
+				subkey = nil
 			}
-			return c.add(key, data, part)
+			return c.add(key, data, subkey)
 		})
 		if err := errors.Join(err, c.failure); err != nil {
 			return nil, nil, fmt.Errorf("copy keys: %w", err)
@@ -64,7 +64,7 @@ type patchCopier struct {
 }
 
 // add adds the patch for a record and its subkeys from a name on, and reports whether the page can take more.
-func (c *patchCopier) add(engineKey, data, part []byte) bool {
+func (c *patchCopier) add(engineKey, data, subkey []byte) bool {
 	if c.left <= 0 {
 		c.next = command.AppendBytes(nil, engineKey)
 		return false
@@ -76,22 +76,22 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		return false
 	}
 	p := PatchOfRecord(database, key, &r)
-	if c.left -= p.Bytes(); len(part) > 0 {
+	if c.left -= p.Bytes(); len(subkey) > 0 {
 		p.Kind = patch.KindUpdate
 	}
-	if r.MayHaveParts() {
+	if r.MayHaveSubkeys() {
 		span := r.ValueID(database, p.Slot()).Span()
 		prefixBytes := len(span.Start)
-		span.Start = append(span.Start, part...)
+		span.Start = append(span.Start, subkey...)
 		c.failure = c.reader.Scan(span, func(key, value []byte) bool {
 			name := key[prefixBytes:]
-			if len(p.Parts) > 0 && len(name)+len(value) > c.left {
+			if len(p.Subkeys) > 0 && len(name)+len(value) > c.left {
 				c.next = append(command.AppendBytes(nil, engineKey), name...)
 				return false
 			}
 			c.left -= len(key) + len(value)
-			p.Parts = append(p.Parts, patch.PartChange{
-				Kind: patch.PartSet, Name: bytes.Clone(name), Value: bytes.Clone(value),
+			p.Subkeys = append(p.Subkeys, patch.SubkeyChange{
+				Kind: patch.SubkeySet, Name: bytes.Clone(name), Value: bytes.Clone(value),
 			})
 			return true
 		})

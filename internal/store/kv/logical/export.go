@@ -87,11 +87,11 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 			}
 			if r.IsCollection() {
 				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
-				if r.MayHaveParts() {
+				if r.MayHaveSubkeys() {
 					// The subkeys are read after this scan has ended, so nothing may alias its buffers.
-					parts := r.ValueID(out.Database, layout.SlotOf(key)).Span()
+					subkeys := r.ValueID(out.Database, layout.SlotOf(key)).Span()
 					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
-					e.open(&out, &piece, parts, layout.FieldTimeOffset(&r))
+					e.open(&out, &piece, subkeys, layout.FieldTimeOffset(&r))
 					e.spans[0].Start = append(bytes.Clone(key), 0) // the next possible key
 					return false
 				}
@@ -116,9 +116,9 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 // readLong returns the value of a long string.
 func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
-	value, err := layout.JoinParts(0, size, func(number int) (part []byte) {
-		part, failure = e.view.Get(layout.AppendPartKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
-		return part
+	value, err := layout.JoinParts(0, size, func(number int) (chunk []byte) {
+		chunk, failure = e.view.Get(layout.AppendPartKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
+		return chunk
 	})
 	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
 		return nil, failure
@@ -131,18 +131,18 @@ const pieceBytes = 64 << 10
 
 // opened is a collection of which an export has not visited all chunks yet.
 type opened struct {
-	out   Exported
-	piece patch.Piece
-	parts engine.Span // the subkeys that are still to be read
-	head  int         // length before the name in the engine key of a subkey
+	out     Exported
+	piece   patch.Piece
+	subkeys engine.Span // the subkeys that are still to be read
+	head    int         // length before the name in the engine key of a subkey
 	// offset is added to the expiry times in the subkeys of a hash.
 	offset int64
 }
 
 // open makes the chunks of a collection come next. The time offset of a hash is moved from its head into its subkeys,
 // so that the backup can be restored at any feature level.
-func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offset int64) {
-	e.opened = &opened{out: *out, piece: *piece, parts: parts, head: len(parts.Start), offset: offset}
+func (e *Export) open(out *Exported, piece *patch.Piece, subkeys engine.Span, offset int64) {
+	e.opened = &opened{out: *out, piece: *piece, subkeys: subkeys, head: len(subkeys.Start), offset: offset}
 	if offset != 0 {
 		e.opened.piece.Head = collection.HeadWithoutOffset(piece.Head)
 	}
@@ -152,17 +152,17 @@ func (e *Export) open(out *Exported, piece *patch.Piece, parts engine.Span, offs
 func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened
-		o.piece.Parts, o.piece.Last = nil, true
-		err := e.view.Scan(o.parts, func(key, value []byte) bool {
-			if len(o.piece.Parts) > 0 && len(o.piece.Parts)+len(key)+len(value) > pieceBytes {
-				o.piece.Last, o.parts.Start = false, bytes.Clone(key)
+		o.piece.Subkeys, o.piece.Last = nil, true
+		err := e.view.Scan(o.subkeys, func(key, value []byte) bool {
+			if len(o.piece.Subkeys) > 0 && len(o.piece.Subkeys)+len(key)+len(value) > pieceBytes {
+				o.piece.Last, o.subkeys.Start = false, bytes.Clone(key)
 				return false
 			}
 			name := key[o.head:]
 			if o.offset != 0 {
-				name, value = collection.ShiftPart(name, value, o.offset)
+				name, value = collection.ShiftSubkey(name, value, o.offset)
 			}
-			o.piece.Parts = command.AppendBytes(command.AppendBytes(o.piece.Parts, name), value)
+			o.piece.Subkeys = command.AppendBytes(command.AppendBytes(o.piece.Subkeys, name), value)
 			return true
 		})
 		if err != nil {

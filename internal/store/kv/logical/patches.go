@@ -57,7 +57,7 @@ type WrittenRecord struct {
 
 // changedValue is what an entry does to a collection or long string.
 type changedValue struct {
-	parts []patch.PartChange
+	subkeys []patch.SubkeyChange
 	// renamed is set if the value has had several keys. source is the first of them, if hasSource is set.
 	renamed, hasSource bool
 	source             []byte
@@ -77,8 +77,8 @@ func (c *converter) add(w *layout.Write) error {
 		})
 	case layout.IsRecordKey(w.Key):
 		return c.addRecord(w)
-	case layout.IsPart(w.Key) && len(w.Key) >= layout.PartPrefixBytes(w.Key):
-		c.addPart(w)
+	case layout.IsSubkey(w.Key) && len(w.Key) >= layout.SubkeyPrefixBytes(w.Key):
+		c.addSubkey(w)
 	}
 	return nil
 }
@@ -104,8 +104,8 @@ func (c *converter) addRecord(w *layout.Write) error {
 	return nil
 }
 
-func (c *converter) addPart(w *layout.Write) {
-	of, name := layout.SplitPartKey(w.Key)
+func (c *converter) addSubkey(w *layout.Write) {
+	of, name := layout.SplitSubkey(w.Key)
 	if of.Creation == layout.RenameMarkCreation && len(name) >= 8 {
 		of.Creation = katakv.Revision(binary.BigEndian.Uint64(name))
 		if v := c.value(of); !v.hasSource {
@@ -117,12 +117,12 @@ func (c *converter) addPart(w *layout.Write) {
 	case len(name) == 0: // the mark of a rename, or the deletion of the whole value
 		v.renamed = v.renamed || w.Effect == layout.EffectDelete
 	case w.Effect == layout.EffectPut:
-		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartSet, Name: name, Value: w.Value})
+		v.subkeys = append(v.subkeys, patch.SubkeyChange{Kind: patch.SubkeySet, Name: name, Value: w.Value})
 	case w.Effect == layout.EffectDelete:
-		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDelete, Name: name})
+		v.subkeys = append(v.subkeys, patch.SubkeyChange{Kind: patch.SubkeyDelete, Name: name})
 	default:
 		end := w.Value[min(len(w.Key)-len(name), len(w.Value)):]
-		v.parts = append(v.parts, patch.PartChange{Kind: patch.PartDeleteRange, Name: name, Value: end})
+		v.subkeys = append(v.subkeys, patch.SubkeyChange{Kind: patch.SubkeyDeleteRange, Name: name, Value: end})
 	}
 }
 
@@ -141,12 +141,12 @@ func (c *converter) patches() ([]patch.Patch, error) {
 	renames := make(map[layout.ValueID]int) // positions in first, by database and slot
 	for i, w := range c.records {
 		p := &rest[i]
-		if *p = PatchOfRecord(w.database, w.key, w.Record); w.Record == nil || !w.Record.MayHaveParts() {
+		if *p = PatchOfRecord(w.database, w.key, w.Record); w.Record == nil || !w.Record.MayHaveSubkeys() {
 			continue
 		}
 		place := layout.ValueID{Database: w.database, Slot: p.Slot()}
 		v := c.value(w.Record.ValueID(w.database, place.Slot))
-		if p.Parts = v.parts; w.Record.Creation.Index() == c.index {
+		if p.Subkeys = v.subkeys; w.Record.Creation.Index() == c.index {
 			continue
 		}
 		if p.Kind = patch.KindUpdate; !v.renamed || v.hasSource && bytes.Equal(v.source, w.key) {

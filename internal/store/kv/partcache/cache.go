@@ -46,7 +46,7 @@ func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known 
 	}
 	i, found := p.search(name)
 	if found {
-		_, value = p.part(i)
+		_, value = p.subkey(i)
 	}
 	return slices.Clone(value), found, true
 }
@@ -64,7 +64,7 @@ func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, fo
 	}
 	c.pool.recent.MoveToFront(p.use)
 	c.credit = min(c.credit+hitCredit, maxCredit)
-	name, value = p.part(i - 1)
+	name, value = p.subkey(i - 1)
 	return name, value, !less(name, from)
 }
 
@@ -86,10 +86,10 @@ func (c *Cache) Undo(w *layout.Write, read func(key []byte) (value []byte, prese
 
 // affected returns the page that a write changes, if any. For a range deletion it drops the collection instead.
 func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
-	if c == nil || !layout.IsPart(w.Key) {
+	if c == nil || !layout.IsSubkey(w.Key) {
 		return 0, nil, nil
 	}
-	of, name := layout.SplitPartKey(w.Key)
+	of, name := layout.SplitSubkey(w.Key)
 	pages := c.pagesOf(of)
 	for ; w.Effect == layout.EffectDeleteRange && len(pages) > 0; pages = c.pagesOf(of) {
 		c.pool.remove(pages[len(pages)-1].page)
@@ -107,10 +107,10 @@ func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 			p.remove(at)
 			m.absorb(p.of, i)
 		}
-	case len(name)+len(value) > maxPartBytes:
+	case len(name)+len(value) > maxSubkeyBytes:
 		m.remove(p)
 	default:
-		if p.set(name, value); len(p.cells) > maxPageParts || p.live > maxPageBytes {
+		if p.set(name, value); len(p.cells) > maxPageSubkeys || p.live > maxPageBytes {
 			upper := p.split()
 			m.pagesOf(p.of)[i].toOrder = orderOf(p.to)
 			upper.use = m.recent.InsertAfter(upper, p.use)

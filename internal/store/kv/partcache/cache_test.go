@@ -72,7 +72,7 @@ func TestScansEqualTheSource(t *testing.T) {
 			case n == 0:
 				s.Clear()
 			case n < 3:
-				s.write(t, layout.EffectPut, bound(), make([]byte, rng.IntN(2*maxPartBytes)))
+				s.write(t, layout.EffectPut, bound(), make([]byte, rng.IntN(2*maxSubkeyBytes)))
 			case n < 12:
 				for i := range rng.IntN(400) {
 					s.write(t, []layout.Effect{layout.EffectPut, layout.EffectDelete}[n%2], nameOf(first+i), fmt.Append(nil, i))
@@ -103,13 +103,13 @@ func TestScansEqualTheSource(t *testing.T) {
 }
 
 func TestWorkingSetBeyondThePoolAddsFewScans(t *testing.T) {
-	const parts, scans = 50_000, 5000
+	const subkeys, scans = 50_000, 5000
 	rng, s := rand.New(rand.NewPCG(1, 0)), newStored(NewPool(8<<10))
-	for i := range parts {
+	for i := range subkeys {
 		s.write(t, layout.EffectPut, nameOf(i), nil)
 	}
 	for range scans {
-		_ = s.Scan(s.of, Range{From: nameOf(rng.IntN(parts)), To: nameOf(parts)}, s.source, func(_, _ []byte) bool { return false })
+		_ = s.Scan(s.of, Range{From: nameOf(rng.IntN(subkeys)), To: nameOf(subkeys)}, s.source, func(_, _ []byte) bool { return false })
 	}
 	if s.scans > scans*11/10 {
 		t.Errorf("%d scans took %d of the source", scans, s.scans)

@@ -10,9 +10,9 @@ import (
 
 const (
 	// maxSubkeyBytes is the size of the largest subkey that is cached. Few larger ones would share the cost of a load.
-	maxPartBytes = 2 << 10
+	maxSubkeyBytes = 2 << 10
 	// A page is split beyond maxPageSubkeys or maxPageBytes, which bound what one write moves.
-	maxPageParts, maxPageBytes = 256, 32 << 10
+	maxPageSubkeys, maxPageBytes = 256, 32 << 10
 	// pageOverhead covers a page's struct and its places in the pool. cellBytes is the size of a cell.
 	pageOverhead, cellBytes = 384, 16
 )
@@ -37,7 +37,7 @@ type cell struct {
 	nameBytes, valueBytes uint16
 }
 
-func (p *page) part(i int) (name, value []byte) {
+func (p *page) subkey(i int) (name, value []byte) {
 	c := p.cells[i]
 	middle := c.at + uint32(c.nameBytes)
 	end := middle + uint32(c.valueBytes)
@@ -59,7 +59,7 @@ func (p *page) search(name []byte) (i int, found bool) {
 		middle := (i + high) / 2
 		sign := cmp.Compare(p.cells[middle].order, order)
 		if sign == 0 {
-			other, _ := p.part(middle)
+			other, _ := p.subkey(middle)
 			sign = bytes.Compare(other, name)
 		}
 		switch {
@@ -77,7 +77,7 @@ func (p *page) search(name []byte) (i int, found bool) {
 func (p *page) set(name, value []byte) {
 	i, found := p.search(name)
 	if found {
-		if _, old := p.part(i); len(old) == len(value) {
+		if _, old := p.subkey(i); len(old) == len(value) {
 			copy(old, value)
 			return
 		}
@@ -108,7 +108,7 @@ func (p *page) compact(spare int) {
 	}
 	data := slices.Grow([]byte{}, p.live+spare)
 	for i := range p.cells {
-		name, value := p.part(i)
+		name, value := p.subkey(i)
 		p.cells[i].at, data = uint32(len(data)), append(append(data, name...), value...)
 	}
 	p.data = data
@@ -117,7 +117,7 @@ func (p *page) compact(spare int) {
 // split moves the upper half of the subkeys to a new page.
 func (p *page) split() *page {
 	half := len(p.cells) / 2
-	name, _ := p.part(half)
+	name, _ := p.subkey(half)
 	upper := &page{of: p.of, from: bytes.Clone(name), to: p.to, cells: slices.Clone(p.cells[half:]), data: p.data}
 	p.to, p.cells = upper.from, slices.Clone(p.cells[:half])
 	p.compact(0)
@@ -133,7 +133,7 @@ func (p *page) scan(r Range, visit Visitor) bool {
 		i, step = i-1, -1
 	}
 	for ; i >= 0 && i < len(p.cells); i += step {
-		name, value := p.part(i)
+		name, value := p.subkey(i)
 		if r.Down && less(name, r.From) || !r.Down && !less(name, r.To) {
 			break
 		}

@@ -10,7 +10,7 @@ import (
 
 const (
 	// A load reads up to loadSubkeys or loadBytes on each side of the name that a scan has missed.
-	loadParts, loadBytes = 96, 12 << 10
+	loadSubkeys, loadBytes = 96, 12 << 10
 	// A load takes as long as several plain scans, and is wasted if the working set exceeds the pool. So scans earn
 	// credit, more for a hit than for a miss, and loads spend it. maxCredit bounds what one long scan can evict.
 	missCredit, hitCredit, loadCost, maxCredit = 1, 4, 24, 32 * 24
@@ -46,7 +46,7 @@ func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) e
 	}
 	for less(r.From, r.To) {
 		i, p := locate(c.pagesOf(of), r.start(), r.Down)
-		if p == nil && c.credit >= loadCost && len(r.From)+len(r.To) <= maxPartBytes {
+		if p == nil && c.credit >= loadCost && len(r.From)+len(r.To) <= maxSubkeyBytes {
 			if err := c.load(of, i, r, source); err != nil {
 				return err
 			}
@@ -112,11 +112,11 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 // end, unless it has stopped early.
 func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err error) {
 	p := &c.pool.scratch
-	parts, live, complete := len(p.cells), p.live, true
+	subkeys, live, complete := len(p.cells), p.live, true
 	err = source(r, func(name, value []byte) bool {
 		size := len(name) + len(value)
-		c.credit = max(c.credit-size/maxPartBytes, -maxCredit) // a large subkey was read in vain
-		if complete = size <= maxPartBytes && len(p.cells)-parts < loadParts && p.live-live < loadBytes; complete {
+		c.credit = max(c.credit-size/maxSubkeyBytes, -maxCredit) // a large subkey was read in vain
+		if complete = size <= maxSubkeyBytes && len(p.cells)-subkeys < loadSubkeys && p.live-live < loadBytes; complete {
 			p.insert(len(p.cells), name, value)
 		}
 		return complete
@@ -124,10 +124,10 @@ func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err erro
 	switch {
 	case complete:
 		return end, err
-	case len(p.cells) == parts:
+	case len(p.cells) == subkeys:
 		return r.start(), err
 	}
-	if bound, _ = p.part(len(p.cells) - 1); !r.Down {
+	if bound, _ = p.subkey(len(p.cells) - 1); !r.Down {
 		bound = append(bound, 0)
 	}
 	return bound, err

@@ -9,7 +9,7 @@ import (
 
 const (
 	// MinGapSubkeys is how many deleted subkeys an iteration must have passed before their span is worth remembering.
-	MinGapParts = 8
+	MinGapSubkeys = 8
 	// maxGaps covers both ends of a few collections. Every write of a subkey is compared with all gaps.
 	maxGaps = 8
 )

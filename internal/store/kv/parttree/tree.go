@@ -10,10 +10,10 @@ import (
 )
 
 // Tree holds writes and deletions of subkeys, sorted by engine key.
-type Tree = btree.BTreeG[Part]
+type Tree = btree.BTreeG[Subkey]
 
 // Subkey is a write of one subkey, or its deletion unless Present is set.
-type Part struct {
+type Subkey struct {
 	Key, Value []byte
 	Present    bool
 	// Index and At are for the tree's owner: the log entry that has the write, or its position in the pending entry.
@@ -26,7 +26,7 @@ const degree = 16
 
 // New returns an empty tree.
 func New() *Tree {
-	return btree.NewG(degree, func(a, b Part) bool { return bytes.Compare(a.Key, b.Key) < 0 })
+	return btree.NewG(degree, func(a, b Subkey) bool { return bytes.Compare(a.Key, b.Key) < 0 })
 }
 
 // Merge iterates over stored subkeys together with the writes that replace them.
@@ -34,7 +34,7 @@ type Merge struct {
 	Down bool
 	// Cursors supply the writes, the newest first. Resolve, unless nil, completes each write before it is used.
 	Cursors []*Cursor
-	Resolve func(Part) Part
+	Resolve func(Subkey) Subkey
 	// Visit is called for each subkey that exists. Stopped is set once it has returned false.
 	Visit   func(key, value []byte) bool
 	Stopped bool
@@ -92,8 +92,8 @@ func before(a, b []byte, down bool) bool {
 
 // first returns the next subkey of all cursors, or nil if they are empty. Of equal keys, the one in the first cursor
 // counts.
-func first(cursors []*Cursor, down bool) *Part {
-	var next *Part
+func first(cursors []*Cursor, down bool) *Subkey {
+	var next *Subkey
 	for _, c := range cursors {
 		if p := c.next(); p != nil && (next == nil || before(p.Key, next.Key, down)) {
 			next = p
@@ -107,8 +107,8 @@ type Cursor struct {
 	from  *Tree
 	span  engine.Span // the rest, which is still to be read from the tree
 	down  bool
-	taken []Part // the current batch, in buf
-	room  []Part
+	taken []Subkey // the current batch, in buf
+	room  []Subkey
 	each  int // size of the next batch; zero at the end
 }
 
@@ -122,7 +122,7 @@ func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
 }
 
 // next returns the first subkey, or nil if there is none.
-func (c *Cursor) next() *Part {
+func (c *Cursor) next() *Subkey {
 	if len(c.taken) == 0 && c.each > 0 && c.from != nil {
 		c.take()
 	}
@@ -141,10 +141,10 @@ func (c *Cursor) skip(key []byte) {
 
 func (c *Cursor) take() {
 	if cap(c.room) < c.each {
-		c.room = make([]Part, c.each)
+		c.room = make([]Subkey, c.each)
 	}
 	c.taken = c.room[:0]
-	visit := func(p Part) bool {
+	visit := func(p Subkey) bool {
 		if c.down && bytes.Equal(p.Key, c.span.End) {
 			return true
 		}
@@ -155,9 +155,9 @@ func (c *Cursor) take() {
 		return len(c.taken) < c.each
 	}
 	if c.down {
-		c.from.DescendLessOrEqual(Part{Key: c.span.End}, visit)
+		c.from.DescendLessOrEqual(Subkey{Key: c.span.End}, visit)
 	} else {
-		c.from.AscendGreaterOrEqual(Part{Key: c.span.Start}, visit)
+		c.from.AscendGreaterOrEqual(Subkey{Key: c.span.Start}, visit)
 	}
 	if len(c.taken) < c.each {
 		c.each = 0 // that was all

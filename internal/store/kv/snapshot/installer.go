@@ -211,7 +211,7 @@ func (in *Installer) record(key, value []byte) error {
 		if _, _, _, err := layout.SplitExpiryKey(key); err != nil {
 			return err
 		}
-	case layout.IsPart(key) && len(key) < layout.PartPrefixBytes(key):
+	case layout.IsSubkey(key) && len(key) < layout.SubkeyPrefixBytes(key):
 		return fmt.Errorf("malformed subkey %x", key)
 	case layout.PrefixOf(key) == layout.PrefixRequest:
 		if _, err := layout.DecodeRequest(value); err != nil {

@@ -43,11 +43,11 @@ type cachedKey struct {
 	// subkeys holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
 	// at any revision from base to revision supplies the other subkeys. Within the covered spans, which are ascending
 	// and disjoint, there are no others.
-	parts     *parttree.Tree
-	covered   []engine.Span
-	partBytes int
-	base      katakv.Revision
-	fetches   int
+	subkeys     *parttree.Tree
+	covered     []engine.Span
+	subkeyBytes int
+	base        katakv.Revision
+	fetches     int
 	// replica is the snapshot that supplies subkeys in the run with the number run; nil if there is none.
 	replica engine.Reader
 	run     uint64
@@ -61,7 +61,7 @@ const (
 	fewCachedKeys = 128
 	// maxKeptSubkeys and maxKeptSubkeyBytes limit the subkeys of one key that are kept for the next group. A busy queue
 	// would otherwise collect deleted subkeys without end.
-	maxKeptParts, maxKeptPartBytes = 2048, 4 << 20
+	maxKeptSubkeys, maxKeptSubkeyBytes = 2048, 4 << 20
 )
 
 func newCachedKey(id kv.UsedKey, data []byte) (*cachedKey, error) {
@@ -80,12 +80,12 @@ func (k *cachedKey) value() layout.ValueID {
 }
 
 // putSubkey stores a subkey, or that it is absent. It keeps the slices.
-func (k *cachedKey) putPart(key, value []byte, present bool) {
-	if k.parts == nil {
-		k.parts = parttree.New()
+func (k *cachedKey) putSubkey(key, value []byte, present bool) {
+	if k.subkeys == nil {
+		k.subkeys = parttree.New()
 	}
-	old, _ := k.parts.ReplaceOrInsert(parttree.Part{Key: key, Present: present, Value: value})
-	k.partBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
+	old, _ := k.subkeys.ReplaceOrInsert(parttree.Subkey{Key: key, Present: present, Value: value})
+	k.subkeyBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
 }
 
 // cover records that k.subkeys has all subkeys in a span.
@@ -135,7 +135,7 @@ func (k *cachedKey) coverOf(key []byte) *engine.Span {
 // CachedBytes returns the approximate size of the keys that the workspace holds.
 func (w *Workspace) CachedBytes() (n int) {
 	for _, k := range w.cache.keys {
-		n += len(k.id.Key) + len(k.data) + k.partBytes
+		n += len(k.id.Key) + len(k.data) + k.subkeyBytes
 	}
 	return n
 }
@@ -232,8 +232,8 @@ type host struct{ *Workspace }
 
 // GetShared implements [engine.Reader].
 func (w host) GetShared(key []byte) ([]byte, error) {
-	if layout.IsPart(key) {
-		return w.part(key)
+	if layout.IsSubkey(key) {
+		return w.subkey(key)
 	}
 	if !layout.IsRecordKey(key) {
 		return nil, engine.ErrNotFound
@@ -260,14 +260,14 @@ func (w host) Get(key []byte) ([]byte, error) {
 	return bytes.Clone(value), err
 }
 
-func (w host) part(key []byte) ([]byte, error) {
-	of, name := layout.SplitPartKey(key)
+func (w host) subkey(key []byte) ([]byte, error) {
+	of, name := layout.SplitSubkey(key)
 	k := w.cache.owners[of]
-	if k == nil || !k.record.MayHaveParts() {
+	if k == nil || !k.record.MayHaveSubkeys() {
 		return nil, engine.ErrNotFound
 	}
-	if k.parts != nil {
-		if p, ok := k.parts.Get(parttree.Part{Key: key}); ok && p.Present {
+	if k.subkeys != nil {
+		if p, ok := k.subkeys.Get(parttree.Subkey{Key: key}); ok && p.Present {
 			return p.Value, nil
 		} else if ok {
 			return nil, engine.ErrNotFound
@@ -282,7 +282,7 @@ func (w host) part(key []byte) ([]byte, error) {
 	case replica != nil:
 		return replica.Get(key)
 	}
-	w.miss(k.id, k).addPart(name)
+	w.miss(k.id, k).addSubkey(name)
 	return nil, engine.ErrNotFound
 }
 
@@ -298,18 +298,18 @@ func (w host) ScanDown(span engine.Span, visit func(key, value []byte) bool) err
 
 // scan visits the subkeys in a span of one value. At a gap in the cache it stops the run.
 func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
-	if !layout.IsPart(span.Start) || len(span.Start) < layout.CreationBytes {
+	if !layout.IsSubkey(span.Start) || len(span.Start) < layout.CreationBytes {
 		return nil
 	}
-	of, _ := layout.SplitPartKey(span.Start)
+	of, _ := layout.SplitSubkey(span.Start)
 	k := w.cache.owners[of]
-	if k == nil || !k.record.MayHaveParts() {
+	if k == nil || !k.record.MayHaveSubkeys() {
 		return nil
 	}
 	known, rest := k.divide(span, down)
 	read := 0
 	counted := func(key, value []byte) bool {
-		read += len(key) + len(value) + kv.FetchPartCost
+		read += len(key) + len(value) + kv.FetchSubkeyCost
 		return visit(key, value)
 	}
 	cached := k.merge(known, down, counted)
@@ -336,22 +336,22 @@ func (w *Workspace) stop() {
 
 // merge returns an iteration over the cached subkeys in a span.
 func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *parttree.Merge {
-	cursors := []*parttree.Cursor{parttree.NewCursor(k.parts, span, down)}
+	cursors := []*parttree.Cursor{parttree.NewCursor(k.subkeys, span, down)}
 	return &parttree.Merge{Down: down, Cursors: cursors, Visit: visit}
 }
 
 // forgetRange is for a range of subkeys that a workspace has deleted. Replicas that lack the deletion supply no subkeys
 // any more.
 func (k *cachedKey) forgetRange(span engine.Span) {
-	if k.base = katakv.MaxRevision; k.parts == nil {
+	if k.base = katakv.MaxRevision; k.subkeys == nil {
 		return
 	}
 	var deleted [][]byte
-	k.parts.AscendRange(parttree.Part{Key: span.Start}, parttree.Part{Key: span.End}, func(p parttree.Part) bool {
+	k.subkeys.AscendRange(parttree.Subkey{Key: span.Start}, parttree.Subkey{Key: span.End}, func(p parttree.Subkey) bool {
 		deleted = append(deleted, p.Key)
 		return true
 	})
 	for _, key := range deleted {
-		k.putPart(key, nil, false)
+		k.putSubkey(key, nil, false)
 	}
 }

@@ -112,7 +112,7 @@ func (w *Workspace) needSiblings(op *command.Operation) {
 	if at < 0 {
 		return
 	}
-	known, left := w.needs.byKey[keys[at]].state.partBytes, maxSiblingBytes
+	known, left := w.needs.byKey[keys[at]].state.subkeyBytes, maxSiblingBytes
 	for _, id := range keys[at+1:] {
 		k := w.cache.keys[id]
 		if k == nil || k.fetches == 0 || k.pending || walks(id) {
@@ -122,7 +122,7 @@ func (w *Workspace) needSiblings(op *command.Operation) {
 			return
 		}
 		all := k.value().Span()
-		if _, rest := k.divide(all, false); k.partBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
+		if _, rest := k.divide(all, false); k.subkeyBytes <= 2*known && !bytes.Equal(rest.Start, rest.End) {
 			w.needs.of(id, k).addWalk(all, rest, false, known)
 		}
 	}

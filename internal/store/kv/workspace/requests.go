@@ -26,7 +26,7 @@ const (
 	// minReadAhead is the smallest budget for which the neighbours of a missing subkey are worth a seek.
 	minReadAhead = 512
 	// maxMissingSubkeys and maxMissingNameBytes limit the subkeys of one key that one fetch names.
-	maxMissingParts, maxMissingNameBytes = 4096, 1 << 20
+	maxMissingSubkeys, maxMissingNameBytes = 4096, 1 << 20
 	// maxWorkspaceBytes limits what a workspace fetches: twice what one command may read and write together.
 	maxWorkspaceBytes = 4 * katakv.MaxValueBytes
 	// expiresSoon is longer than a run and its round of requests usually take, in milliseconds.
@@ -87,8 +87,8 @@ func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyNeed {
 	return need
 }
 
-func (n *keyNeed) addPart(name []byte) {
-	if len(n.names) < maxMissingParts && n.nameBytes < maxMissingNameBytes {
+func (n *keyNeed) addSubkey(name []byte) {
+	if len(n.names) < maxMissingSubkeys && n.nameBytes < maxMissingNameBytes {
 		n.names, n.nameBytes = append(n.names, bytes.Clone(name)), n.nameBytes+len(name)
 	}
 }
@@ -253,7 +253,7 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 			if len(reply.Array) == 0 {
 				return w.takeChanged(k)
 			}
-			return k.takeParts(ranges, reply.Array[1:])
+			return k.takeSubkeys(ranges, reply.Array[1:])
 		}
 }
 
@@ -280,10 +280,10 @@ func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *com
 	if err != nil {
 		return errFetchReply
 	}
-	if w.keep(k); !k.record.MayHaveParts() {
+	if w.keep(k); !k.record.MayHaveSubkeys() {
 		return nil
 	}
-	return k.takeParts(ranges, reply.Array[1:])
+	return k.takeSubkeys(ranges, reply.Array[1:])
 }
 
 // keep stores a state that a leader has returned, unless the open group has read another.
@@ -294,7 +294,7 @@ func (w *Workspace) keep(k *cachedKey) {
 }
 
 // takeSubkeys takes the replies to the ranges of a fetch.
-func (k *cachedKey) takeParts(ranges []kv.FetchRange, pages []command.Reply) *katakv.Error {
+func (k *cachedKey) takeSubkeys(ranges []kv.FetchRange, pages []command.Reply) *katakv.Error {
 	if len(pages) == 0 || len(pages) > len(ranges) {
 		return errFetchReply
 	}
@@ -304,7 +304,7 @@ func (k *cachedKey) takeParts(ranges []kv.FetchRange, pages []command.Reply) *ka
 		var last []byte
 		complete, ok := kv.DecodeFetched(bytes.Clone(pages[i].Bulk), func(name, value []byte) {
 			last = slices.Concat(all.Start, name)
-			k.putPart(last, value, true)
+			k.putSubkey(last, value, true)
 		})
 		span := ranges[i].Span(all)
 		switch {

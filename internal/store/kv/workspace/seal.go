@@ -132,7 +132,7 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 		return k
 	}
 	k.setRecord(*r)
-	if !r.MayHaveParts() {
+	if !r.MayHaveSubkeys() {
 		return k
 	}
 	all := k.value().Span()
@@ -143,19 +143,19 @@ func (w *Workspace) stateAfter(p *patch.Patch, r *layout.Record) *cachedKey {
 		// The patch has only the changed subkeys. The others are in the cache, or else unchanged since old.base, so the
 		// replicas that could supply them before still can. After a rename they cannot: they have the value under
 		// another key.
-		k.parts, k.covered, k.partBytes = old.parts, old.covered, old.partBytes
-		if !old.record.MayHaveParts() {
+		k.subkeys, k.covered, k.subkeyBytes = old.subkeys, old.covered, old.subkeyBytes
+		if !old.record.MayHaveSubkeys() {
 			k.covered = []engine.Span{all}
 		} else if old.id == k.id {
 			k.base = old.base
 		}
 	}
 	// Deleted subkeys are cached as absent. Otherwise a replica that lags would bring them back.
-	for _, c := range p.Parts {
-		if c.Kind == patch.PartDeleteRange {
+	for _, c := range p.Subkeys {
+		if c.Kind == patch.SubkeyDeleteRange {
 			k.forgetRange(engine.Span{Start: slices.Concat(all.Start, c.Name), End: slices.Concat(all.Start, c.Value)})
 		} else {
-			k.putPart(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == patch.PartSet)
+			k.putSubkey(slices.Concat(all.Start, c.Name), bytes.Clone(c.Value), c.Kind == patch.SubkeySet)
 		}
 	}
 	return k
@@ -187,7 +187,7 @@ func (w *Workspace) updateCache(now int64) {
 		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
 		return k.local || now-k.keptAt > keptFor
 	})
-	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptPartBytes {
+	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptSubkeyBytes {
 		w.cache.sweepAt = len(w.cache.keys) * 5 / 4
 	}
 }
@@ -209,8 +209,8 @@ func (w *Workspace) Committed(replies []command.Reply) {
 		r.Revision = katakv.Revision(replies[i].Int)
 		k.setRecord(r)
 		k.revision, k.base = r.Revision, min(k.base, r.Revision)
-		if k.parts != nil && k.parts.Len() > maxKeptParts || k.partBytes > maxKeptPartBytes {
-			k.parts, k.covered, k.partBytes, k.base = nil, nil, 0, k.revision
+		if k.subkeys != nil && k.subkeys.Len() > maxKeptSubkeys || k.subkeyBytes > maxKeptSubkeyBytes {
+			k.subkeys, k.covered, k.subkeyBytes, k.base = nil, nil, 0, k.revision
 		}
 	}
 	w.sealed = nil

@@ -35,7 +35,7 @@ type stagedCopy struct {
 	allowOOM bool
 	expireAt int64
 	// pages are fetched and not written yet. next is the name at which the next one begins.
-	pages   [][]patch.PartChange
+	pages   [][]patch.SubkeyChange
 	next    []byte
 	fetched bool
 	// revision is that of the staging key; zero before the first page.
@@ -125,9 +125,9 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 	case len(reply.Array) != 2:
 		return ErrStale
 	}
-	var page []patch.PartChange
+	var page []patch.SubkeyChange
 	complete, ok := kv.DecodeFetched(bytes.Clone(reply.Array[1].Bulk), func(name, value []byte) {
-		page = append(page, patch.PartChange{Kind: patch.PartSet, Name: name, Value: value})
+		page = append(page, patch.SubkeyChange{Kind: patch.SubkeySet, Name: name, Value: value})
 	})
 	if !ok || !complete && len(page) == 0 {
 		return errFetchReply
@@ -142,7 +142,7 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 func (c *stagedCopy) write() command.Operation {
 	key := []byte(c.key.Key)
 	p := logical.PatchOfRecord(c.key.DB, key, c.source.record)
-	p.Parts, p.ExpireAt, p.AllowOOM = c.pages[0], c.expireAt, c.allowOOM
+	p.Subkeys, p.ExpireAt, p.AllowOOM = c.pages[0], c.expireAt, c.allowOOM
 	t := txn.Transaction{DB: c.key.DB}
 	if c.revision != 0 {
 		p.Kind, t.Watched = patch.KindUpdate, []txn.Watched{{Key: key, Revision: c.revision}}
@@ -167,7 +167,7 @@ func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Err
 	w.foreign--
 	r := *c.source.record
 	r.Revision, r.Creation = c.revision, katakv.NewRevision(w.foreign, 0)
-	r.ExpireAt, r.Written = c.expireAt, layout.ManyParts
+	r.ExpireAt, r.Written = c.expireAt, layout.ManySubkeys
 	k := &cachedKey{id: c.key, revision: c.revision, base: c.revision}
 	k.setRecord(r)
 	w.keep(k)

@@ -33,7 +33,7 @@ type value struct {
 	key    []byte // in the engine
 	record layout.Record
 	// nextFieldExpiry is set by content, and subkeyBytes counts what Subkey has read.
-	partBytes       int
+	subkeyBytes     int
 	nextFieldExpiry int64
 	// invalid says why this value cannot be read, and err is an error of the engine.
 	invalid *katakv.Error
@@ -77,7 +77,7 @@ func (v *value) content(pairs [][]byte) schema.Content {
 	}
 	size := 0
 	collection.OpenMap(v).AllWithExpiry(func(name, value []byte, expireAt int64) bool {
-		if v.record.MayHaveParts() {
+		if v.record.MayHaveSubkeys() {
 			name, value = bytes.Clone(name), bytes.Clone(value)
 		}
 		pairs, v.nextFieldExpiry = append(pairs, name, value), earliest(v.nextFieldExpiry, expireAt)
@@ -147,23 +147,23 @@ func (v *value) Damaged(what string) {
 		"the value of key %q is damaged (%s): delete or overwrite it", layout.ClientKey(v.key), what)
 }
 
-func (v *value) parts() engine.Span {
+func (v *value) subkeySpan() engine.Span {
 	return v.record.ValueID(layout.DatabaseOf(v.key), layout.SlotOf(v.key)).Span()
 }
 
 // Subkey implements [collection.Store].
-func (v *value) Part(name []byte) ([]byte, bool) {
-	data, err := v.snapshot.Get(append(v.parts().Start, name...))
+func (v *value) Subkey(name []byte) ([]byte, bool) {
+	data, err := v.snapshot.Get(append(v.subkeySpan().Start, name...))
 	if !errors.Is(err, engine.ErrNotFound) {
 		v.err = errors.Join(v.err, err)
 	}
-	v.partBytes += len(data)
+	v.subkeyBytes += len(data)
 	return data, err == nil
 }
 
 // Ascend implements [collection.Store].
 func (v *value) Ascend(from, to []byte, visit func(name, value []byte) bool) {
-	span := v.parts()
+	span := v.subkeySpan()
 	prefix := span.Start
 	if span.Start = slices.Concat(prefix, from); to != nil {
 		span.End = slices.Concat(prefix, to)

@@ -389,7 +389,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 		size += len(text)
 	}
 	if content.Stored != nil {
-		size = len(v.record.Payload) + v.partBytes
+		size = len(v.record.Payload) + v.subkeyBytes
 	}
 	if v.invalid != nil { // the filter or the fingerprint may have found the damage
 		accepted, fingerprint = true, 0

@@ -34,7 +34,7 @@ type log struct{ collection.Store }
 func (l log) add(texts [][]byte) {
 	size := l.Size()
 	for i, text := range texts {
-		l.SetPart(binary.BigEndian.AppendUint32(nil, uint32(size+i)), text)
+		l.SetSubkey(binary.BigEndian.AppendUint32(nil, uint32(size+i)), text)
 	}
 	l.Set(size+len(texts), []byte{1})
 }

@@ -83,7 +83,7 @@ func (d *Document) stageRoot(root *page) reference {
 		}
 		root.height, root.links, root.text = root.height+1, d.stagePages(nil, pieces), nil
 	}
-	d.stage(partName{page: root.id}, root.stored, root.encode())
+	d.stage(subkeyName{page: root.id}, root.stored, root.encode())
 	return reference{root.kind, root.id}
 }
 
@@ -93,7 +93,7 @@ func (d *Document) stagePages(links []link, pages []*page) []link {
 		if p.id == 0 {
 			p.id = d.newID()
 		}
-		d.stage(partName{page: p.id}, p.stored, p.encode())
+		d.stage(subkeyName{page: p.id}, p.stored, p.encode())
 		links = append(links, link{id: p.id, count: p.count})
 	}
 	return links

@@ -14,7 +14,7 @@ const (
 	maxWork = 384 << 20
 	// subkeyWork is how much work is charged to the store as the read of one subkey. The store's count limits whole
 	// transactions and scripts, and moves long reads off the core.
-	partWork = 512
+	subkeyWork = 512
 
 	nodeWork, entryWork, pageWork = 80, 16, 192
 )
@@ -48,7 +48,7 @@ type Document struct {
 	dropped []reference
 	// head and staged are what Commit writes. A nil value in staged deletes its subkey.
 	head   []byte
-	staged map[partName][]byte
+	staged map[subkeyName][]byte
 }
 
 // Open returns the document in a store, which may be empty.
@@ -128,11 +128,11 @@ func (d *Document) damaged(what string) {
 // Spend counts work, and reports whether the command may continue.
 func (d *Document) Spend(work int) bool {
 	// Charge the store one read for each multiple of subkeyWork that the total passes, so that small amounts add up.
-	parts := (d.work+work)/partWork - d.work/partWork
+	subkeys := (d.work+work)/subkeyWork - d.work/subkeyWork
 	if d.work += work; d.work > maxWork {
 		d.Fail(errTooMuchWork)
 	}
-	for ; parts > 0 && d.err == nil && d.store != nil; parts-- {
+	for ; subkeys > 0 && d.err == nil && d.store != nil; subkeys-- {
 		if !d.store.MayRead(0) {
 			d.err = errUnreadable
 		}
@@ -141,13 +141,13 @@ func (d *Document) Spend(work int) bool {
 }
 
 // read returns a page or an index bucket, which must exist. A staged version takes precedence over the stored one.
-func (d *Document) read(name partName) []byte {
+func (d *Document) read(name subkeyName) []byte {
 	if data := d.staged[name]; data != nil || d.err != nil {
 		return data
 	}
 	var data []byte
 	// The subkeys of the largest document exceed the store's usual read limit. Spend bounds them instead.
-	d.store.Skim(func() { data, _ = d.store.Part(name.encode()) })
+	d.store.Skim(func() { data, _ = d.store.Subkey(name.encode()) })
 	if len(data) == 0 {
 		d.damaged("corrupt document: missing page or index bucket")
 	}

@@ -114,14 +114,14 @@ func (g *generator) change(t *testing.T, n *Node, m *model) {
 }
 
 // checkSubkeys requires that the store has exactly the subkeys that are reachable, and that none is too large.
-func checkParts(t *testing.T, store *collectiontest.Store) {
+func checkSubkeys(t *testing.T, store *collectiontest.Store) {
 	d := Open(store)
 	d.drop(d.root.text)
-	if d.deleteDropped(); len(d.staged) != store.Parts() || d.pagedBytes != 0 {
-		t.Fatalf("%d of %d subkeys are reachable; %d bytes are unaccounted for", len(d.staged), store.Parts(), d.pagedBytes)
+	if d.deleteDropped(); len(d.staged) != store.SubkeyCount() || d.pagedBytes != 0 {
+		t.Fatalf("%d of %d subkeys are reachable; %d bytes are unaccounted for", len(d.staged), store.SubkeyCount(), d.pagedBytes)
 	}
 	for name := range d.staged {
-		data, found := store.Part(name.encode())
+		data, found := store.Subkey(name.encode())
 		if !found || data[0] == 0 && len(data) > 1+sizes.leaf && value.EntryEnd(data, 1) != len(data)-1 {
 			t.Fatalf("subkey %v is %q", name, data)
 		}
@@ -153,7 +153,7 @@ func checkRandomChanges(t *testing.T) {
 		if d.Commit(); size != len(want) || !bytes.Equal(Text(store), want) {
 			t.Fatalf("step %d: got %d bytes, want %d: %v %s", step, size, len(want), d.err, store.Damage)
 		}
-		checkParts(t, store)
+		checkSubkeys(t, store)
 	}
 }
 
@@ -170,13 +170,13 @@ func TestSparsePagesAreMerged(t *testing.T) {
 	for i := range 1000 {
 		edit(store, func(root *Node) { root.Cut(i, i+99) })
 	}
-	if most := 2 + store.Size()/(sizes.leaf/8); store.Parts() > most {
-		t.Errorf("%d bytes take %d subkeys, want at most %d", store.Size(), store.Parts(), most)
+	if most := 2 + store.Size()/(sizes.leaf/8); store.SubkeyCount() > most {
+		t.Errorf("%d bytes take %d subkeys, want at most %d", store.Size(), store.SubkeyCount(), most)
 	}
 }
 
 // Damage must not cause a panic or an endless loop, and nothing is written once it is noticed.
-func TestDamagedParts(t *testing.T) {
+func TestDamagedSubkeys(t *testing.T) {
 	useTinyPages(t)
 	g, sound := &generator{Rand: rand.New(rand.NewPCG(1, 1))}, collectiontest.New()
 	m := &model{text: "{}"}
@@ -195,8 +195,8 @@ func TestDamagedParts(t *testing.T) {
 	noticed := 0
 	for range 5000 {
 		store, name := sound.Clone(), names[g.IntN(len(names))]
-		if data, _ := store.Part(name); g.IntN(20) > 0 {
-			store.SetPart(name, damage(data))
+		if data, _ := store.Subkey(name); g.IntN(20) > 0 {
+			store.SetSubkey(name, damage(data))
 		} else {
 			store.Set(store.Size(), damage(store.Head()))
 		}

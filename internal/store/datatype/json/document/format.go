@@ -44,12 +44,12 @@ type pageID uint64
 
 // subkeyName identifies a subkey of a document. If bucket is 0, that is the page with this ID. Otherwise it is bucket
 // number bucket-1 in the index of the object with this root page.
-type partName struct {
+type subkeyName struct {
 	page   pageID
 	bucket int
 }
 
-func (n partName) encode() []byte {
+func (n subkeyName) encode() []byte {
 	name := binary.BigEndian.AppendUint64(append(make([]byte, 0, 16), 'p'), uint64(n.page))
 	if n.bucket == 0 {
 		return name
@@ -111,7 +111,7 @@ func textBytes(text []byte) (n int) {
 
 // subkeyTextBytes returns what a stored subkey adds to the length of the document. Only leaves, which begin with the
 // height 0, add anything.
-func partBytes(data []byte) int {
+func subkeyTextBytes(data []byte) int {
 	if len(data) == 0 || data[0] != 0 {
 		return 0
 	}

@@ -90,7 +90,7 @@ func (x *index) slots(b int) []byte {
 		slots, known = x.read[b]
 	}
 	if !known {
-		data := x.doc.read(partName{x.root, 1 + b})
+		data := x.doc.read(subkeyName{x.root, 1 + b})
 		if len(data)%slotBytes != 1 {
 			x.doc.damaged("corrupt member index: truncated bucket")
 			return nil
@@ -188,7 +188,7 @@ func (x *index) unlink(name []byte, position int) {
 // stage stages the changes of the index.
 func (x *index) stage() {
 	for b, slots := range x.changed {
-		x.doc.stage(partName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))
+		x.doc.stage(subkeyName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))
 	}
 	x.deleteFrom(bucketsFor(x.members))
 }
@@ -196,6 +196,6 @@ func (x *index) stage() {
 // deleteFrom stages the deletion of the stored buckets from a number on.
 func (x *index) deleteFrom(first int) {
 	for b := first; b < x.stored; b++ {
-		x.doc.stage(partName{x.root, 1 + b}, nil, nil)
+		x.doc.stage(subkeyName{x.root, 1 + b}, nil, nil)
 	}
 }

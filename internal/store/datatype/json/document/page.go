@@ -41,7 +41,7 @@ type entry struct {
 
 // readPage returns a stored page, or an empty leaf after an error.
 func (d *Document) readPage(kind value.Kind, id pageID) *page {
-	p := &page{id: id, kind: kind, stored: d.read(partName{page: id})}
+	p := &page{id: id, kind: kind, stored: d.read(subkeyName{page: id})}
 	if d.err != nil {
 		return p
 	}

@@ -47,7 +47,7 @@ func (d *Document) Commit() {
 		return
 	}
 	if d.clears && d.Exists() {
-		d.store.ClearParts()
+		d.store.ClearSubkeys()
 	}
 	if len(d.staged) > 0 {
 		d.writeStaged()
@@ -57,27 +57,27 @@ func (d *Document) Commit() {
 
 // writeStaged writes the staged subkeys in sorted order, so that the command's effects do not depend on map iteration.
 func (d *Document) writeStaged() {
-	byName := func(a, b partName) int { return cmp.Or(cmp.Compare(a.page, b.page), cmp.Compare(a.bucket, b.bucket)) }
+	byName := func(a, b subkeyName) int { return cmp.Or(cmp.Compare(a.page, b.page), cmp.Compare(a.bucket, b.bucket)) }
 	for _, name := range slices.SortedFunc(maps.Keys(d.staged), byName) {
 		if data := d.staged[name]; data != nil {
-			d.store.SetPart(name.encode(), data)
+			d.store.SetSubkey(name.encode(), data)
 		} else {
-			d.store.DeletePart(name.encode())
+			d.store.DeleteSubkey(name.encode())
 		}
 	}
 }
 
 // stage buffers the write of a subkey for Commit, or its deletion if data is nil. old is the stored value. It is only
 // needed for pages: to skip unchanged ones, and to keep pagedBytes right.
-func (d *Document) stage(name partName, old, data []byte) {
+func (d *Document) stage(name subkeyName, old, data []byte) {
 	if data != nil && bytes.Equal(old, data) {
 		return
 	}
 	if d.staged == nil {
-		d.staged = map[partName][]byte{}
+		d.staged = map[subkeyName][]byte{}
 	}
 	d.staged[name] = data
-	d.pagedBytes += partBytes(data) - partBytes(old)
+	d.pagedBytes += subkeyTextBytes(data) - subkeyTextBytes(old)
 }
 
 // deleteDropped stages the deletion of the pages and indexes of values that were removed or replaced. It must run
@@ -86,7 +86,7 @@ func (d *Document) deleteDropped() {
 	// dropped grows during the loop: deleteTree adds the references that it finds in leaves.
 	for i := 0; i < len(d.dropped) && d.err == nil; i++ {
 		r := d.dropped[i]
-		if _, deleted := d.staged[partName{page: r.root}]; deleted { // it lies within another dropped value
+		if _, deleted := d.staged[subkeyName{page: r.root}]; deleted { // it lies within another dropped value
 			continue
 		}
 		root := d.readPage(r.kind, r.root)
@@ -106,7 +106,7 @@ func (d *Document) deleteTree(p *page) {
 	}
 }
 
-func (d *Document) deletePage(p *page) { d.stage(partName{page: p.id}, p.stored, nil) }
+func (d *Document) deletePage(p *page) { d.stage(subkeyName{page: p.id}, p.stored, nil) }
 
 // appendStored appends the form in which the value's container stores it: its text if the value is small, or a
 // reference to its B-tree of pages. It stages the writes of that tree and of all values within it. It consumes the

@@ -48,12 +48,12 @@ func hashOf(name []byte) uint32 {
 }
 
 // SubkeyName returns the name of an element's subkey.
-func PartName(name []byte) []byte {
-	return AppendPartName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
+func SubkeyName(name []byte) []byte {
+	return AppendSubkeyName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
 }
 
 // AppendSubkeyName appends a [SubkeyName].
-func AppendPartName(dst, name []byte) []byte {
+func AppendSubkeyName(dst, name []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, hashOf(name))
 	if len(name) <= MaxShortName {
 		return append(dst, name...)
@@ -64,58 +64,58 @@ func AppendPartName(dst, name []byte) []byte {
 
 // setSubkey writes the subkey of an element, and updates the expiry index. before is the element's previous expiry
 // time; 0 if none.
-func (m *Map) setPart(e *element, before int64) {
-	name := PartName(e.Name)
-	var part []byte
+func (m *Map) setSubkey(e *element, before int64) {
+	name := SubkeyName(e.Name)
+	var data []byte
 	if !m.isSet {
-		part = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(m.storedTime(e.expireAt)))
+		data = binary.AppendUvarint(make([]byte, 0, 1+len(e.Value)), uint64(m.storedTime(e.expireAt)))
 	}
 	if len(e.Name) > MaxShortName {
-		part = appendText(part, e.Name)
+		data = appendText(data, e.Name)
 	}
-	m.store.SetPart(name, append(part, e.Value...))
+	m.store.SetSubkey(name, append(data, e.Value...))
 	if before == e.expireAt {
 		return
 	}
 	if before != 0 {
-		m.store.DeletePart(timePart(m.storedTime(before), name))
+		m.store.DeleteSubkey(expirySubkey(m.storedTime(before), name))
 	}
 	if e.expireAt != 0 {
-		m.store.SetPart(timePart(m.storedTime(e.expireAt), name), nil)
+		m.store.SetSubkey(expirySubkey(m.storedTime(e.expireAt), name), nil)
 	}
 }
 
 // deleteSubkey deletes an element by the name of its subkey. at is its expiry time; unless that is 0, its entry in the
 // expiry index is deleted too.
-func (m *Map) deletePart(name []byte, at int64) {
-	m.store.DeletePart(name)
+func (m *Map) deleteSubkey(name []byte, at int64) {
+	m.store.DeleteSubkey(name)
 	if at != 0 {
-		m.store.DeletePart(timePart(m.storedTime(at), name))
+		m.store.DeleteSubkey(expirySubkey(m.storedTime(at), name))
 	}
 	m.size--
 	m.changed = true
 }
 
 // subkey looks up an element in a map with subkeys, even if it has expired.
-func (m *Map) part(name []byte) (e element, found bool) {
-	part := PartName(name)
-	data, found := m.store.Part(part)
+func (m *Map) subkey(name []byte) (e element, found bool) {
+	subkey := SubkeyName(name)
+	data, found := m.store.Subkey(subkey)
 	if !found {
 		return element{}, false
 	}
-	return m.readPart(part, data), true
+	return m.decodeSubkey(subkey, data), true
 }
 
 // decodeSubkey decodes an element from the name and value of its subkey.
-func (m *Map) readPart(part, data []byte) (e element) {
-	at, ok := 0, len(part) >= HashBytes
+func (m *Map) decodeSubkey(subkey, data []byte) (e element) {
+	at, ok := 0, len(subkey) >= HashBytes
 	if ok && !m.isSet {
 		e.expireAt, at, ok = readTime(data, 0)
 	}
-	if ok && len(part) > HashBytes+MaxShortName {
+	if ok && len(subkey) > HashBytes+MaxShortName {
 		e.Name, at, ok = ReadText(data, at)
 	} else if ok {
-		e.Name = part[HashBytes:]
+		e.Name = subkey[HashBytes:]
 	}
 	if !ok {
 		m.store.Damaged("corrupt element: truncated name or value")
@@ -127,9 +127,9 @@ func (m *Map) readPart(part, data []byte) (e element) {
 
 // ascend visits the elements in hash order from a hash on, including expired ones, until visit returns false.
 func (m *Map) ascend(from uint32, visit func(hash uint32, e element) bool) {
-	m.store.Ascend(HashBound(from), HashBound(1<<HashBits), func(part, data []byte) bool {
-		e := m.readPart(part, data)
-		return len(part) >= HashBytes && visit(binary.BigEndian.Uint32(part), e)
+	m.store.Ascend(HashBound(from), HashBound(1<<HashBits), func(subkey, data []byte) bool {
+		e := m.decodeSubkey(subkey, data)
+		return len(subkey) >= HashBytes && visit(binary.BigEndian.Uint32(subkey), e)
 	})
 }
 

@@ -40,7 +40,7 @@ func (s *SortedSet) unpack() {
 
 // writeSubkeys moves the elements from unpacked, if there are any, to the member index and the tree. Methods that need
 // the order of the elements call it first.
-func (s *SortedSet) writeParts() {
+func (s *SortedSet) writeSubkeys() {
 	if s.unpacked == nil {
 		return
 	}
@@ -49,7 +49,7 @@ func (s *SortedSet) writeParts() {
 		keys = append(keys, sortKeyOf([]byte(member), score))
 	}
 	s.unpacked = nil
-	s.fillParts(keys)
+	s.fillSubkeys(keys)
 }
 
 // Fill adds elements, whose members must all differ, to an empty set. That is cheaper than to add them one by one.
@@ -72,32 +72,32 @@ func (s *SortedSet) Fill(elements []Scored) {
 		keys[i], buffer = cutSortKey(buffer, e.Member, e.Score)
 	}
 	s.size, s.changed, s.skiplist = len(elements), true, true
-	s.fillParts(keys)
+	s.fillSubkeys(keys)
 }
 
 // fillSubkeys builds the member index and the tree from all elements. The set must have no subkeys yet.
-func (s *SortedSet) fillParts(keys []sortKey) {
+func (s *SortedSet) fillSubkeys(keys []sortKey) {
 	slices.SortFunc(keys, func(a, b sortKey) int { return bytes.Compare(a.key, b.key) })
 	name, values := []byte(nil), make([]byte, 0, scoreBytes*len(keys))
 	for _, p := range keys {
 		e := p.scored()
-		name = collection.AppendPartName(name[:0], e.Member)
+		name = collection.AppendSubkeyName(name[:0], e.Member)
 		from := len(values)
 		values = appendScoreValue(values, e.Member, e.Score)
-		s.store.SetPart(name, values[from:len(values):len(values)])
+		s.store.SetSubkey(name, values[from:len(values):len(values)])
 	}
-	s.parts = collection.NewCounted(s.store, collection.OrderFirst, nil)
-	s.parts.Fill(len(keys), func(i int) (key, value []byte) { return keys[i].key, keys[i].value() })
+	s.tree = collection.NewCounted(s.store, collection.OrderFirst, nil)
+	s.tree.Fill(len(keys), func(i int) (key, value []byte) { return keys[i].key, keys[i].value() })
 }
 
-func (s *SortedSet) addPart(member []byte, score float64, p sortKey) {
+func (s *SortedSet) addSubkeys(member []byte, score float64, p sortKey) {
 	s.setScore(member, score)
-	s.parts.Insert(p.key, p.value())
+	s.tree.Insert(p.key, p.value())
 	s.stale.changes++
 }
 
 func (s *SortedSet) setScore(member []byte, score float64) {
-	s.store.SetPart(collection.PartName(member), appendScoreValue(nil, member, score))
+	s.store.SetSubkey(collection.SubkeyName(member), appendScoreValue(nil, member, score))
 }
 
 // appendScoreValue appends the value of a member's subkey.
@@ -109,14 +109,14 @@ func appendScoreValue(dst, member []byte, score float64) []byte {
 	return dst
 }
 
-func (s *SortedSet) removePart(member []byte, p sortKey) {
-	s.store.DeletePart(collection.PartName(member))
-	s.parts.Remove(p.key, p.value())
+func (s *SortedSet) removeSubkeys(member []byte, p sortKey) {
+	s.store.DeleteSubkey(collection.SubkeyName(member))
+	s.tree.Remove(p.key, p.value())
 	s.stale.changes++
 }
 
-func (s *SortedSet) partScore(member []byte) (score float64, found bool) {
-	value, found := s.store.Part(collection.PartName(member))
+func (s *SortedSet) subkeyScore(member []byte) (score float64, found bool) {
+	value, found := s.store.Subkey(collection.SubkeyName(member))
 	if !found {
 		return 0, false
 	}
@@ -139,8 +139,8 @@ func (s *SortedSet) readScore(value []byte) (score float64, ok bool) {
 // that exists during the whole scan is visited at least once. The member is valid during the call of visit, which must
 // not write. As in Redis, a listpack is visited whole, by score.
 func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uint64) {
-	s.writeParts()
-	if s.parts == nil || !s.skiplist {
+	s.writeSubkeys()
+	if s.tree == nil || !s.skiplist {
 		s.Visit(Range{Limit: -1}, func(e Scored) bool {
 			visit(e)
 			return true
@@ -183,18 +183,18 @@ func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash 
 }
 
 // elementSubkeys decodes the subkeys of a sorted set for CDC.
-type elementParts struct{}
+type elementSubkeys struct{}
 
 // HasSubkeys implements [collection.ElementSubkeys].
-func (elementParts) HasParts(head []byte) bool { return len(head) > 0 && head[0]&flagSortedPart != 0 }
+func (elementSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && head[0]&flagSubkeys != 0 }
 
 // ChangedBy implements [collection.ElementSubkeys].
-func (elementParts) ChangedBy(part, value []byte) (e collection.Changed, counts, ok bool) {
-	e, counts, ok = collection.MapParts{}.ChangedBy(part, nil) // subkeys are named as in a map, but have other values
+func (elementSubkeys) ChangedBy(subkey, value []byte) (e collection.Changed, counts, ok bool) {
+	e, counts, ok = collection.MapSubkeys{}.ChangedBy(subkey, nil) // subkeys are named as in a map, but have other values
 	if !counts || value == nil {
 		return e, counts, ok
 	}
-	if len(part) < collection.HashBytes || len(value) < scoreBytes {
+	if len(subkey) < collection.HashBytes || len(value) < scoreBytes {
 		return e, true, false
 	}
 	if len(e.Name) > collection.MaxShortName {

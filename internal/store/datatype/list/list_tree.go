@@ -48,14 +48,14 @@ func readPosition(head []byte) (position, []byte) {
 // unpack writes a subkey for each element of a packed list.
 func (l *List) unpack() {
 	elements := l.packed
-	l.packed, l.parts = nil, collection.NewCounted(l.store, listFirstPart, nil)
-	l.parts.Fill(len(elements), func(i int) (key, value []byte) {
+	l.packed, l.tree = nil, collection.NewCounted(l.store, listTreePrefix, nil)
+	l.tree.Fill(len(elements), func(i int) (key, value []byte) {
 		return (origin + position(i)*stride).key(), elements[i]
 	})
 	l.size, l.first, l.last = len(elements), origin, origin+position(len(elements)-1)*stride
 }
 
-func (l *List) pushPart(at End, element []byte) {
+func (l *List) pushToTree(at End, element []byte) {
 	switch {
 	case l.size == 0:
 		l.first, l.last = origin, origin
@@ -68,7 +68,7 @@ func (l *List) pushPart(at End, element []byte) {
 	if at == Left {
 		p = l.first
 	}
-	l.parts.Insert(p.key(), element)
+	l.tree.Insert(p.key(), element)
 	l.size++
 }
 
@@ -103,9 +103,9 @@ func (l *List) BehindLastKey() []byte { return collection.Successor(l.last.key()
 func (l *List) visitFrom(from End, take func(key, element []byte) bool) {
 	first, behindLast := l.FirstKey(), l.BehindLastKey()
 	if from == Left {
-		l.parts.Ascend(first, behindLast, take)
+		l.tree.Ascend(first, behindLast, take)
 	} else {
-		l.parts.Descend(first, behindLast, take)
+		l.tree.Descend(first, behindLast, take)
 	}
 }
 
@@ -114,19 +114,19 @@ const nearEnd = 16
 
 // keyAt returns the key of the element at an index.
 func (l *List) keyAt(index int) []byte {
-	key, _ := l.partAt(index)
+	key, _ := l.treeElementAt(index)
 	return key
 }
 
 // treeElementAt returns the element at an index and its key. If the element is missing, it reports corruption, and key
 // is nil.
-func (l *List) partAt(index int) (key, element []byte) {
+func (l *List) treeElementAt(index int) (key, element []byte) {
 	from, steps := Left, index
 	if index > l.size/2 {
 		from, steps = Right, l.size-1-index
 	}
 	if steps >= nearEnd {
-		key, element, _ = l.parts.At(index)
+		key, element, _ = l.tree.At(index)
 	} else {
 		l.visitFrom(from, func(k, e []byte) bool {
 			if steps == 0 {
@@ -137,13 +137,13 @@ func (l *List) partAt(index int) (key, element []byte) {
 		})
 	}
 	if key == nil {
-		l.parts.ReportMissing()
+		l.tree.ReportMissing()
 	}
 	return key, element
 }
 
 // insertIntoTree inserts an element before the one at an index, which is not the first.
-func (l *List) insertPart(index int, element []byte) {
+func (l *List) insertIntoTree(index int, element []byte) {
 	key := l.keyAt(index)
 	if key == nil { // damage was reported, so the command is refused
 		return
@@ -154,13 +154,13 @@ func (l *List) insertPart(index int, element []byte) {
 		key = l.keyAt(index)
 		next, before = positionOf(key), l.positionBefore(key)
 	}
-	l.parts.Insert((before + (next-before)/2).key(), element)
+	l.tree.Insert((before + (next-before)/2).key(), element)
 	l.size++
 }
 
 // positionBefore returns the position of the element before a key.
 func (l *List) positionBefore(key []byte) (p position) {
-	l.parts.Descend(l.FirstKey(), key, func(key, _ []byte) bool {
+	l.tree.Descend(l.FirstKey(), key, func(key, _ []byte) bool {
 		p = positionOf(key)
 		return false
 	})
@@ -175,7 +175,7 @@ func (l *List) rebalance(around position) {
 		size := position(1) << bits
 		from, limit := around&^(size-1), 1<<(bits-bits*3/8)/2
 		var keys, elements [][]byte
-		l.parts.Ascend(from.key(), (from + size).key(), func(key, element []byte) bool {
+		l.tree.Ascend(from.key(), (from + size).key(), func(key, element []byte) bool {
 			keys, elements = append(keys, slices.Clone(key)), append(elements, slices.Clone(element))
 			return len(keys) <= limit
 		})
@@ -183,11 +183,11 @@ func (l *List) rebalance(around position) {
 			continue
 		}
 		for i, key := range keys {
-			l.parts.Remove(key, elements[i])
+			l.tree.Remove(key, elements[i])
 		}
 		distance := size / position(len(keys)+1)
 		for i, element := range elements {
-			l.parts.Insert((from + position(i)*distance).key(), element)
+			l.tree.Insert((from + position(i)*distance).key(), element)
 		}
 		l.first, l.last = min(l.first, from), max(l.last, from+size-1)
 		l.findEnds()

@@ -36,7 +36,7 @@ func (c *cacheTwins) elect(pool *partcache.Pool) {
 		c.reads[i].Reader = l.engine
 		l.evaluator, l.next = kv.NewEvaluator(&c.reads[i], l.machine), l.machine.Meta().Applied+1
 	}
-	c.leaders[0].evaluator.CacheParts(pool)
+	c.leaders[0].evaluator.CacheSubkeys(pool)
 	c.waiting = nil
 }
 
@@ -224,7 +224,7 @@ func newCacheTwins(t *testing.T, seed uint64, poolBytes int) *cacheTwins {
 }
 
 // A leader with a cache gives the same replies and log entries as one without, byte for byte.
-func TestPartCacheIsNeverStale(t *testing.T) {
+func TestSubkeyCacheIsNeverStale(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
 	run := func(c *cacheTwins, rounds int, cause func(*cacheTwins)) {
 		c.propose(c.draw(500)...)
@@ -250,7 +250,7 @@ func TestPartCacheIsNeverStale(t *testing.T) {
 }
 
 // Writes to busy collections scan the engine little, even if other commands are rolled back in between.
-func TestPartCacheSavesScans(t *testing.T) {
+func TestSubkeyCacheSavesScans(t *testing.T) {
 	c := newCacheTwins(t, 1, 8<<20)
 	for i := range 2000 {
 		if i == 1000 {
