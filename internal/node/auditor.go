@@ -23,7 +23,7 @@ const (
 	// disks can do.
 	auditBytesPerSecond = 32 << 20
 	// auditChunkBytes is how much it reads between two pauses.
-	auditPieceBytes = 256 << 10
+	auditChunkBytes = 256 << 10
 	// maxAudits limits the audits that run or wait: each prevents the engine from deleting old data.
 	maxAudits = 4
 )
@@ -127,7 +127,7 @@ type pacedReader struct {
 func (r *pacedReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
 	read, stopped := 0, false
 	err := r.Reader.Scan(span, func(key, value []byte) bool {
-		if read += len(key) + len(value); read >= auditPieceBytes {
+		if read += len(key) + len(value); read >= auditChunkBytes {
 			stopped = !clock.SleepUnless(r.stop, r.limiter.Delay(clock.Monotonic(), read))
 			read = 0
 		}

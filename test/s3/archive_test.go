@@ -60,11 +60,11 @@ func TestArchive(t *testing.T) {
 	must(t, check(ctx, a, 5, 10*pieces-5))
 	must(t, check(ctx, a, 10*pieces, 10*pieces))
 
-	part := make([]byte, archive.CopyPartBytes)
-	rand.NewChaCha8([32]byte{}).Read(part) // does not compress
+	chunk := make([]byte, archive.CopyChunkBytes)
+	rand.NewChaCha8([32]byte{}).Read(chunk) // does not compress
 	copied := archive.Copy{Shard: 1, Index: 5, Slots: slot.Range{Last: 9}, Time: time.Unix(1, 0).UTC()}
-	must(t, a.WriteCopyPart(ctx, &copied, part))
-	must(t, a.WriteCopyPart(ctx, &copied, []byte("end")))
+	must(t, a.WriteCopyChunk(ctx, &copied, chunk))
+	must(t, a.WriteCopyChunk(ctx, &copied, []byte("end")))
 	must(t, a.FinishCopy(ctx, &copied))
 	found, err := a.Copies(ctx, 1)
 	if err != nil || len(found) != 1 || found[0] != 5 {
@@ -75,7 +75,7 @@ func TestArchive(t *testing.T) {
 		stream = append(stream, data...)
 		return nil
 	}))
-	if !bytes.Equal(stream, append(part, "end"...)) {
+	if !bytes.Equal(stream, append(chunk, "end"...)) {
 		t.Error("the copy has changed")
 	}
 	clusters, err := archive.Clusters(ctx, store)

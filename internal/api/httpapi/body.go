@@ -31,7 +31,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 	due := 0 // length at which the read deadline is extended next
 	for {
 		if len(value) == cap(value) {
-			room := min(max(2*cap(value), pieceBytes), declared+1) // one byte more, to see the end
+			room := min(max(2*cap(value), chunkBytes), declared+1) // one byte more, to see the end
 			if !held.grow(r.Context(), room) {
 				return nil, problemOf(errNoMemory)
 			}
@@ -39,9 +39,9 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 		}
 		if len(value) >= due {
 			_ = connection.SetReadDeadline(a.readDeadline(true))
-			due = len(value) + pieceBytes
+			due = len(value) + chunkBytes
 		}
-		n, err := body.Read(value[len(value):min(cap(value), len(value)+pieceBytes)])
+		n, err := body.Read(value[len(value):min(cap(value), len(value)+chunkBytes)])
 		value = value[:len(value)+n]
 		if err == io.EOF {
 			_ = connection.SetReadDeadline(a.readDeadline(false))

@@ -119,7 +119,7 @@ func (f *feed) read() (more bool, problem *Problem) {
 		size += len(f.Pages[i].Changes)
 	}
 	f.held.shrink(size)
-	if size > pieceBytes && !f.held.grow(x.r.Context(), size) {
+	if size > chunkBytes && !f.held.grow(x.r.Context(), size) {
 		return false, problemOf(errNoMemory)
 	}
 	return more, nil

@@ -31,7 +31,7 @@ const (
 	DefaultStopGrace = 4 * time.Second
 
 	// chunkBytes is the unit of the memory budget, and the size of a body's first buffer.
-	pieceBytes = 64 << 10
+	chunkBytes = 64 << 10
 
 	// writeChunkBytes is how much is written under one deadline. So a slow client can still receive a large value.
 	writeChunkBytes = 256 << 10

@@ -57,7 +57,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	case size > limit:
 		return nil, problemOf(katakv.Errorf(katakv.CodeTooLarge,
 			`the result exceeds %d MiB: use a smaller "limit", or "return" fewer fields`, limit>>20))
-	case size > pieceBytes && !held.grow(x.r.Context(), size):
+	case size > chunkBytes && !held.grow(x.r.Context(), size):
 		return nil, problemOf(errNoMemory)
 	}
 	h := x.w.Header()
@@ -73,7 +73,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 func (x *exchange) awaitRoom() error {
 	probe := share{memory: &x.api.memory}
 	defer probe.shrink(0)
-	if !probe.grow(x.r.Context(), pieceBytes) {
+	if !probe.grow(x.r.Context(), chunkBytes) {
 		return errNoMemory
 	}
 	return nil

@@ -122,7 +122,7 @@ func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem 
 			if problem != nil {
 				return problem
 			}
-			if size := items.Bytes(); size > pieceBytes && !held.grow(x.r.Context(), size) {
+			if size := items.Bytes(); size > chunkBytes && !held.grow(x.r.Context(), size) {
 				return problemOf(errNoMemory)
 			}
 			if page.record = record; !page.read(items) {

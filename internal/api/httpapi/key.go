@@ -54,7 +54,7 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 	}
 	held := share{memory: &x.api.memory}
 	defer held.shrink(0)
-	if len(record.Value) > pieceBytes && !held.grow(r.Context(), len(record.Value)) {
+	if len(record.Value) > chunkBytes && !held.grow(r.Context(), len(record.Value)) {
 		return problemOf(errNoMemory)
 	}
 	h.Set("Content-Type", contentType)

@@ -146,7 +146,7 @@ func (s *scan) read() *Problem {
 	for i := range page.Records {
 		size += len(page.Records[i].Key) + len(page.Records[i].Value)
 	}
-	if size > pieceBytes && !s.held.grow(s.exchange.r.Context(), size) {
+	if size > chunkBytes && !s.held.grow(s.exchange.r.Context(), size) {
 		return problemOf(errNoMemory)
 	}
 	s.page = page

@@ -14,29 +14,29 @@ var errNoMemory = &katakv.Error{
 
 // memoryBudget bounds the memory for values of all requests together. It is counted in chunks of chunkBytes.
 type memoryBudget struct {
-	pieces chan struct{} // holds one element for each chunk in use
+	chunks chan struct{} // holds one element for each chunk in use
 	wait   time.Duration
 }
 
 func newMemoryBudget(bytes int, wait time.Duration) memoryBudget {
-	return memoryBudget{pieces: make(chan struct{}, bytes/pieceBytes), wait: wait}
+	return memoryBudget{chunks: make(chan struct{}, bytes/chunkBytes), wait: wait}
 }
 
 // share is the part of the budget that one request uses.
 type share struct {
 	memory *memoryBudget
-	pieces int
+	chunks int
 }
 
 // grow waits until the share is large enough for this many bytes. It returns false, and the share keeps its chunks,
 // when the budget's wait is over or ctx ends.
 func (s *share) grow(ctx context.Context, bytes int) bool {
-	want := (bytes + pieceBytes - 1) / pieceBytes
+	want := (bytes + chunkBytes - 1) / chunkBytes
 	var timer *time.Timer
-	for s.pieces < want {
+	for s.chunks < want {
 		select {
-		case s.memory.pieces <- struct{}{}:
-			s.pieces++
+		case s.memory.chunks <- struct{}{}:
+			s.chunks++
 			continue
 		default:
 		}
@@ -45,8 +45,8 @@ func (s *share) grow(ctx context.Context, bytes int) bool {
 			defer timer.Stop()
 		}
 		select {
-		case s.memory.pieces <- struct{}{}:
-			s.pieces++
+		case s.memory.chunks <- struct{}{}:
+			s.chunks++
 		case <-timer.C:
 			return false
 		case <-ctx.Done():
@@ -58,7 +58,7 @@ func (s *share) grow(ctx context.Context, bytes int) bool {
 
 // shrink returns the chunks that are not needed for this many bytes.
 func (s *share) shrink(bytes int) {
-	for want := (bytes + pieceBytes - 1) / pieceBytes; s.pieces > want; s.pieces-- {
-		<-s.memory.pieces
+	for want := (bytes + chunkBytes - 1) / chunkBytes; s.chunks > want; s.chunks-- {
+		<-s.memory.chunks
 	}
 }

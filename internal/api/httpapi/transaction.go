@@ -40,7 +40,7 @@ func (x *exchange) transact() *Problem {
 		}
 		return problem
 	}
-	if len(body) > pieceBytes && !held.grow(x.r.Context(), 2*len(body)) {
+	if len(body) > chunkBytes && !held.grow(x.r.Context(), 2*len(body)) {
 		return problemOf(errNoMemory)
 	}
 	t, steps, err := parseTransaction(body, x.topology.Map.FeatureLevel)
@@ -70,7 +70,7 @@ func (x *exchange) transact() *Problem {
 			"%d answers to %d operations", len(reply.Array), len(steps)))
 	}
 	// Without memory for the answer a read is refused. A write was applied, so its results are sent all the same.
-	if size := reply.Bytes(); size > pieceBytes && !held.grow(x.r.Context(), size) && !op.Writes() {
+	if size := reply.Bytes(); size > chunkBytes && !held.grow(x.r.Context(), size) && !op.Writes() {
 		return problemOf(errNoMemory)
 	}
 	x.writeResults(steps, reply.Array)

@@ -84,9 +84,9 @@ func (c *conn) deliver(replies []byte) error {
 	})
 	var err error
 	for len(replies) > 0 && err == nil {
-		piece := replies[:min(len(replies), deliverBytes)]
-		err = c.net.WriteWithin(c.server.config.WriteTimeout, piece)
-		replies = replies[len(piece):]
+		chunk := replies[:min(len(replies), deliverBytes)]
+		err = c.net.WriteWithin(c.server.config.WriteTimeout, chunk)
+		replies = replies[len(chunk):]
 		taken.Add(1)
 	}
 	close(delivered)

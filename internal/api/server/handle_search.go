@@ -65,11 +65,11 @@ func isGlide(library string) bool { return strings.HasPrefix(library, "Glide") }
 func (r *request) writeSearch(reply *command.Reply) {
 	defer r.W.SetProtocol(r.W.Protocol())
 	r.W.SetProtocol(r.W.ModuleProtocol())
-	r.writeInParts(reply)
+	r.writeChunked(reply)
 }
 
 // writeChunked sends a long reply in chunks, instead of holding a second, encoded copy of all of it.
-func (r *request) writeInParts(reply *command.Reply) {
+func (r *request) writeChunked(reply *command.Reply) {
 	switch {
 	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:
 		r.W.Error(reply.Err.Message) // Redis's search errors have no prefix, and clients compare their texts
@@ -85,7 +85,7 @@ func (r *request) writeInParts(reply *command.Reply) {
 		if r.W.Len() >= control.FlushBytes && (r.closing || !r.SendPartial()) {
 			return
 		}
-		r.writeInParts(&reply.Array[i])
+		r.writeChunked(&reply.Array[i])
 	}
 }
 

@@ -107,7 +107,7 @@ func TestMigrateWhatChanges(t *testing.T) {
 }
 
 // TestMigrateInChunks moves collections that are larger than the other server takes at once.
-func TestMigrateInPieces(t *testing.T) {
+func TestMigrateInChunks(t *testing.T) {
 	here, there := startNode(t, router.Forward, nil), startNode(t, router.Forward, nil)
 	from, to := connect(t, here.address()), connect(t, there.address())
 	host, port, _ := net.SplitHostPort(there.address())

@@ -241,9 +241,9 @@ func TestSplitWrites(t *testing.T) {
 	value := strings.Repeat("v\r\n", 20_000)
 	input := encode("SET", "k", value) + "PING\r\n" + encode("STRLEN", "k") + encode("GET", "k")
 	for len(input) > 0 {
-		piece := input[:min(len(input), 1+random.IntN(8000))]
-		c.send(piece)
-		input = input[len(piece):]
+		chunk := input[:min(len(input), 1+random.IntN(8000))]
+		c.send(chunk)
+		input = input[len(chunk):]
 	}
 	for _, want := range []string{"+OK", "+PONG", ":60000", fmt.Sprintf("%q", value)} {
 		if got := c.next(); got != want {

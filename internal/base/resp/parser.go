@@ -198,12 +198,12 @@ func (p *Parser) argument() error {
 		}
 	}
 	if unread := p.in.unread(); p.bulkLeft > 0 && len(unread) > 0 {
-		piece := unread[:min(p.bulkLeft, len(unread))]
+		chunk := unread[:min(p.bulkLeft, len(unread))]
 		if p.refused == nil {
-			p.data = append(reserve(p.data, len(piece), p.target()), piece...)
+			p.data = append(reserve(p.data, len(chunk), p.target()), chunk...)
 		}
-		p.bulkLeft -= len(piece)
-		p.in.consume(len(piece))
+		p.bulkLeft -= len(chunk)
+		p.in.consume(len(chunk))
 	}
 	end := p.in.unread()
 	if p.bulkLeft > 0 || len(end) < 2 {

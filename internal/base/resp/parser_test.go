@@ -15,13 +15,13 @@ import (
 var smallLimits = resp.Limits{MaxArgs: 8, MaxBulkBytes: 16, MaxCommandBytes: 40, MaxSkipBytes: 100}
 
 // feed hands chunks to the parser as a connection would and returns what came out, one line each.
-func feed(t testing.TB, p *resp.Parser, pieces ...[]byte) (events []string) {
+func feed(t testing.TB, p *resp.Parser, chunks ...[]byte) (events []string) {
 	t.Helper()
-	for _, piece := range pieces {
-		for len(piece) > 0 {
-			n := copy(p.Space(1), piece)
+	for _, chunk := range chunks {
+		for len(chunk) > 0 {
+			n := copy(p.Space(1), chunk)
 			p.Commit(n)
-			piece = piece[n:]
+			chunk = chunk[n:]
 			var final bool
 			if events, final = drain(t, p, events); final {
 				return events
@@ -187,21 +187,21 @@ func TestParserResumesAtEveryByte(t *testing.T) {
 // singles cuts b into single bytes.
 func singles(b []byte) [][]byte { return slices.Collect(slices.Chunk(b, 1)) }
 
-func TestParserKeepsLargeValuesInAnyPieces(t *testing.T) {
+func TestParserKeepsLargeValuesInAnyChunks(t *testing.T) {
 	value := make([]byte, 3<<20)
 	for i := range value {
 		value[i] = byte(i * 7 >> 3)
 	}
 	in := resp.AppendCommand(nil, []byte("SET"), []byte("k"), value, []byte("NX"))
 	in = resp.AppendCommandStrings(in, "PING")
-	for _, pieceBytes := range []int{1000, 4096, 65536, 1 << 20, len(in)} {
+	for _, chunkBytes := range []int{1000, 4096, 65536, 1 << 20, len(in)} {
 		p := resp.NewParser(resp.DefaultLimits())
 		want := []string{describe([][]byte{[]byte("SET"), []byte("k"), value, []byte("NX")}), `"PING"`}
-		if got := feed(t, p, slices.Collect(slices.Chunk(in, pieceBytes))...); !slices.Equal(got, want) {
-			t.Errorf("in chunks of %d: commands differ", pieceBytes)
+		if got := feed(t, p, slices.Collect(slices.Chunk(in, chunkBytes))...); !slices.Equal(got, want) {
+			t.Errorf("in chunks of %d: commands differ", chunkBytes)
 		}
 		if p.Pending() {
-			t.Errorf("in chunks of %d: got a pending command at the end", pieceBytes)
+			t.Errorf("in chunks of %d: got a pending command at the end", chunkBytes)
 		}
 	}
 }
@@ -209,10 +209,10 @@ func TestParserKeepsLargeValuesInAnyPieces(t *testing.T) {
 func TestParserHandsOutMemoryOfItsOwn(t *testing.T) {
 	p := resp.NewParser(resp.DefaultLimits())
 	in := resp.AppendCommandStrings(nil, "SET", "key", "value")
-	for _, pieces := range [][][]byte{{in}, {in[:20], in[20:]}, {[]byte("SET key value\r\n")}} {
-		for _, piece := range pieces {
-			p.Commit(copy(p.Space(len(piece)), piece))
-			if len(pieces) == 2 && &piece[0] == &in[0] {
+	for _, chunks := range [][][]byte{{in}, {in[:20], in[20:]}, {[]byte("SET key value\r\n")}} {
+		for _, chunk := range chunks {
+			p.Commit(copy(p.Space(len(chunk)), chunk))
+			if len(chunks) == 2 && &chunk[0] == &in[0] {
 				if _, err := p.Next(); !errors.Is(err, resp.ErrIncomplete) {
 					t.Fatalf("got %v, want %v", err, resp.ErrIncomplete)
 				}
@@ -237,15 +237,15 @@ func TestParserHandsOutMemoryOfItsOwn(t *testing.T) {
 
 func TestParserMemoryFollowsReceivedBytes(t *testing.T) {
 	const slackBytes = 192 << 10 // The read buffer and a little.
-	for _, pieceBytes := range []int{500, 4 << 10, 60 << 10} {
+	for _, chunkBytes := range []int{500, 4 << 10, 60 << 10} {
 		p := resp.NewParser(resp.DefaultLimits())
 		feed(t, p, []byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n"))
 		if got := p.HeldBytes(); got > 8<<10 {
 			t.Fatalf("a declared length alone holds %d bytes", got)
 		}
-		piece, changes, previous := make([]byte, pieceBytes), 0, 0
-		for received := pieceBytes; received < 8<<20; received += pieceBytes {
-			feed(t, p, piece)
+		chunk, changes, previous := make([]byte, chunkBytes), 0, 0
+		for received := chunkBytes; received < 8<<20; received += chunkBytes {
+			feed(t, p, chunk)
 			held := p.HeldBytes()
 			if held > 2*received+slackBytes {
 				t.Fatalf("%d bytes received: %d held", received, held)
@@ -257,7 +257,7 @@ func TestParserMemoryFollowsReceivedBytes(t *testing.T) {
 		}
 		// Growth is geometric, or the copying would be quadratic.
 		if changes > 40 {
-			t.Errorf("in chunks of %d: memory grew %d times", pieceBytes, changes)
+			t.Errorf("in chunks of %d: memory grew %d times", chunkBytes, changes)
 		}
 	}
 }
@@ -284,9 +284,9 @@ func TestParserMemoryOfManyArguments(t *testing.T) {
 func TestParserSkipsWithoutBuffering(t *testing.T) {
 	p := resp.NewParser(resp.DefaultLimits())
 	feed(t, p, []byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000000\r\n"))
-	piece := make([]byte, 50_000)
-	for range 100_000_000 / len(piece) {
-		if got := feed(t, p, piece); got != nil {
+	chunk := make([]byte, 50_000)
+	for range 100_000_000 / len(chunk) {
+		if got := feed(t, p, chunk); got != nil {
 			t.Fatalf("got %q early", got)
 		}
 		if got := p.HeldBytes(); got > 192<<10 {
@@ -314,11 +314,11 @@ func TestParserSetLimits(t *testing.T) {
 func TestParserPending(t *testing.T) {
 	p := resp.NewParser(smallLimits)
 	for _, c := range []struct {
-		piece string
+		chunk string
 		want  bool
 	}{{"", false}, {"*", true}, {"1\r\n", true}, {"$1\r\n", true}, {"a\r", true}, {"\n", false}, {"PI", true}, {"NG\n", false}} {
-		if feed(t, p, []byte(c.piece)); p.Pending() != c.want {
-			t.Errorf("after %q: got pending %v, want %v", c.piece, p.Pending(), c.want)
+		if feed(t, p, []byte(c.chunk)); p.Pending() != c.want {
+			t.Errorf("after %q: got pending %v, want %v", c.chunk, p.Pending(), c.want)
 		}
 	}
 }
@@ -412,13 +412,13 @@ func FuzzParser(f *testing.F) {
 			f.Add([]byte(c.in), uint8(3))
 		}
 	}
-	f.Fuzz(func(t *testing.T, in []byte, pieceBytes uint8) {
+	f.Fuzz(func(t *testing.T, in []byte, chunkBytes uint8) {
 		p := resp.NewParser(smallLimits)
 		whole := feed(t, p, in)
 		if held := p.HeldBytes(); held > 3*len(in)+8<<10 {
 			t.Fatalf("%d bytes received, %d held", len(in), held)
 		}
-		size := max(1, int(pieceBytes))
+		size := max(1, int(chunkBytes))
 		if got := feed(t, resp.NewParser(smallLimits), slices.Collect(slices.Chunk(in, size))...); !slices.Equal(got, whole) {
 			t.Fatalf("in chunks of %d: got %q, want %q", size, got, whole)
 		}
@@ -429,8 +429,8 @@ func FuzzParser(f *testing.F) {
 		}
 		encoded := resp.AppendCommand(nil, args...)
 		want := []string{describe(args)}
-		for _, pieces := range [][][]byte{{encoded}, slices.Collect(slices.Chunk(encoded, size))} {
-			if got := feed(t, resp.NewParser(resp.DefaultLimits()), pieces...); !slices.Equal(got, want) {
+		for _, chunks := range [][][]byte{{encoded}, slices.Collect(slices.Chunk(encoded, size))} {
+			if got := feed(t, resp.NewParser(resp.DefaultLimits()), chunks...); !slices.Equal(got, want) {
 				t.Fatalf("round trip: got %q, want %q", got, want)
 			}
 		}

@@ -29,10 +29,10 @@ func (p *ReplyParser) beginBulk(kind byte, text []byte) (null bool, err error) {
 // bulk reads the rest of the current bulk string.
 func (p *ReplyParser) bulk() (Value, error) {
 	if unread := p.in.unread(); p.bulkLeft > 0 && len(unread) > 0 {
-		piece := unread[:min(p.bulkLeft, len(unread))]
-		p.data = append(reserve(p.data, len(piece), len(p.data)+p.bulkLeft), piece...)
-		p.bulkLeft -= len(piece)
-		p.in.consume(len(piece))
+		chunk := unread[:min(p.bulkLeft, len(unread))]
+		p.data = append(reserve(p.data, len(chunk), len(p.data)+p.bulkLeft), chunk...)
+		p.bulkLeft -= len(chunk)
+		p.in.consume(len(chunk))
 	}
 	end := p.in.unread()
 	if p.bulkLeft > 0 || len(end) < 2 {

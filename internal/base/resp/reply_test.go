@@ -13,13 +13,13 @@ import (
 var smallReplyLimits = resp.ReplyLimits{MaxDepth: 3, MaxElements: 10, MaxBulkBytes: 20, MaxReplyBytes: 40}
 
 // feedReplies hands chunks to the parser and returns the replies and the final error, one line each.
-func feedReplies(t testing.TB, p *resp.ReplyParser, pieces ...[]byte) (events []string) {
+func feedReplies(t testing.TB, p *resp.ReplyParser, chunks ...[]byte) (events []string) {
 	t.Helper()
-	for _, piece := range pieces {
-		for len(piece) > 0 {
-			n := copy(p.Space(1), piece)
+	for _, chunk := range chunks {
+		for len(chunk) > 0 {
+			n := copy(p.Space(1), chunk)
 			p.Commit(n)
-			piece = piece[n:]
+			chunk = chunk[n:]
 			for {
 				value, err := p.Next()
 				if errors.Is(err, resp.ErrIncomplete) {
@@ -156,7 +156,7 @@ func TestReplyParserAtEveryByte(t *testing.T) {
 func TestReplyParserPending(t *testing.T) {
 	p := resp.NewReplyParser(smallReplyLimits)
 	for _, c := range []struct {
-		piece string
+		chunk string
 		want  bool
 	}{
 		{"", false},
@@ -169,8 +169,8 @@ func TestReplyParserPending(t *testing.T) {
 		{"$1\r\n", true},
 		{"a\r\n", false},
 	} {
-		if feedReplies(t, p, []byte(c.piece)); p.Pending() != c.want {
-			t.Errorf("after %q: got pending %v, want %v", c.piece, p.Pending(), c.want)
+		if feedReplies(t, p, []byte(c.chunk)); p.Pending() != c.want {
+			t.Errorf("after %q: got pending %v, want %v", c.chunk, p.Pending(), c.want)
 		}
 	}
 }
@@ -181,11 +181,11 @@ func TestReplyParserLargeValue(t *testing.T) {
 	w.ArrayHeader(2)
 	w.BulkString(text)
 	w.Int(1)
-	for _, pieceBytes := range []int{1000, 70_000, w.Len()} {
+	for _, chunkBytes := range []int{1000, 70_000, w.Len()} {
 		p := resp.NewReplyParser(resp.DefaultReplyLimits())
 		want := []string{fmt.Sprintf("array[bulk %q, int 1]", text)}
-		if got := feedReplies(t, p, slices.Collect(slices.Chunk(w.Bytes(), pieceBytes))...); !slices.Equal(got, want) {
-			t.Errorf("in chunks of %d: replies differ", pieceBytes)
+		if got := feedReplies(t, p, slices.Collect(slices.Chunk(w.Bytes(), chunkBytes))...); !slices.Equal(got, want) {
+			t.Errorf("in chunks of %d: replies differ", chunkBytes)
 		}
 	}
 }
@@ -251,11 +251,11 @@ func FuzzReply(f *testing.F) {
 	}
 	f.Add([]byte("\x15\x03\x01\x00\x02"), uint8(1))
 	f.Add([]byte("HTTP/1.1 400 Bad Request\r\n"), uint8(3))
-	f.Fuzz(func(t *testing.T, in []byte, pieceBytes uint8) {
+	f.Fuzz(func(t *testing.T, in []byte, chunkBytes uint8) {
 		whole := feedReplies(t, resp.NewReplyParser(smallReplyLimits), in)
-		size := max(1, int(pieceBytes))
-		pieces := slices.Collect(slices.Chunk(in, size))
-		if got := feedReplies(t, resp.NewReplyParser(smallReplyLimits), pieces...); !slices.Equal(got, whole) {
+		size := max(1, int(chunkBytes))
+		chunks := slices.Collect(slices.Chunk(in, size))
+		if got := feedReplies(t, resp.NewReplyParser(smallReplyLimits), chunks...); !slices.Equal(got, whole) {
 			t.Fatalf("in chunks of %d: got %q, want %q", size, got, whole)
 		}
 		// What was read and written again reads the same.

@@ -9,7 +9,7 @@ import (
 )
 
 // tlsChunkBytes is how much is encrypted at a time. The result fits into one direct call.
-const pieceBytes = maxDirectBytes - 4<<10
+const tlsChunkBytes = maxDirectBytes - 4<<10
 
 // maxHeldBytes bounds the encrypted records that wait for space in the socket's buffer: one chunk, and answers to TLS
 // messages of a peer that reads nothing.
@@ -58,11 +58,11 @@ func (t *TLS) Write(data []byte) (written int, err error) {
 	written = min(t.unreported, len(data))
 	t.unreported -= written
 	for err = t.wire.flush(); err == nil && written < len(data); err = t.wire.flush() {
-		piece := data[written:min(written+pieceBytes, len(data))]
-		if _, err := t.encrypt(piece); err != nil {
+		chunk := data[written:min(written+tlsChunkBytes, len(data))]
+		if _, err := t.encrypt(chunk); err != nil {
 			return written, err
 		}
-		written += len(piece)
+		written += len(chunk)
 	}
 	return written, err
 }
@@ -78,12 +78,12 @@ func (t *TLS) writeNow(data []byte) (written int) {
 		written, t.unreported = t.unreported, 0
 	}
 	for written < len(data) {
-		piece := data[written:min(written+pieceBytes, len(data))]
-		sent, err := t.encrypt(piece)
+		chunk := data[written:min(written+tlsChunkBytes, len(data))]
+		sent, err := t.encrypt(chunk)
 		if err != nil {
 			return written // the next write returns the error
 		}
-		written += len(piece)
+		written += len(chunk)
 		if !sent {
 			t.unreported = 1
 			return written - 1
@@ -93,9 +93,9 @@ func (t *TLS) writeNow(data []byte) (written int) {
 }
 
 // encrypt encrypts a chunk, and sends as much as the socket accepts. It reports whether everything was sent.
-func (t *TLS) encrypt(piece []byte) (sent bool, err error) {
+func (t *TLS) encrypt(chunk []byte) (sent bool, err error) {
 	t.wire.cork()
-	_, err = t.Conn.Write(piece)
+	_, err = t.Conn.Write(chunk)
 	return t.wire.push(), err
 }
 

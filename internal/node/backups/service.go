@@ -93,21 +93,21 @@ func (s *Service) stream(
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	pieces := make(chan []byte)
+	chunks := make(chan []byte)
 	var failure error
 	started := s.cfg.Group.Start(func() { // the engine stays open until the whole group has ended
-		defer close(pieces)
-		failure = send(ctx, s.pacedEmit(ctx, bytesPerSecond, pieces))
+		defer close(chunks)
+		failure = send(ctx, s.pacedEmit(ctx, bytesPerSecond, chunks))
 	})
 	if !started {
 		return errNodeStops
 	}
 	var broken error
-	for piece := range pieces {
+	for chunk := range chunks {
 		if broken != nil {
 			continue
 		}
-		if _, broken = w.Write(piece); broken != nil {
+		if _, broken = w.Write(chunk); broken != nil {
 			cancel()
 		}
 	}
@@ -118,7 +118,7 @@ func (s *Service) stream(
 }
 
 // pacedEmit returns a function that sends frames to chunks at the limited rate.
-func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan<- []byte) func([]byte) error {
+func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan<- []byte) func([]byte) error {
 	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
 	return func(frame []byte) error {
 		select {
@@ -129,7 +129,7 @@ func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, pieces chan
 			return group.ErrStopping
 		}
 		select {
-		case pieces <- frame:
+		case chunks <- frame:
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()

@@ -131,8 +131,8 @@ func TestCopies(t *testing.T) {
 	c := archive.Copy{
 		Shard: 5, Index: 77, Slots: all, Time: time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC), Digest: math.MaxUint64,
 	}
-	must(t, a.WriteCopyPart(ctx, &c, []byte("all")))
-	must(t, a.WriteCopyPart(ctx, &c, []byte("keys")))
+	must(t, a.WriteCopyChunk(ctx, &c, []byte("all")))
+	must(t, a.WriteCopyChunk(ctx, &c, []byte("keys")))
 	if found, err := a.Copies(ctx, 5); err != nil || found != nil {
 		t.Fatalf("got %v, %v, want none before it is complete", found, err)
 	}
@@ -150,8 +150,8 @@ func TestCopies(t *testing.T) {
 	if err := a.ReadCopy(ctx, got, add); err != nil || stream != "allkeys" {
 		t.Errorf("got %q, %v", stream, err)
 	}
-	again := archive.Copy{Shard: 5, Index: 77, Parts: 1}
-	must(t, a.WriteCopyPart(ctx, &again, []byte("key")))
+	again := archive.Copy{Shard: 5, Index: 77, Chunks: 1}
+	must(t, a.WriteCopyChunk(ctx, &again, []byte("key")))
 	if err := a.ReadCopy(ctx, got, add); err == nil {
 		t.Error("a chunk that is too short was not found")
 	}
@@ -361,7 +361,7 @@ func TestPrune(t *testing.T) {
 		at := now.AddDate(0, 0, -day)
 		put(t, a, index-99, index, 10)
 		c := archive.Copy{Shard: 5, Index: index, Slots: all, Time: at}
-		must(t, a.WriteCopyPart(ctx, &c, []byte("state")))
+		must(t, a.WriteCopyChunk(ctx, &c, []byte("state")))
 		if day%5 != 1 {
 			must(t, a.FinishCopy(ctx, &c))
 		}

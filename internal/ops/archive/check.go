@@ -41,15 +41,15 @@ func (a *Archive) WholeCopy(ctx context.Context, shard katakv.ShardID, index kat
 	if err != nil {
 		return nil, a.asLoss(ctx, err)
 	}
-	part := 0
+	chunk := 0
 	err = a.list(ctx, c.folder(), "", func(name string, _ int64) bool {
-		if c.folder()+name == c.partName(part) {
-			part++
+		if c.folder()+name == c.chunkName(chunk) {
+			chunk++
 		}
 		return true
 	})
-	if err == nil && part < c.Parts {
-		err = fmt.Errorf("%s: %w", c.partName(part), ErrNoObject)
+	if err == nil && chunk < c.Chunks {
+		err = fmt.Errorf("%s: %w", c.chunkName(chunk), ErrNoObject)
 	}
 	return c, a.asLoss(ctx, err)
 }

@@ -14,7 +14,7 @@ import (
 const (
 	// CopyChunkBytes is the uncompressed size of a copy's chunks: large enough that a large shard has few of them, and
 	// small enough that one can be held in memory and sent again.
-	CopyPartBytes = 32 << 20
+	CopyChunkBytes = 32 << 20
 
 	doneName = "done"
 )
@@ -29,8 +29,8 @@ type Copy struct {
 	// Time is when the copy began, by the clock of the node that made it.
 	Time time.Time `json:"time"`
 	// Chunks is the number of objects that hold the stream, Bytes the length of the stream.
-	Parts int   `json:"parts"`
-	Bytes int64 `json:"bytes"`
+	Chunks int   `json:"parts"`
+	Bytes  int64 `json:"bytes"`
 	// Size is that of all these objects.
 	Size int64 `json:"size"`
 	// Digest is the checksum of what clients can see in the shard, to which changes replayed up to Index must lead.
@@ -43,7 +43,7 @@ func (c *Copy) folder() string {
 	return copiesFolder(c.Shard) + withTimeline(formatIndex(c.Index), c.Timeline) + "/"
 }
 
-func (c *Copy) partName(part int) string { return fmt.Sprintf("%s%06d", c.folder(), part) }
+func (c *Copy) chunkName(chunk int) string { return fmt.Sprintf("%s%06d", c.folder(), chunk) }
 
 // parseDone reads the name of a complete copy's last object, without the folder of the shard's copies. The result has
 // only what the name says.
@@ -55,10 +55,10 @@ func parseDone(shard katakv.ShardID, name string) (c Copy, ok bool) {
 }
 
 // WriteCopyChunk stores the next chunk of a copy's stream, and counts it in c. A chunk has at most [CopyChunkBytes].
-func (a *Archive) WriteCopyPart(ctx context.Context, c *Copy, data []byte) error {
-	size, err := a.put(ctx, c.partName(c.Parts), data)
+func (a *Archive) WriteCopyChunk(ctx context.Context, c *Copy, data []byte) error {
+	size, err := a.put(ctx, c.chunkName(c.Chunks), data)
 	if err == nil {
-		c.Parts, c.Bytes, c.Size = c.Parts+1, c.Bytes+int64(len(data)), c.Size+int64(size)
+		c.Chunks, c.Bytes, c.Size = c.Chunks+1, c.Bytes+int64(len(data)), c.Size+int64(size)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	if err := json.Unmarshal(body, c); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if c.folder() != named.folder() || !c.Slots.Valid() || c.Parts < 1 {
+	if c.folder() != named.folder() || !c.Slots.Valid() || c.Chunks < 1 {
 		return nil, fmt.Errorf("%s: not a base copy of %v", name, named.Shard)
 	}
 	return c, nil
@@ -110,8 +110,8 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 // ReadCopy passes the stream of a copy to add, chunk by chunk, until one fails.
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
-	for part := range c.Parts {
-		data, err := a.get(ctx, c.partName(part))
+	for chunk := range c.Chunks {
+		data, err := a.get(ctx, c.chunkName(chunk))
 		if err != nil {
 			return err
 		}

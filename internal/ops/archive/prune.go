@@ -98,7 +98,7 @@ func (a *Archive) removeTimelinesBefore(ctx context.Context, shard katakv.ShardI
 // removeCopiesBefore deletes all copies before the one at an index, and what is left of unfinished ones.
 func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, index katakv.Index) error {
 	folder, first := copiesFolder(shard), formatIndex(index)
-	var done, parts []string
+	var done, chunks []string
 	err := a.list(ctx, folder, "", func(name string, _ int64) bool {
 		switch {
 		case name >= first:
@@ -106,14 +106,14 @@ func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, 
 		case strings.HasSuffix(name, "/"+doneName):
 			done = append(done, name)
 		default:
-			parts = append(parts, name)
+			chunks = append(chunks, name)
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(done, parts) { // a copy that lacks chunks must not count as complete
+	for _, name := range slices.Concat(done, chunks) { // a copy that lacks chunks must not count as complete
 		if err := a.remove(ctx, folder+name); err != nil {
 			return err
 		}

@@ -158,7 +158,7 @@ func (c *archived) copy(s *archivedShard) {
 		var data []byte
 		data, final, err = r.Next(10_000)
 		must(c.t, err)
-		must(c.t, c.archive.WriteCopyPart(ctx, &done, data))
+		must(c.t, c.archive.WriteCopyChunk(ctx, &done, data))
 	}
 	must(c.t, c.archive.FinishCopy(ctx, &done))
 }

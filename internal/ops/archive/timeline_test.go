@@ -32,7 +32,7 @@ func (f *forked) ago(days int) time.Time { return f.now.AddDate(0, 0, -days) }
 
 func (f *forked) copy(timeline katakv.TimelineID, index katakv.Index, days int) {
 	c := archive.Copy{Shard: 5, Index: index, Timeline: timeline, Slots: all, Time: f.ago(days)}
-	must(f.t, errors.Join(f.WriteCopyPart(f.t.Context(), &c, nil), f.FinishCopy(f.t.Context(), &c)))
+	must(f.t, errors.Join(f.WriteCopyChunk(f.t.Context(), &c, nil), f.FinishCopy(f.t.Context(), &c)))
 }
 
 func (f *forked) piece(timeline katakv.TimelineID, first, last katakv.Index) {

@@ -86,12 +86,12 @@ func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, er
 		Shard: s.id, Index: meta.Applied, Timeline: timeline, Slots: *meta.Slots, Time: began, Digest: digest.Sum,
 	}
 	for final := false; !final; {
-		var part []byte
-		if part, final, err = stream.Next(archive.CopyPartBytes); err != nil {
+		var chunk []byte
+		if chunk, final, err = stream.Next(archive.CopyChunkBytes); err != nil {
 			return nil, err
 		}
 		if err := a.withTimeout(ctx, func(ctx context.Context) error {
-			return a.cfg.Archive.WriteCopyPart(ctx, c, part)
+			return a.cfg.Archive.WriteCopyChunk(ctx, c, chunk)
 		}); err != nil {
 			return nil, err
 		}

@@ -34,7 +34,7 @@ import (
 //	| 1 B  | 1 B      | uvarint; 0: never        | uvarint length, bytes| the same          |
 //	+------+----------+--------------------------+----------------------+-------------------+
 //
-// Form 0 is a string. Form 1 is a chunk of a collection ([patch.Piece]); its chunks follow one another. A new form
+// Form 0 is a string. Form 1 is a chunk of a collection ([patch.Chunk]); its chunks follow one another. A new form
 // needs a higher Format.
 const (
 	kindHead      = 1
@@ -188,7 +188,7 @@ func (f Frame) Records(visit func(Record)) error {
 			return errRecord
 		}
 		if r.Collects {
-			p, err := patch.DecodePiece(r.Value)
+			p, err := patch.DecodeChunk(r.Value)
 			if err != nil {
 				return fmt.Errorf("%w: %w", errRecord, err)
 			}
@@ -210,7 +210,7 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 }
 
 // continues reports whether a record is a chunk of a collection other than its first.
-func continues(r *Record) bool { return r.Collects && patch.PieceContinues(r.Value) }
+func continues(r *Record) bool { return r.Collects && patch.ChunkContinues(r.Value) }
 
 // continuesCollection reports whether the frame's first record continues a collection. Then the previous frame must be
 // written first.

@@ -264,7 +264,7 @@ type checker struct {
 	begun  bool
 	ended  bool
 	counts Counts
-	// level is the highest [patch.PieceLevel] of the records.
+	// level is the highest [patch.ChunkLevel] of the records.
 	level katakv.FeatureLevel
 }
 
@@ -288,7 +288,7 @@ func (c *checker) add(frame Frame) error {
 		return frame.Records(func(r Record) {
 			c.counts.count(&r)
 			if r.Collects && r.Ends { // all chunks of a collection have the same head
-				c.level = max(c.level, patch.PieceLevel(r.Value))
+				c.level = max(c.level, patch.ChunkLevel(r.Value))
 			}
 		})
 	}

@@ -78,7 +78,7 @@ func set(r *Record) (command.Operation, error) {
 		return command.Operation{}, fmt.Errorf("a key of %d bytes is too long", len(r.Key))
 	}
 	if r.Collects {
-		op := patch.AddPiece(r.Key, r.Value, r.ExpireAt)
+		op := patch.AddChunk(r.Key, r.Value, r.ExpireAt)
 		op.DB = r.Database
 		return op, nil
 	}

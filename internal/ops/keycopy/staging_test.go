@@ -43,7 +43,7 @@ func largeValues() map[string]dump.Value {
 	values := map[string]dump.Value{"stream": {Payload: rdb.NewStream(largeStream()).Payload()}}
 	for _, t := range []rdb.Type{rdb.List, rdb.Set, rdb.Hash, rdb.SortedSet} {
 		v := rdb.Value{Type: t}
-		for i := range 4 * dump.MaxPieceWords {
+		for i := range 4 * dump.MaxChunkWords {
 			v.Elements = append(v.Elements, fmt.Append(nil, 1_000_000+i))
 		}
 		values[dump.TypeNames[t]] = dump.Value{Payload: dump.Encode(&v)}
@@ -110,7 +110,7 @@ func TestLargeValueIsReplacedAtomically(t *testing.T) {
 				return test.fault(write)
 			}}}}
 			v.Expires = test.expires
-			err := r.writePieces(t.Context(), database, read{entry: entry{key: Key{database, "k"}}, value: v})
+			err := r.writeChunks(t.Context(), database, read{entry: entry{key: Key{database, "k"}}, value: v})
 			if !errors.Is(err, test.want) || remote.IsRefusal(err) {
 				t.Fatalf("%s: got %v, want %v", what, err, test.want)
 			}

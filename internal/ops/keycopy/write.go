@@ -18,7 +18,7 @@ const (
 	// chunks: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
 	maxPayloadBytes = 64 << 10
 	// chunksAtOnce is how many chunks of a value are written at a time, if their order does not matter.
-	piecesAtOnce = 8
+	chunksAtOnce = 8
 )
 
 // read is a key with its value at the source.
@@ -74,7 +74,7 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	var left [][]any
 	for i, v := range values {
 		if !written[i] || remote.IsRefusal(failures[i]) && v.value.Payload != nil {
-			failures[i] = r.writePieces(ctx, into, v)
+			failures[i] = r.writeChunks(ctx, into, v)
 		}
 		if failures[i] == nil && v.value.Refusal != nil {
 			failures[i] = v.value.Refusal
@@ -217,7 +217,7 @@ func (r *run) readTarget(ctx context.Context, database int, keys ...string) []ta
 
 // writeChunks replaces a key by a large value, atomically: a string by SET, a document by RESTORE, and a collection by
 // a [dump.Replacement].
-func (r *run) writePieces(ctx context.Context, database int, v read) error {
+func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 	if rdb.HoldsDocument(v.value.Payload) {
 		return r.writer().Do(ctx, database, v.restore())
 	}
@@ -237,9 +237,9 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 	}
 	write := func() error {
 		return (&dump.Replacement{
-			Key: v.entry.key.Name, Value: &parsed, Expires: v.value.Expires, Parallel: piecesAtOnce,
+			Key: v.entry.key.Name, Value: &parsed, Expires: v.value.Expires, Parallel: chunksAtOnce,
 			Execute: func(ctx context.Context, commands [][]any, repeatable bool) error {
-				return r.writePiece(ctx, database, commands, repeatable)
+				return r.writeChunk(ctx, database, commands, repeatable)
 			},
 		}).Write(ctx)
 	}
@@ -263,7 +263,7 @@ func (r *run) writePieces(ctx context.Context, database int, v read) error {
 // writeChunk writes a chunk as a transaction. A repeatable chunk is retried until its outcome is known: after an error
 // all chunks are written again, and a busy cluster would never get to the end of a large value. Retries end before the
 // staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
-func (r *run) writePiece(ctx context.Context, database int, commands [][]any, repeatable bool) error {
+func (r *run) writeChunk(ctx context.Context, database int, commands [][]any, repeatable bool) error {
 	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
 		return r.writer().Do(ctx, database, commands[0])
 	}

@@ -49,8 +49,8 @@ func (r *lineReader) at() Position { return r.position }
 func (r *lineReader) next() ([]byte, int64, error) {
 	var line []byte
 	for {
-		piece, err := r.in.ReadSlice('\n')
-		line = append(line, piece...)
+		chunk, err := r.in.ReadSlice('\n')
+		line = append(line, chunk...)
 		if err := checkLength(line); err != nil {
 			return nil, 0, &LineError{Line: r.position.Lines + 1, Err: err}
 		}

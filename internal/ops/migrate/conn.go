@@ -144,7 +144,7 @@ func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 		// KataKV accepts large collections only in chunks, and old versions of Redis reject some payload encodings.
 		v, unreadable := dump.Parse(copies[i].Payload)
 		if unreadable == nil && v.Type != rdb.String && v.Type != rdb.ModuleType && v.Lost == "" {
-			results[i] = c.writePieces(ctx, &copies[i], &v)
+			results[i] = c.writeChunks(ctx, &copies[i], &v)
 		}
 	}
 	return results
@@ -161,7 +161,7 @@ func (c *Conn) checkDocuments(ctx context.Context) error {
 }
 
 // writeChunks writes a collection in chunks, by a [dump.Replacement].
-func (c *Conn) writePieces(ctx context.Context, key *Copy, v *rdb.Value) error {
+func (c *Conn) writeChunks(ctx context.Context, key *Copy, v *rdb.Value) error {
 	err := (&dump.Replacement{
 		Key: string(key.Key), Value: v, Expires: key.Expires, KeepExisting: !key.Replace,
 		Execute: c.execute, Parallel: 1,

@@ -20,7 +20,7 @@ const (
 	// maxNameBytes is above the length of any command's name, also of a secret one from rename-command.
 	maxNameBytes = 1 << 10
 	// chunkArgs and chunkBytes bound the chunks of a variadic command, which a shard applies within milliseconds.
-	pieceArgs, pieceBytes = 4000, 128 << 10
+	chunkArgs, chunkBytes = 4000, 128 << 10
 )
 
 // ignored are the commands that change no data. Transactions are complete: see [replay.scan].
@@ -85,7 +85,7 @@ func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) 
 		if tooLarge, ok := errors.AsType[*aof.TooLargeError](err); ok {
 			err = fmt.Errorf("%s: %w, and a value may have %d MiB",
 				describe(r.args), tooLarge, katakv.MaxValueBytes>>20)
-		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+pieceBytes {
+		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+chunkBytes {
 			err = fmt.Errorf("%s is too large: %s", describe(r.args), rewriteAdvice)
 		}
 		if err != nil {
@@ -138,7 +138,7 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	}
 	if each, ok := perKey[string(name)]; ok && in.Left() > each.args && in.Left()%each.args == 0 {
 		r.args[0] = []byte(each.name)
-		return r.sendInPieces(in, database, each.args, each.args)
+		return r.sendInChunks(in, database, each.args, each.args)
 	}
 	if group := variadic[string(name)]; group > 0 && in.Left() > group {
 		return r.sendVariadic(in, database, group)
@@ -170,7 +170,7 @@ func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 		return err
 	}
 	if string(r.args[0]) != "zadd" {
-		return r.sendInPieces(in, database, group, pieceArgs)
+		return r.sendInChunks(in, database, group, chunkArgs)
 	}
 	for in.Left() > 0 { // ZADD has options before its first score
 		args, err := r.readArgs(in, 1)
@@ -181,21 +181,21 @@ func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 			break
 		}
 	}
-	return r.sendPiecesAfter(in, database, len(r.args)-1, group, pieceArgs)
+	return r.sendChunksAfter(in, database, len(r.args)-1, group, chunkArgs)
 }
 
 // sendInChunks is sendChunksAfter for a prefix that consists of all arguments so far.
-func (r *replay) sendInPieces(in *aof.Reader, database int64, group, maxArgs int) error {
-	return r.sendPiecesAfter(in, database, len(r.args), group, maxArgs)
+func (r *replay) sendInChunks(in *aof.Reader, database int64, group, maxArgs int) error {
+	return r.sendChunksAfter(in, database, len(r.args), group, maxArgs)
 }
 
 // sendChunksAfter sends the rest of a variadic command as several commands. Each repeats the first prefix arguments,
 // followed by about maxArgs more at most. A group of arguments, such as a field and its value, is never divided.
-func (r *replay) sendPiecesAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
+func (r *replay) sendChunksAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
 	prefixBytes := len(r.argBytes)
 	for {
 		count := len(r.args) - prefix
-		full := count > 0 && count%group == 0 && (count >= maxArgs || len(r.argBytes)-prefixBytes >= pieceBytes)
+		full := count > 0 && count%group == 0 && (count >= maxArgs || len(r.argBytes)-prefixBytes >= chunkBytes)
 		if !full && in.Left() > 0 {
 			if _, err := r.readArgs(in, 1); err != nil {
 				return err

@@ -48,7 +48,7 @@ func withoutLimit(args [][]byte) [][]byte {
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]
 	ttl, ok := syntax.ParseInt(args[2])
-	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= partBytes || t == rdb.ModuleType {
+	if t, _ := rdb.TypeOf(payload); !ok || len(payload) <= decodeChunkBytes || t == rdb.ModuleType {
 		return r.out.send(database, args)
 	}
 	if ttl != 0 && !slices.ContainsFunc(args[4:], func(option []byte) bool { return isAny(option, "absttl") }) {

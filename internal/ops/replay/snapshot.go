@@ -17,7 +17,7 @@ import (
 )
 
 // decodeChunkBytes is how much of a collection is decoded at a time. Short elements take 30 times as much memory.
-const partBytes = 128 << 10
+const decodeChunkBytes = 128 << 10
 
 // maxPackedBytes is the size of a key and its string up to which they share an MSET with others.
 const maxPackedBytes = 4 << 10
@@ -34,7 +34,7 @@ type packedStrings struct {
 // pack adds a string without a TTL. The keys of RDB data are distinct, so later ones may overtake it.
 func (r *replay) pack(database int64, key, value []byte) error {
 	p := &r.packed
-	if p.database != database || len(p.data) >= pieceBytes || len(p.args) >= pieceArgs {
+	if p.database != database || len(p.data) >= chunkBytes || len(p.args) >= chunkArgs {
 		if err := r.sendPacked(); err != nil {
 			return err
 		}
@@ -59,8 +59,8 @@ func (r *replay) sendPacked() (err error) {
 }
 
 func (r *replay) openRDB(file *redisfiles.File) (*rdb.Reader, error) {
-	return rdb.NewPartReader(file.Reader(), rdb.PartOptions{
-		MaxBytes: katakv.MaxValueBytes, PartBytes: partBytes, IgnoreChecksum: r.IgnoreChecksum,
+	return rdb.NewChunkReader(file.Reader(), rdb.ChunkOptions{
+		MaxBytes: katakv.MaxValueBytes, ChunkBytes: decodeChunkBytes, IgnoreChecksum: r.IgnoreChecksum,
 	})
 }
 
@@ -172,11 +172,11 @@ func (r *replay) loadValue(ctx context.Context, database int64, record *rdb.Reco
 	case record.LongStream != nil:
 		return r.loadLongStream(ctx, database, record)
 	case v.Type == rdb.ModuleType, v.Type == rdb.StreamType:
-		if payload := dump.Encode(v); v.Type == rdb.ModuleType || len(payload) <= partBytes {
+		if payload := dump.Encode(v); v.Type == rdb.ModuleType || len(payload) <= decodeChunkBytes {
 			return r.sendAny(database, "RESTORE", record.Key, 0, payload)
 		}
 	}
-	return r.sendPieces(database, dump.Pieces(string(record.Key), v))
+	return r.sendChunks(database, dump.Chunks(string(record.Key), v))
 }
 
 // loadLongStream writes a stream whose entries are still in the file.
@@ -195,13 +195,13 @@ func (r *replay) loadLongStream(ctx context.Context, database int64, record *rdb
 	}
 	var readErr error
 	entries := func(yield func(rdb.Entry) bool) { readErr = long.Each(yield) }
-	err := r.sendPieces(database, dump.StreamPieces(string(record.Key), s, long.Len, entries))
+	err := r.sendChunks(database, dump.StreamChunks(string(record.Key), s, long.Len, entries))
 	return errors.Join(err, readErr)
 }
 
-func (r *replay) sendPieces(database int64, pieces iter.Seq[[][]any]) error {
-	for piece := range pieces {
-		for _, args := range piece {
+func (r *replay) sendChunks(database int64, chunks iter.Seq[[][]any]) error {
+	for chunk := range chunks {
+		for _, args := range chunk {
 			if err := r.sendAny(database, args...); err != nil {
 				return err
 			}

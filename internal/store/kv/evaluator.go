@@ -402,10 +402,10 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	case !r.MayHaveSubkeys(), e.tx.sandbox != nil: // the shard that applies the patch deletes them
 		return
 	case r.Kind == layout.KindLong:
-		count := r.Parts()
-		end = layout.AppendPartKey(nil, e.tx.database, s, r.Creation, count)
+		count := r.Chunks()
+		end = layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, count)
 		for n := range min(count, layout.ManySubkeys) {
-			subkeys = append(subkeys, layout.AppendPartKey(nil, e.tx.database, s, r.Creation, n))
+			subkeys = append(subkeys, layout.AppendChunkKey(nil, e.tx.database, s, r.Creation, n))
 		}
 	case r.Written < layout.ManySubkeys:
 		span := engine.Span{Start: layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), End: end}

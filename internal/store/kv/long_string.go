@@ -10,7 +10,7 @@ import (
 
 // readLong returns the bytes of a long string between two positions. If a chunk is damaged, the command is refused.
 func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int) []byte {
-	value, err := layout.JoinParts(from, to, func(number int) []byte { return t.part(s, r.Creation, number) })
+	value, err := layout.JoinChunks(from, to, func(number int) []byte { return t.chunk(s, r.Creation, number) })
 	if err != nil && t.failure == nil {
 		t.refuseDamaged(key, err)
 	}
@@ -18,20 +18,20 @@ func (t *tx) readLong(key []byte, s katakv.Slot, r *layout.Record, from, to int)
 }
 
 // chunk returns a chunk of a long string, or nil if it does not exist.
-func (t *tx) part(s katakv.Slot, creation katakv.Revision, number int) []byte {
-	t.key = layout.AppendPartKey(t.key[:0], t.database, s, creation, uint32(number))
+func (t *tx) chunk(s katakv.Slot, creation katakv.Revision, number int) []byte {
+	t.key = layout.AppendChunkKey(t.key[:0], t.database, s, creation, uint32(number))
 	value, _ := t.view.raw(t.key)
 	return value
 }
 
 // oldChunk returns a chunk of a long string that is about to change; nil if the chunk is new. If it is too short, the
 // command is refused.
-func (t *tx) oldPart(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
-	part := t.part(s, r.Creation, number)
-	if want := min(layout.PartBytes, r.Size-number*layout.PartBytes); len(part) < want && t.failure == nil {
-		t.refuseDamaged(key, layout.ShortPartError(number, len(part), want))
+func (t *tx) oldChunk(key []byte, s katakv.Slot, r *layout.Record, number int) []byte {
+	chunk := t.chunk(s, r.Creation, number)
+	if want := min(layout.ChunkBytes, r.Size-number*layout.ChunkBytes); len(chunk) < want && t.failure == nil {
+		t.refuseDamaged(key, layout.ShortChunkError(number, len(chunk), want))
 	}
-	return part
+	return chunk
 }
 
 // Write implements [command.Tx].
@@ -58,11 +58,11 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 		t.Set(key, value, old.ExpireAt)
 		return
 	}
-	first := min(at, old.Size) / layout.PartBytes * layout.PartBytes // a gap after the old end is filled with zeros
-	changed := make([]byte, min((at+len(data)+layout.PartBytes-1)/layout.PartBytes*layout.PartBytes, size)-first)
-	copy(changed, t.oldPart(key, s, &old, first/layout.PartBytes))
-	if last := (len(changed) - 1) / layout.PartBytes * layout.PartBytes; last > 0 {
-		copy(changed[last:], t.oldPart(key, s, &old, (first+last)/layout.PartBytes))
+	first := min(at, old.Size) / layout.ChunkBytes * layout.ChunkBytes // a gap after the old end is filled with zeros
+	changed := make([]byte, min((at+len(data)+layout.ChunkBytes-1)/layout.ChunkBytes*layout.ChunkBytes, size)-first)
+	copy(changed, t.oldChunk(key, s, &old, first/layout.ChunkBytes))
+	if last := (len(changed) - 1) / layout.ChunkBytes * layout.ChunkBytes; last > 0 {
+		copy(changed[last:], t.oldChunk(key, s, &old, (first+last)/layout.ChunkBytes))
 	}
 	copy(changed[at-first:], data)
 	if t.refusal != nil {
@@ -72,5 +72,5 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	next := layout.LongRecord(t.writer.revision(), old.Creation, size)
 	next.ExpireAt = old.ExpireAt
 	t.writer.draft.setRecord(t.database, key, next)
-	t.writer.records.writeParts(t.database, s, old.Creation, first, changed)
+	t.writer.records.writeChunks(t.database, s, old.Creation, first, changed)
 }

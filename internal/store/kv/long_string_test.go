@@ -93,7 +93,7 @@ func TestAppendingIsCheap(t *testing.T) {
 
 // Nothing is left of a long string that was overwritten or deleted, wherever it was then: in the engine, in an entry that is not
 // applied yet, or in the same entry.
-func TestPartsGoWithTheirString(t *testing.T) {
+func TestChunksAreDeletedWithTheirString(t *testing.T) {
 	for _, size := range []int{32<<10 + 1, 100_000, 5 << 20} { // a few parts are deleted one by one, many as a range
 		for _, op := range []command.Operation{
 			do("del", "k"), do("getdel", "k"), do("kata|del", "k"), set("k", "short"), do("getset", "k", "short"), do("mset", "k", "a", "k", "b"),

@@ -152,8 +152,8 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	return first
 }
 
-// AddPiece implements [command.Tx].
-func (t *tx) AddPiece(key []byte, p *patch.Piece, expireAt int64) {
+// AddChunk implements [command.Tx].
+func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 	if !t.mayWrite(key) {
 		return
 	}

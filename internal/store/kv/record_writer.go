@@ -108,11 +108,11 @@ func (w *recordWriter) forgetFields(database uint8, key []byte, r *layout.Record
 
 // writeChunks writes whole chunks of a long string. value begins at the position at, the start of a chunk. The entry
 // keeps value, which must not change.
-func (w *recordWriter) writeParts(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
+func (w *recordWriter) writeChunks(database uint8, s katakv.Slot, creation katakv.Revision, at int, value []byte) {
 	w.addsExtraKeys(s)
 	for len(value) > 0 {
-		n := min(layout.PartBytes, len(value))
-		w.draft.set(layout.AppendPartKey(nil, database, s, creation, uint32(at/layout.PartBytes)), value[:n:n])
+		n := min(layout.ChunkBytes, len(value))
+		w.draft.set(layout.AppendChunkKey(nil, database, s, creation, uint32(at/layout.ChunkBytes)), value[:n:n])
 		value, at = value[n:], at+n
 	}
 }

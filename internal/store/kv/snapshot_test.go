@@ -278,19 +278,19 @@ func FuzzInstaller(f *testing.F) {
 		if cut < 1 {
 			cut = 1
 		}
-		var pieces [][]byte
+		var chunks [][]byte
 		for rest := data; len(rest) > 0; {
 			n := min(cut, len(rest))
-			pieces = append(pieces, rest[:n])
+			chunks = append(chunks, rest[:n])
 			rest = rest[n:]
 		}
-		inPieces, inOne := engine.NewMemory(), engine.NewMemory()
-		_, err1 := install(inPieces, half(1), pieces)
+		inChunks, inOne := engine.NewMemory(), engine.NewMemory()
+		_, err1 := install(inChunks, half(1), chunks)
 		_, err2 := install(inOne, half(1), [][]byte{data})
 		if (err1 == nil) != (err2 == nil) {
 			t.Fatalf("in pieces: %v; in one: %v", err1, err2)
 		}
-		if fmt.Sprint(enginetest.Contents(t, inPieces)) != fmt.Sprint(enginetest.Contents(t, inOne)) {
+		if fmt.Sprint(enginetest.Contents(t, inChunks)) != fmt.Sprint(enginetest.Contents(t, inOne)) {
 			t.Fatal("pieces and one left different states")
 		}
 	})

@@ -51,7 +51,7 @@ func TestStreamsTravel(t *testing.T) {
 	for x, more := logical.NewExport(from.engine, from.machine.Meta()), true; more; {
 		var err error
 		if more, err = x.Next(func(k *logical.Exported) bool {
-			write(to, patch.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt))
+			write(to, patch.AddChunk([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt))
 			return true
 		}); err != nil {
 			t.Fatal(err)

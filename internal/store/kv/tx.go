@@ -331,7 +331,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return 0
 	}
 	e, s := t.writer, slot.In(t.database, key)
-	if len(value) > layout.PartBytes && !t.writer.records.mayCreate() {
+	if len(value) > layout.ChunkBytes && !t.writer.records.mayCreate() {
 		return 0
 	}
 	creation, revision := e.nextRevision()
@@ -347,9 +347,9 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 		return revision
 	}
 	r := layout.StringRecord(revision, value)
-	if len(value) > layout.PartBytes {
+	if len(value) > layout.ChunkBytes {
 		r = layout.LongRecord(revision, creation, len(value))
-		t.writer.records.writeParts(t.database, s, creation, 0, value)
+		t.writer.records.writeChunks(t.database, s, creation, 0, value)
 	}
 	r.ExpireAt = expireAt
 	t.writer.records.put(t.database, key, r)

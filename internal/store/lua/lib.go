@@ -388,12 +388,12 @@ func baseLoad(s *State, arguments []Value) []Value {
 	reader := s.functionArgument(arguments, 1, "load")
 	var source []byte
 	for {
-		piece, ok := first(s.Call(reader, nil)).AsString()
-		if !ok || piece == "" {
+		chunk, ok := first(s.Call(reader, nil)).AsString()
+		if !ok || chunk == "" {
 			break
 		}
-		s.Alloc(2 * len(piece))
-		source = append(source, piece...)
+		s.Alloc(2 * len(chunk))
+		source = append(source, chunk...)
 	}
 	name := "=(load)"
 	if given, ok := argument(arguments, 2).ToText(); ok {

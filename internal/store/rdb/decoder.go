@@ -42,9 +42,9 @@ func (d *decoder) take(n uint64) []byte {
 // skip takes n bytes without keeping them in memory.
 func (d *decoder) skip(n uint64) {
 	for n > 0 && !d.failed {
-		part := min(n, blockBytes)
-		d.take(part)
-		n -= part
+		chunk := min(n, blockBytes)
+		d.take(chunk)
+		n -= chunk
 	}
 }
 

@@ -86,7 +86,7 @@ type Reader struct {
 	lost string
 	err  error
 	// chunks is nil unless the reader divides large values.
-	parts *partReader
+	chunks *chunkReader
 }
 
 // NewReader reads the head of a file from in. Values with a string of more than maxBytes are skipped.
@@ -141,8 +141,8 @@ func (r *Reader) next() (*Record, error) {
 	}
 	if d.items.left > 0 {
 		d.tooLong, d.unpacked = false, 0
-		*record = r.parts.key
-		return r.value(r.parts.form, record)
+		*record = r.chunks.key
+		return r.value(r.chunks.form, record)
 	}
 	for {
 		d.tooLong, d.unpacked = false, 0
@@ -238,7 +238,7 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 // value takes the value of a key, or its next chunk.
 func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	d := &r.d
-	r.beginPart(form, record)
+	r.beginChunk(form, record)
 	if form == formArray && r.version < valkeyVersion {
 		d.skipArray()
 		record.Skipped = d.unsupported(unreadForms[form]).Message
@@ -247,7 +247,7 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	value, err := d.value(form, r.version)
 	switch {
 	case err == nil:
-		r.endPart(record, &value)
+		r.endChunk(record, &value)
 		if record.Value = value; value.Lost != "" {
 			r.lost = fmt.Sprintf("%s: key %.100q of database %d is kept without them",
 				d.unsupported("stream with "+value.Lost).Message, record.Key, record.Database)
@@ -287,11 +287,11 @@ func (r *Reader) end() error {
 		if err := r.damage("its checksum"); err != nil {
 			return err
 		}
-		if got != 0 && got != want && (r.parts == nil || !r.parts.IgnoreChecksum) {
+		if got != 0 && got != want && (r.chunks == nil || !r.chunks.IgnoreChecksum) {
 			return fmt.Errorf("the RDB file is damaged: checksum mismatch: stored %x, computed %x", got, want)
 		}
 	}
-	if r.parts == nil && d.fill(1) {
+	if r.chunks == nil && d.fill(1) {
 		return fmt.Errorf("the RDB file goes on after its end, at byte %d: if it is an AOF, "+
 			"give it a name that ends in .aof", d.position())
 	}

@@ -122,7 +122,7 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 		if d.streamNode(s); d.failed {
 			break
 		}
-		if n := len(s.Entries); n > 2 && d.partIsFull() { // the checks below need only the first and the last
+		if n := len(s.Entries); n > 2 && d.chunkIsFull() { // the checks below need only the first and the last
 			d.items.dropped += uint64(n - 2)
 			s.Entries = []Entry{s.Entries[0], s.Entries[n-1]}
 		}

@@ -116,16 +116,16 @@ func (f *FS) writeLocked(n *node, p []byte, offset int64) {
 	}
 	for len(p) > 0 {
 		i, from := int(offset/pageBytes), int(offset%pageBytes)
-		piece := p[:min(len(p), pageBytes-from)]
-		f.writePageLocked(n, i, from, piece)
-		p = p[len(piece):]
-		offset += int64(len(piece))
+		chunk := p[:min(len(p), pageBytes-from)]
+		f.writePageLocked(n, i, from, chunk)
+		p = p[len(chunk):]
+		offset += int64(len(chunk))
 	}
 }
 
 // writePageLocked writes a chunk into page i, at the offset from. It keeps the last synced page, and copies a page that
 // others share before it changes it.
-func (f *FS) writePageLocked(n *node, i, from int, piece []byte) {
+func (f *FS) writePageLocked(n *node, i, from int, chunk []byte) {
 	at, dirty := n.findDirty(i)
 	if !dirty {
 		n.dirty = slices.Insert(n.dirty, at, dirtyPage{index: i, durable: n.pages[i]})
@@ -133,7 +133,7 @@ func (f *FS) writePageLocked(n *node, i, from int, piece []byte) {
 	n.dirty[at].dropped = false
 	old := n.pages[i]
 	own := dirty && old != nil && old.owner == f.mu.owner
-	if len(piece) == pageBytes && bytes.Equal(piece, zeroes.data[:]) {
+	if len(chunk) == pageBytes && bytes.Equal(chunk, zeroes.data[:]) {
 		n.pages[i] = nil
 		if own {
 			f.recycleLocked(old)
@@ -144,7 +144,7 @@ func (f *FS) writePageLocked(n *node, i, from int, piece []byte) {
 		n.pages[i] = f.newPageLocked()
 		copy(n.pages[i].data[:], old.bytes())
 	}
-	copy(n.pages[i].data[from:], piece)
+	copy(n.pages[i].data[from:], chunk)
 }
 
 // newPageLocked returns a page with arbitrary contents.

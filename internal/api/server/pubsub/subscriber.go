@@ -172,7 +172,7 @@ func (c *Client) Pin(on bool) {
 func (s *subscriber) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var piece []byte
+	var chunk []byte
 	for {
 		for len(s.queue) == 0 && !s.closed {
 			s.changed.Wait()
@@ -180,10 +180,10 @@ func (s *subscriber) send() {
 		if s.closed {
 			return
 		}
-		piece = append(piece[:0], s.queue[0]...)
+		chunk = append(chunk[:0], s.queue[0]...)
 		n := 1
-		for n < len(s.queue) && len(piece)+len(s.queue[n]) <= maxPushWriteBytes {
-			piece = append(piece, s.queue[n]...)
+		for n < len(s.queue) && len(chunk)+len(s.queue[n]) <= maxPushWriteBytes {
+			chunk = append(chunk, s.queue[n]...)
 			n++
 		}
 		clear(s.queue[:n])
@@ -192,20 +192,20 @@ func (s *subscriber) send() {
 		}
 		s.writing = true
 		s.mu.Unlock()
-		err := s.net.WriteWithin(s.port.WriteTimeout, piece)
-		s.port.CountSent(len(piece))
+		err := s.net.WriteWithin(s.port.WriteTimeout, chunk)
+		s.port.CountSent(len(chunk))
 		s.mu.Lock()
 		s.writing = false
 		if !s.closed { // closing has released all bytes
-			s.accountLocked(-len(piece))
+			s.accountLocked(-len(chunk))
 		}
 		s.changed.Broadcast()
 		if err != nil {
 			s.closeLocked()
 			return
 		}
-		if cap(piece) > maxPushWriteBytes {
-			piece = nil
+		if cap(chunk) > maxPushWriteBytes {
+			chunk = nil
 		}
 	}
 }

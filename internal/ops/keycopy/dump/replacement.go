@@ -88,9 +88,9 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 	defer fail(nil)
 	room := make(chan struct{}, p.Parallel)
 	var guard [][]any
-	for piece := range Pieces(name, p.Value) {
-		repeatable := unordered[piece[0][0]]
-		commands := append(append(guard, piece...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
+	for chunk := range Chunks(name, p.Value) {
+		repeatable := unordered[chunk[0][0]]
+		commands := append(append(guard, chunk...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
 		room <- struct{}{}
 		if failure.Err() != nil {
 			break

@@ -106,7 +106,7 @@ func TestCollectionWithoutElementsIsNoKey(t *testing.T) {
 	}
 }
 
-func TestLargeValuesAreWrittenInPieces(t *testing.T) {
+func TestLargeValuesAreWrittenInChunks(t *testing.T) {
 	expiring := rdb.NewExpiringHash(3, 7)
 	for i, field := range []string{"f", "g", "h"} {
 		expiring.Expiry([]int64{7, 7, 0}[i])
@@ -118,8 +118,8 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 		if refused != nil {
 			t.Fatal(refused)
 		}
-		for piece := range Pieces("k", &v) {
-			commands = append(commands, piece...)
+		for chunk := range Chunks("k", &v) {
+			commands = append(commands, chunk...)
 		}
 		return commands
 	}
@@ -145,7 +145,7 @@ func TestLargeValuesAreWrittenInPieces(t *testing.T) {
 			t.Errorf("got %s, want %s", got, test.want)
 		}
 	}
-	long := strings.Repeat("x", maxPieceBytes/2)
+	long := strings.Repeat("x", maxChunkBytes/2)
 	if n := len(divide(list(long, long, long))); n != 2 {
 		t.Errorf("three long elements: got %d commands, want two chunks", n)
 	}

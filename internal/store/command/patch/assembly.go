@@ -15,9 +15,9 @@ type Assembly struct {
 	store assembled
 }
 
-// Add adds the next encoded [Piece] of a collection. It copies the data.
-func (a *Assembly) Add(piece []byte) error {
-	p, err := DecodePiece(bytes.Clone(piece))
+// Add adds the next encoded [Chunk] of a collection. It copies the data.
+func (a *Assembly) Add(chunk []byte) error {
+	p, err := DecodeChunk(bytes.Clone(chunk))
 	switch {
 	case err != nil:
 		return err

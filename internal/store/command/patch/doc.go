@@ -1,5 +1,5 @@
 // Package patch has the formats that carry values of any type without interpreting them: a [Patch] repeats a change on
-// another shard or cluster, and a [Piece] is a section of a collection in a backup.
+// another shard or cluster, and a [Chunk] is a section of a collection in a backup.
 //
 // # Concurrency
 //

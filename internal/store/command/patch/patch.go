@@ -171,7 +171,7 @@ var Commands command.Family
 type Shard interface {
 	// AddChunk writes a chunk of a collection from a backup. The first chunk replaces any value of the key. A later one
 	// is ignored unless the collection is still incomplete.
-	AddPiece(key []byte, p *Piece, expireAt int64)
+	AddChunk(key []byte, p *Chunk, expireAt int64)
 	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It
 	// works on the stored record, even if that has expired. A patch that does not match the record refuses the whole
 	// operation with [ErrMismatch].

@@ -143,11 +143,11 @@ func bitCount(tx command.Tx, args [][]byte) command.Reply {
 	}
 	first, last := bitRange(size, unit, start, end)
 	n := 0
-	eachChunk(tx, args[1], first, last, 0, func(_ int, piece []byte) bool {
-		for ; len(piece) >= 8; piece = piece[8:] {
-			n += bits.OnesCount64(binary.LittleEndian.Uint64(piece))
+	eachChunk(tx, args[1], first, last, 0, func(_ int, chunk []byte) bool {
+		for ; len(chunk) >= 8; chunk = chunk[8:] {
+			n += bits.OnesCount64(binary.LittleEndian.Uint64(chunk))
 		}
-		for _, b := range piece {
+		for _, b := range chunk {
 			n += bits.OnesCount8(b)
 		}
 		return true
@@ -161,15 +161,15 @@ const chunkBytes = 256 << 10
 
 // eachChunk reads the bytes that contain the bits from first to last, and calls f with each chunk and its position
 // until f returns false. In the first and the last byte, bits outside of the range are replaced by those of outside.
-func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f func(at int, piece []byte) bool) {
+func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f func(at int, chunk []byte) bool) {
 	from, to := int(first/8), int(last/8)
 	for at := from; first <= last && at <= to; {
 		end := at + 1
 		if at != from && at != to {
 			end = min(at+chunkBytes, to)
 		}
-		piece := tx.Read(key, at, end)
-		if len(piece) == 0 { // the command read too much, and is refused whatever it returns
+		chunk := tx.Read(key, at, end)
+		if len(chunk) == 0 { // the command read too much, and is refused whatever it returns
 			return
 		}
 		if at == from || at == to {
@@ -180,9 +180,9 @@ func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f fun
 			if at == to {
 				inside &= 0xff << (7 - last%8)
 			}
-			piece = []byte{piece[0]&inside | outside&^inside}
+			chunk = []byte{chunk[0]&inside | outside&^inside}
 		}
-		if !f(at, piece) {
+		if !f(at, chunk) {
 			return
 		}
 		at = end
@@ -242,8 +242,8 @@ func bitPos(tx command.Tx, args [][]byte) command.Reply {
 	if one {
 		other = 0
 	}
-	eachChunk(tx, args[1], first, last, other, func(at int, piece []byte) bool {
-		if i := bitInBytes(piece, other); i >= 0 {
+	eachChunk(tx, args[1], first, last, other, func(at int, chunk []byte) bool {
+		if i := bitInBytes(chunk, other); i >= 0 {
 			position = int64(at)*8 + int64(i)
 		}
 		return position < 0
@@ -365,12 +365,12 @@ func (o *bitOperation) apply(tx command.Tx, result []byte, sources [][]byte) {
 		}
 		length := tx.Find(key).Size
 		for at := 0; at < length; at += chunkBytes {
-			part := result[at:min(at+chunkBytes, length)]
-			source := readPadded(tx, key, length, at, len(part))
-			for j := 0; o.exclusive && j < len(part); j++ {
-				repeated[at+j] |= part[j] & source[j]
+			chunk := result[at:min(at+chunkBytes, length)]
+			source := readPadded(tx, key, length, at, len(chunk))
+			for j := 0; o.exclusive && j < len(chunk); j++ {
+				repeated[at+j] |= chunk[j] & source[j]
 			}
-			combine(part, source, step)
+			combine(chunk, source, step)
 		}
 		if used = max(used, length); step(1, 0) == 0 { // the zeros after a short source clear the result
 			clear(result[length:used])

@@ -28,8 +28,8 @@ func TestTableReadsWithAndWithoutTheKernelsCache(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "000001.sst")
 	w, err := fs.Create(name, vfs.WriteCategoryUnspecified)
 	must(err)
-	for piece := range slices.Chunk(want, blockBytes+5) {
-		_, err = w.Write(piece)
+	for chunk := range slices.Chunk(want, blockBytes+5) {
+		_, err = w.Write(chunk)
 		must(err)
 	}
 	must(w.SyncData())

@@ -122,7 +122,7 @@ func AppendSubkeyPrefix(dst []byte, database uint8, s katakv.Slot, creation kata
 }
 
 // AppendChunkKey appends the engine key of one chunk of the long string that was created at the revision creation.
-func AppendPartKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
+func AppendChunkKey(dst []byte, database uint8, s katakv.Slot, creation katakv.Revision, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(AppendSubkeyPrefix(dst, database, s, creation), number)
 }
 

@@ -46,7 +46,7 @@ const (
 	// ChunkBytes is the length of a chunk, and the longest string that is stored in its record. Larger chunks would
 	// make small changes more expensive, since a change writes half a chunk on average; smaller ones would need more
 	// reads.
-	PartBytes = 32 << 10
+	ChunkBytes = 32 << 10
 
 	longPayloadBytes = 16
 
@@ -120,7 +120,7 @@ func LongRecord(revision, creation katakv.Revision, size int) Record {
 }
 
 // Chunks returns the number of chunks of a long string.
-func (r *Record) Parts() uint32 { return uint32((r.Size + PartBytes - 1) / PartBytes) }
+func (r *Record) Chunks() uint32 { return uint32((r.Size + ChunkBytes - 1) / ChunkBytes) }
 
 // AppendRecord appends the encoded record.
 func AppendRecord(dst []byte, r *Record) []byte {
@@ -172,7 +172,7 @@ func DecodeRecord(data []byte) (Record, error) {
 
 // IsLarge reports whether the subkeys of a record are deleted as one range, whatever their size.
 func (r *Record) IsLarge() bool {
-	return r.Written == ManySubkeys || r.Kind == KindLong && r.Parts() >= ManySubkeys
+	return r.Written == ManySubkeys || r.Kind == KindLong && r.Chunks() >= ManySubkeys
 }
 
 // HasEdits reports whether changes of the value are journaled for change data capture.
@@ -203,21 +203,21 @@ func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 func (r *Record) ExpiredAt(now int64) bool { return r.ExpireAt != 0 && r.ExpireAt <= now }
 
 // JoinChunks returns the bytes of a long string between two positions. read returns one of its chunks, or nil.
-func JoinParts(from, to int, read func(number int) []byte) ([]byte, error) {
+func JoinChunks(from, to int, read func(number int) []byte) ([]byte, error) {
 	value := make([]byte, 0, to-from)
 	for at := from; at < to; {
-		part, begin := read(at/PartBytes), at%PartBytes
-		end := min(begin+to-at, PartBytes)
-		if len(part) < end {
-			return nil, ShortPartError(at/PartBytes, len(part), end)
+		chunk, begin := read(at/ChunkBytes), at%ChunkBytes
+		end := min(begin+to-at, ChunkBytes)
+		if len(chunk) < end {
+			return nil, ShortChunkError(at/ChunkBytes, len(chunk), end)
 		}
-		value = append(value, part[begin:end]...)
+		value = append(value, chunk[begin:end]...)
 		at += end - begin
 	}
 	return value, nil
 }
 
 // ShortChunkError describes a truncated chunk of a long string.
-func ShortPartError(number, size, want int) error {
+func ShortChunkError(number, size, want int) error {
 	return fmt.Errorf("corrupt string: chunk %d has %d bytes, not %d", number, size, want)
 }

@@ -18,7 +18,7 @@ import (
 type Exported struct {
 	Database   uint8
 	Key, Value []byte // valid only during the call of visit
-	// Collects is set for a collection: the value is then a [patch.Piece]. The chunks of a collection follow one
+	// Collects is set for a collection: the value is then a [patch.Chunk]. The chunks of a collection follow one
 	// another, and Ends is set for the last one. It is always set for a string.
 	Collects, Ends bool
 	// ExpireAt is when the key expires by the shard's time, in milliseconds since 1970; 0 means never.
@@ -60,7 +60,7 @@ func NewScriptsExport(view engine.Reader, meta *layout.Meta) *Export {
 // two calls, the export holds no other resource than the view.
 func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	for {
-		if goOn, err := e.pieces(visit); err != nil || !goOn {
+		if goOn, err := e.chunks(visit); err != nil || !goOn {
 			return true, err
 		}
 		if len(e.spans) == 0 {
@@ -86,16 +86,16 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 				return false
 			}
 			if r.IsCollection() {
-				piece := patch.Piece{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
+				chunk := patch.Chunk{Type: r.ValueType(), First: true, Last: true, Size: r.Size, Head: r.Payload}
 				if r.MayHaveSubkeys() {
 					// The subkeys are read after this scan has ended, so nothing may alias its buffers.
 					subkeys := r.ValueID(out.Database, layout.SlotOf(key)).Span()
-					out.Key, piece.Head = bytes.Clone(out.Key), bytes.Clone(piece.Head)
-					e.open(&out, &piece, subkeys, layout.FieldTimeOffset(&r))
+					out.Key, chunk.Head = bytes.Clone(out.Key), bytes.Clone(chunk.Head)
+					e.open(&out, &chunk, subkeys, layout.FieldTimeOffset(&r))
 					e.spans[0].Start = append(bytes.Clone(key), 0) // the next possible key
 					return false
 				}
-				out.Value = piece.Append(nil)
+				out.Value = chunk.Append(nil)
 			}
 			if stopped = !visit(&out); stopped {
 				e.spans[0].Start = append(append([]byte{}, key...), 0) // the next possible key
@@ -116,8 +116,8 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 // readLong returns the value of a long string.
 func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
-	value, err := layout.JoinParts(0, size, func(number int) (chunk []byte) {
-		chunk, failure = e.view.Get(layout.AppendPartKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
+	value, err := layout.JoinChunks(0, size, func(number int) (chunk []byte) {
+		chunk, failure = e.view.Get(layout.AppendChunkKey(nil, of.Database, of.Slot, of.Creation, uint32(number)))
 		return chunk
 	})
 	if failure != nil && !errors.Is(failure, engine.ErrNotFound) {
@@ -127,12 +127,12 @@ func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 }
 
 // chunkBytes is the size at which a chunk ends. Only a chunk with a single large subkey is larger.
-const pieceBytes = 64 << 10
+const chunkBytes = 64 << 10
 
 // opened is a collection of which an export has not visited all chunks yet.
 type opened struct {
 	out     Exported
-	piece   patch.Piece
+	chunk   patch.Chunk
 	subkeys engine.Span // the subkeys that are still to be read
 	head    int         // length before the name in the engine key of a subkey
 	// offset is added to the expiry times in the subkeys of a hash.
@@ -141,35 +141,35 @@ type opened struct {
 
 // open makes the chunks of a collection come next. The time offset of a hash is moved from its head into its subkeys,
 // so that the backup can be restored at any feature level.
-func (e *Export) open(out *Exported, piece *patch.Piece, subkeys engine.Span, offset int64) {
-	e.opened = &opened{out: *out, piece: *piece, subkeys: subkeys, head: len(subkeys.Start), offset: offset}
+func (e *Export) open(out *Exported, chunk *patch.Chunk, subkeys engine.Span, offset int64) {
+	e.opened = &opened{out: *out, chunk: *chunk, subkeys: subkeys, head: len(subkeys.Start), offset: offset}
 	if offset != 0 {
-		e.opened.piece.Head = collection.HeadWithoutOffset(piece.Head)
+		e.opened.chunk.Head = collection.HeadWithoutOffset(chunk.Head)
 	}
 }
 
 // chunks visits the remaining chunks of the open collection until visit returns false.
-func (e *Export) pieces(visit func(*Exported) bool) (goOn bool, err error) {
+func (e *Export) chunks(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened
-		o.piece.Subkeys, o.piece.Last = nil, true
+		o.chunk.Subkeys, o.chunk.Last = nil, true
 		err := e.view.Scan(o.subkeys, func(key, value []byte) bool {
-			if len(o.piece.Subkeys) > 0 && len(o.piece.Subkeys)+len(key)+len(value) > pieceBytes {
-				o.piece.Last, o.subkeys.Start = false, bytes.Clone(key)
+			if len(o.chunk.Subkeys) > 0 && len(o.chunk.Subkeys)+len(key)+len(value) > chunkBytes {
+				o.chunk.Last, o.subkeys.Start = false, bytes.Clone(key)
 				return false
 			}
 			name := key[o.head:]
 			if o.offset != 0 {
 				name, value = collection.ShiftSubkey(name, value, o.offset)
 			}
-			o.piece.Subkeys = command.AppendBytes(command.AppendBytes(o.piece.Subkeys, name), value)
+			o.chunk.Subkeys = command.AppendBytes(command.AppendBytes(o.chunk.Subkeys, name), value)
 			return true
 		})
 		if err != nil {
 			return false, err
 		}
-		o.out.Value, o.out.Ends = o.piece.Append(nil), o.piece.Last
-		if o.piece.First = false; o.piece.Last {
+		o.out.Value, o.out.Ends = o.chunk.Append(nil), o.chunk.Last
+		if o.chunk.First = false; o.chunk.Last {
 			e.opened = nil
 		}
 		goOn = visit(&o.out)

@@ -10,8 +10,8 @@ import (
 
 // The limits of a chunk, so that a shard applies it within milliseconds.
 const (
-	maxPieceBytes = 128 << 10
-	MaxPieceWords = 4000
+	maxChunkBytes = 128 << 10
+	MaxChunkWords = 4000
 )
 
 // writers are the commands that add elements to a collection, by the order in which they take a name and its value.
@@ -19,15 +19,15 @@ var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: 
 
 // Chunks yields the commands that build a collection under a key that does not exist yet. Execute the commands of a
 // chunk together, and the chunks in order.
-func Pieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+func Chunks(key string, v *rdb.Value) iter.Seq[[][]any] {
 	if v.Type == rdb.StreamType {
-		return StreamPieces(key, v.Stream, uint64(len(v.Stream.Entries)), slices.Values(v.Stream.Entries))
+		return StreamChunks(key, v.Stream, uint64(len(v.Stream.Entries)), slices.Values(v.Stream.Entries))
 	}
-	return collectionPieces(key, v)
+	return collectionChunks(key, v)
 }
 
 // collectionChunks is [Chunks] for a hash, list, set or sorted set.
-func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
+func collectionChunks(key string, v *rdb.Value) iter.Seq[[][]any] {
 	together := 2
 	if v.Type == rdb.List || v.Type == rdb.Set {
 		together = 1
@@ -35,7 +35,7 @@ func collectionPieces(key string, v *rdb.Value) iter.Seq[[][]any] {
 	return func(yield func([][]any) bool) {
 		for from, to, more := 0, 0, true; more && from < len(v.Elements); from = to {
 			command, bytes := []any{writers[v.Type], key}, 0
-			for ; to < len(v.Elements) && bytes < maxPieceBytes && len(command) < MaxPieceWords; to += together {
+			for ; to < len(v.Elements) && bytes < maxChunkBytes && len(command) < MaxChunkWords; to += together {
 				words := v.Elements[to : to+together]
 				if v.Type == rdb.SortedSet { // ZADD takes the score first
 					command = append(command, words[1], words[0])

@@ -7,11 +7,11 @@ import (
 )
 
 // ChunkOptions configure [NewChunkReader].
-type PartOptions struct {
+type ChunkOptions struct {
 	// MaxBytes is as for [NewReader].
 	MaxBytes int
 	// ChunkBytes is about how much of the file one record covers, counting compressed strings by their full size.
-	PartBytes int64
+	ChunkBytes int64
 	// IgnoreChecksum is Redis's "rdbchecksum no".
 	IgnoreChecksum bool
 }
@@ -19,10 +19,10 @@ type PartOptions struct {
 // NewChunkReader is [NewReader], but returns a large collection in chunks, one record each, so that memory does not
 // grow with its size: see [Record.More]. Like Redis, it ignores what follows the end of the RDB data, such as the
 // commands of an AOF.
-func NewPartReader(file *io.SectionReader, options PartOptions) (*Reader, error) {
+func NewChunkReader(file *io.SectionReader, options ChunkOptions) (*Reader, error) {
 	r, err := NewReader(file, options.MaxBytes)
 	if err == nil {
-		r.parts, r.d.maxUnpacked = &partReader{PartOptions: options, file: file}, math.MaxInt64
+		r.chunks, r.d.maxUnpacked = &chunkReader{ChunkOptions: options, file: file}, math.MaxInt64
 	}
 	return r, err
 }
@@ -31,8 +31,8 @@ func NewPartReader(file *io.SectionReader, options PartOptions) (*Reader, error)
 func (r *Reader) Offset() int64 { return r.d.position() }
 
 // chunkReader is the state of a [Reader] that divides large values.
-type partReader struct {
-	PartOptions
+type chunkReader struct {
+	ChunkOptions
 	file io.ReaderAt
 	// key is the record of the current key without its value, and start the offset of its current chunk.
 	key   Record
@@ -61,14 +61,14 @@ func (d *decoder) beginItems(elements uint64) {
 
 // nextItem reports whether another item belongs to the current chunk.
 func (d *decoder) nextItem() bool {
-	if d.failed || d.items.left == 0 || d.partIsFull() && !d.tooLong { // a value that is skipped is skipped to its end
+	if d.failed || d.items.left == 0 || d.chunkIsFull() && !d.tooLong { // a value that is skipped is skipped to its end
 		return false
 	}
 	d.items.left--
 	return true
 }
 
-func (d *decoder) partIsFull() bool {
+func (d *decoder) chunkIsFull() bool {
 	return d.items.limit > 0 && d.position()+int64(min(d.unpacked, math.MaxInt32)) >= d.items.limit
 }
 
@@ -77,13 +77,13 @@ const countBytes = 32
 
 // beginChunk sets the file offset at which the decoder ends the next chunk, and remembers the key for the chunks after
 // it. It does nothing for a reader of whole values.
-func (r *Reader) beginPart(form byte, record *Record) {
-	p, d := r.parts, &r.d
+func (r *Reader) beginChunk(form byte, record *Record) {
+	p, d := r.chunks, &r.d
 	if p == nil {
 		return
 	}
 	p.key, p.form, p.start = *record, form, d.position()
-	d.unpacked, d.items.dropped, d.items.limit = 0, 0, p.start+max(p.PartBytes, countBytes)
+	d.unpacked, d.items.dropped, d.items.limit = 0, 0, p.start+max(p.ChunkBytes, countBytes)
 	if form == formInlineTemplateListpack || form == formInlineTemplateValues { // their items are only the names
 		d.items.limit = 0
 	}
@@ -91,10 +91,10 @@ func (r *Reader) beginPart(form byte, record *Record) {
 
 // endChunk records whether more chunks of the value follow. If the decoder has dropped entries of a long stream to save
 // memory, it gives the record a [LongStream] that reads them all from the file again.
-func (r *Reader) endPart(record *Record, v *Value) {
+func (r *Reader) endChunk(record *Record, v *Value) {
 	record.More = r.d.items.left > 0
 	if dropped := r.d.items.dropped; dropped > 0 {
-		nodes := io.NewSectionReader(r.parts.file, r.parts.start, r.d.position()-r.parts.start)
+		nodes := io.NewSectionReader(r.chunks.file, r.chunks.start, r.d.position()-r.chunks.start)
 		record.LongStream = &LongStream{Len: dropped + uint64(len(v.Stream.Entries)), nodes: nodes}
 		v.Stream.Entries = nil
 	}

@@ -42,53 +42,53 @@ func collectionsFile(t *testing.T, n int) []byte {
 
 // joinChunks returns the records of a reader with the chunks of each value joined, and the most elements that one chunk
 // had.
-func joinParts(r *rdb.Reader, err error) (records []rdb.Record, most int, _ error) {
+func joinChunks(r *rdb.Reader, err error) (records []rdb.Record, most int, _ error) {
 	for err == nil {
-		var part *rdb.Record
-		if part, err = r.Next(); err != nil {
+		var chunk *rdb.Record
+		if chunk, err = r.Next(); err != nil {
 			break
 		}
-		if most = max(most, len(part.Value.Elements)); part.Value.Stream != nil {
-			most = max(most, len(part.Value.Stream.Entries))
+		if most = max(most, len(chunk.Value.Elements)); chunk.Value.Stream != nil {
+			most = max(most, len(chunk.Value.Stream.Entries))
 		}
-		if long, s := part.LongStream, part.Value.Stream; long != nil {
+		if long, s := chunk.LongStream, chunk.Value.Stream; long != nil {
 			err = long.Each(func(e rdb.Entry) bool { s.Entries = append(s.Entries, e); return true })
-			if part.LongStream = nil; err == nil && long.Len != uint64(len(s.Entries)) {
+			if chunk.LongStream = nil; err == nil && long.Len != uint64(len(s.Entries)) {
 				err = fmt.Errorf("%d entries of %d", len(s.Entries), long.Len)
 			}
 		}
 		if last := len(records) - 1; last >= 0 && records[last].More {
-			part.Value.Elements = append(records[last].Value.Elements, part.Value.Elements...)
-			part.Value.Times = append(records[last].Value.Times, part.Value.Times...)
+			chunk.Value.Elements = append(records[last].Value.Elements, chunk.Value.Elements...)
+			chunk.Value.Times = append(records[last].Value.Times, chunk.Value.Times...)
 			records = records[:last]
 		}
-		records = append(records, *part)
+		records = append(records, *chunk)
 	}
 	return records, most, err
 }
 
-func partReader(data []byte, partBytes int64) (*rdb.Reader, error) {
+func chunkReader(data []byte, chunkBytes int64) (*rdb.Reader, error) {
 	in := io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
-	return rdb.NewPartReader(in, rdb.PartOptions{MaxBytes: maxBytes, PartBytes: partBytes})
+	return rdb.NewChunkReader(in, rdb.ChunkOptions{MaxBytes: maxBytes, ChunkBytes: chunkBytes})
 }
 
-func TestPartsEqualWholeValues(t *testing.T) {
+func TestChunksEqualWholeValues(t *testing.T) {
 	data := collectionsFile(t, 3000)
-	want, _, _ := joinParts(rdb.NewReader(bytes.NewReader(data), maxBytes))
-	for _, partBytes := range []int64{1, 100, 5000} {
-		got, most, err := joinParts(partReader(append(data[:len(data):len(data)], "*1\r\n"...), partBytes))
+	want, _, _ := joinChunks(rdb.NewReader(bytes.NewReader(data), maxBytes))
+	for _, chunkBytes := range []int64{1, 100, 5000} {
+		got, most, err := joinChunks(chunkReader(append(data[:len(data):len(data)], "*1\r\n"...), chunkBytes))
 		if !errors.Is(err, io.EOF) || len(want) != 6 || !reflect.DeepEqual(got, want) || most > 1000 {
-			t.Errorf("chunks of %d bytes: got %d records of up to %d elements, which differ: %v", partBytes, len(got), most, err)
+			t.Errorf("chunks of %d bytes: got %d records of up to %d elements, which differ: %v", chunkBytes, len(got), most, err)
 		}
 	}
 }
 
-func TestPartsOfDamagedFiles(t *testing.T) {
+func TestChunksOfDamagedFiles(t *testing.T) {
 	intact, random := collectionsFile(t, 150), rand.New(rand.NewPCG(require.Seed(t), 0))
 	for range 1000 {
 		data, at := bytes.Clone(intact), random.IntN(len(intact))
 		data[at] ^= byte(1 + random.IntN(255))
-		if _, _, err := joinParts(partReader(data, 100)); errors.Is(err, io.EOF) {
+		if _, _, err := joinChunks(chunkReader(data, 100)); errors.Is(err, io.EOF) {
 			t.Fatalf("a change of byte %d to %#x is not noticed", at, data[at])
 		}
 	}

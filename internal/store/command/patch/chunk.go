@@ -18,7 +18,7 @@ import (
 //
 // Type is 2 for a hash, 3 for a list, 4 for a set, 5 for a sorted set, 6 for a stream. Flag 1 marks the first chunk of
 // a collection, flag 2 the last one. Every chunk repeats the head and the element count of the whole collection.
-type Piece struct {
+type Chunk struct {
 	Type        command.Type
 	First, Last bool
 	Size        int
@@ -28,30 +28,30 @@ type Piece struct {
 }
 
 const (
-	pieceFirst = 1
-	pieceLast  = 2
+	chunkFirst = 1
+	chunkLast  = 2
 )
 
 // Append appends the encoded chunk to dst.
-func (p *Piece) Append(dst []byte) []byte {
+func (p *Chunk) Append(dst []byte) []byte {
 	flags := byte(0)
 	if p.First {
-		flags |= pieceFirst
+		flags |= chunkFirst
 	}
 	if p.Last {
-		flags |= pieceLast
+		flags |= chunkLast
 	}
 	dst = binary.AppendUvarint(append(dst, byte(p.Type), flags), uint64(p.Size))
 	return append(command.AppendBytes(dst, p.Head), p.Subkeys...)
 }
 
-// DecodePiece decodes a chunk, which aliases data. It checks the format only, not whether the elements are those of a
+// DecodeChunk decodes a chunk, which aliases data. It checks the format only, not whether the elements are those of a
 // valid collection.
-func DecodePiece(data []byte) (*Piece, error) {
-	if len(data) < 2 || !command.IsCollection(int64(data[0])) || data[1] > pieceFirst|pieceLast {
+func DecodeChunk(data []byte) (*Chunk, error) {
+	if len(data) < 2 || !command.IsCollection(int64(data[0])) || data[1] > chunkFirst|chunkLast {
 		return nil, command.Malformed("corrupt collection chunk")
 	}
-	p := &Piece{Type: command.Type(data[0]), First: data[1]&pieceFirst != 0, Last: data[1]&pieceLast != 0}
+	p := &Chunk{Type: command.Type(data[0]), First: data[1]&chunkFirst != 0, Last: data[1]&chunkLast != 0}
 	size, rest, ok := command.TakeUvarint(data[2:])
 	if ok = ok && size < 1<<32 && (size > 0 || p.Type.DataType().MayBeEmpty); ok {
 		p.Size = int(size)
@@ -63,31 +63,31 @@ func DecodePiece(data []byte) (*Piece, error) {
 	return p, nil
 }
 
-// PieceLevel returns the [command.HeadLevel] of an encoded chunk; zero if it is malformed.
-func PieceLevel(piece []byte) katakv.FeatureLevel {
-	if len(piece) == 0 || !command.IsCollection(int64(piece[0])) {
+// ChunkLevel returns the [command.HeadLevel] of an encoded chunk; zero if it is malformed.
+func ChunkLevel(chunk []byte) katakv.FeatureLevel {
+	if len(chunk) == 0 || !command.IsCollection(int64(chunk[0])) {
 		return 0
 	}
-	if of := command.Type(piece[0]); of.DataType().HeadLevel == nil {
+	if of := command.Type(chunk[0]); of.DataType().HeadLevel == nil {
 		return command.HeadLevel(of, nil) // no need to decode the chunk
 	}
-	p, err := DecodePiece(piece)
+	p, err := DecodeChunk(chunk)
 	if err != nil {
 		return 0
 	}
 	return command.HeadLevel(p.Type, p.Head)
 }
 
-// PieceContinues reports whether an encoded chunk follows another one of its collection.
-func PieceContinues(piece []byte) bool { return len(piece) > 1 && piece[1]&pieceFirst == 0 }
+// ChunkContinues reports whether an encoded chunk follows another one of its collection.
+func ChunkContinues(chunk []byte) bool { return len(chunk) > 1 && chunk[1]&chunkFirst == 0 }
 
-// CompletesCollection reports whether the operation is an [AddPiece] that makes earlier chunks visible.
+// CompletesCollection reports whether the operation is an [AddChunk] that makes earlier chunks visible.
 func CompletesCollection(op *command.Operation) bool {
-	return op.Spec.Name == "addpiece" && PieceContinues(op.Args[2]) && op.Args[2][1]&pieceLast != 0
+	return op.Spec.Name == "addpiece" && ChunkContinues(op.Args[2]) && op.Args[2][1]&chunkLast != 0
 }
 
 // Each calls visit for each subkey. It returns false if the subkeys are malformed.
-func (p *Piece) Each(visit func(name, value []byte)) bool {
+func (p *Chunk) Each(visit func(name, value []byte)) bool {
 	for rest := p.Subkeys; len(rest) > 0; {
 		var name, value []byte
 		var ok bool
@@ -102,27 +102,27 @@ func (p *Piece) Each(visit func(name, value []byte)) bool {
 	return true
 }
 
-// AddPiece returns the operation that writes an encoded chunk. The collection becomes visible with its last chunk.
+// AddChunk returns the operation that writes an encoded chunk. The collection becomes visible with its last chunk.
 // expireAt is as in [command.Tx]'s Set.
-func AddPiece(key, piece []byte, expireAt int64) command.Operation {
-	return command.New("addpiece", key, piece, syntax.Number(uint64(expireAt)))
+func AddChunk(key, chunk []byte, expireAt int64) command.Operation {
+	return command.New("addpiece", key, chunk, syntax.Number(uint64(expireAt)))
 }
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "addpiece", Arity: 4, FirstKey: 1, LastKey: 1, Step: 1, Flags: command.SpecWrite | command.SpecDenyOOM,
-	FeatureLevel: feature.Collections, ValueOverhead: katakv.MaxCommandBytes, Exec: addPiece, Options: checkPiece,
-	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { return PieceLevel(args[2]) },
+	FeatureLevel: feature.Collections, ValueOverhead: katakv.MaxCommandBytes, Exec: addChunk, Options: checkChunk,
+	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel { return ChunkLevel(args[2]) },
 })
 
-func addPiece(tx command.Tx, args [][]byte) command.Reply {
-	p, _ := DecodePiece(args[2])
+func addChunk(tx command.Tx, args [][]byte) command.Reply {
+	p, _ := DecodeChunk(args[2])
 	expireAt, _ := syntax.ParseInt(args[3])
-	tx.(Shard).AddPiece(args[1], p, expireAt)
+	tx.(Shard).AddChunk(args[1], p, expireAt)
 	return command.OKReply()
 }
 
-func checkPiece(args [][]byte) *katakv.Error {
-	if _, err := DecodePiece(args[2]); err != nil {
+func checkChunk(args [][]byte) *katakv.Error {
+	if _, err := DecodeChunk(args[2]); err != nil {
 		return syntax.Invalidf("%v", err)
 	}
 	if n, ok := syntax.ParseInt(args[3]); !ok || n < 0 {

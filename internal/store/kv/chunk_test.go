@@ -14,8 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
-// TestPieces carries collections to another shard, in entries that come twice now and then, over what is there.
-func TestPieces(t *testing.T) {
+// TestChunks carries collections to another shard, in entries that come twice now and then, over what is there.
+func TestChunks(t *testing.T) {
 	from, to := newLeader(t), newLeader(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	subkeys := map[string]int{"{t}none": 0, "{t}one": 1, "{t}some": 90, "{t}large": 3, "{t}many": 20_000}
@@ -59,16 +59,16 @@ func TestPieces(t *testing.T) {
 			to.apply(t, data)
 		}
 	}
-	pieces := 0
+	chunks := 0
 	for x, more := logical.NewExport(from.engine, from.machine.Meta()), true; more; {
 		var ops []command.Operation
 		var err error
 		more, err = x.Next(func(k *logical.Exported) bool {
-			pieces++
+			chunks++
 			if len(k.Value) > 200_000 || !k.Collects {
 				t.Errorf("a piece of %d bytes", len(k.Value))
 			}
-			ops = append(ops, in(k.Database, patch.AddPiece([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt)))
+			ops = append(ops, in(k.Database, patch.AddChunk([]byte(string(k.Key)), []byte(string(k.Value)), k.ExpireAt)))
 			return rng.IntN(2) == 0
 		})
 		if err != nil {
@@ -81,8 +81,8 @@ func TestPieces(t *testing.T) {
 			t.Errorf("meanwhile: got %s", v)
 		}
 	}
-	if pieces < 15 {
-		t.Errorf("got %d pieces", pieces)
+	if chunks < 15 {
+		t.Errorf("got %d pieces", chunks)
 	}
 	if got, want := show(to), show(from); got != want {
 		t.Errorf("got %.2000s\nwant %.2000s", got, want)
@@ -94,9 +94,9 @@ func TestPieces(t *testing.T) {
 // A collection of which pieces are missing is not there, and what is written to its key takes its place.
 func TestUnfinishedCollection(t *testing.T) {
 	l := newLeader(t)
-	first := patch.Piece{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01a\x01b")}
-	last := patch.Piece{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01c\x01d")}
-	begin, end := patch.AddPiece([]byte("{t}set"), first.Append(nil), 0), patch.AddPiece([]byte("{t}set"), last.Append(nil), 0)
+	first := patch.Chunk{Type: command.TypeHash, First: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01a\x01b")}
+	last := patch.Chunk{Type: command.TypeHash, Last: true, Size: 2, Head: []byte("head"), Subkeys: []byte("\x01c\x01d")}
+	begin, end := patch.AddChunk([]byte("{t}set"), first.Append(nil), 0), patch.AddChunk([]byte("{t}set"), last.Append(nil), 0)
 	data, replies := l.propose(t, noon, begin, do("exists", "{t}set"), onElements(func(_ command.Tx, s collection.Store) command.Reply {
 		s.Set(1, []byte("other"))
 		return command.OKReply()

@@ -167,7 +167,7 @@ func TestSkipDamagedDropsTheWholeKey(t *testing.T) {
 }
 
 // Each frame may go to another node, and their clocks may disagree on whether the key has expired.
-func TestKeyExpiresBetweenItsPieces(t *testing.T) {
+func TestKeyExpiresBetweenItsChunks(t *testing.T) {
 	dir := saveLargeHash(t, 3000)
 	for ahead := 1; ahead <= 3; ahead++ {
 		w := newWatchedShard(t)

@@ -43,7 +43,7 @@ func largeStream() *rdb.Stream {
 	return s
 }
 
-func TestLargeStreamIsCopiedInPieces(t *testing.T) {
+func TestLargeStreamIsCopiedInChunks(t *testing.T) {
 	target, err := RedisTarget(t.Context(), remote.Server{Addr: require.Redis(t)})
 	if err != nil {
 		t.Fatal(err)
@@ -53,9 +53,9 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 	commands := 0
 	counted := dump.Replacement{
 		Key: "k", Value: &rdb.Value{Type: rdb.StreamType, Stream: largeStream()}, Parallel: 1,
-		Execute: func(_ context.Context, piece [][]any, _ bool) error {
-			if commands++; len(piece) > dump.MaxPieceWords {
-				t.Errorf("a chunk has %d commands", len(piece))
+		Execute: func(_ context.Context, chunk [][]any, _ bool) error {
+			if commands++; len(chunk) > dump.MaxChunkWords {
+				t.Errorf("a chunk has %d commands", len(chunk))
 			}
 			return nil
 		},
@@ -64,7 +64,7 @@ func TestLargeStreamIsCopiedInPieces(t *testing.T) {
 		t.Errorf("the stream is written by %d chunks (%v)", commands-1, err)
 	}
 	for range 2 { // the second time it replaces the first one
-		if err := r.writePieces(t.Context(), 0, read{entry: entry{key: Key{0, "k"}}, value: source}); err != nil {
+		if err := r.writeChunks(t.Context(), 0, read{entry: entry{key: Key{0, "k"}}, value: source}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -146,17 +146,17 @@ func (b *busy) Transact(_ context.Context, _ int, commands [][]any) (err error) 
 	return err
 }
 
-func TestOnlyThePieceWithoutAnswerIsWrittenAgain(t *testing.T) {
+func TestOnlyTheChunkWithoutAnswerIsWrittenAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		set := rdb.NewSet(3 * dump.MaxPieceWords)
-		for i := range 3 * dump.MaxPieceWords {
+		set := rdb.NewSet(3 * dump.MaxChunkWords)
+		for i := range 3 * dump.MaxChunkWords {
 			set.Text(strconv.AppendInt(nil, int64(i), 10))
 		}
 		target := &busy{calls: map[any]int{}}
 		r := &run{config: Config{Target: target, GiveUpAfter: DefaultGiveUpAfter}}
 		r.mu.lastSuccess = clock.Wall()
 		v := read{entry: entry{key: Key{Name: "set"}}, value: dump.Value{Payload: set.Payload()}}
-		if err := r.writePieces(t.Context(), 0, v); err != nil {
+		if err := r.writeChunks(t.Context(), 0, v); err != nil {
 			t.Fatal(err)
 		}
 		if target.calls["PERSIST"] != 1 || target.calls["SADD"] != 5 {

@@ -12,22 +12,22 @@ import (
 // pending, if they are many. Pending ones that the stream has no longer are left to RESTORE: XCLAIM would drop them.
 //
 // The stream has count entries, which are read once. s.Entries needs only the ids of those that are in [Referenced].
-func StreamPieces(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.Entry]) iter.Seq[[][]any] {
+func StreamChunks(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.Entry]) iter.Seq[[][]any] {
 	begin := *s
 	begin.Entries, begin.LastID = nil, rdb.ID{}
 	begin.Added -= min(begin.Added, count) // XADD counts them
 	var later [][]any                      // commands that need the entries
-	if countPending(s) > MaxPieceWords {
+	if countPending(s) > MaxChunkWords {
 		begin.Groups, later = withoutPending(s), slices.AppendSeq(releasesOf(key, s), claimsOf(key, s))
 	}
-	if rest, records := idempotencyRecords(key, s); len(records) > MaxPieceWords {
+	if rest, records := idempotencyRecords(key, s); len(records) > MaxChunkWords {
 		begin.Idempotency, later = rest, append(later, records...)
 	}
 	return func(yield func([][]any) bool) {
 		if !yield([][]any{{"RESTORE", key, "0", rdb.NewStream(&begin).Payload(), "REPLACE"}}) {
 			return
 		}
-		inPieces(func(yield func([]any) bool) {
+		inChunks(func(yield func([]any) bool) {
 			for e := range entries {
 				if !yield(AppendWords([]any{"XADD", key, FormatID(e.ID)}, e.Fields)) {
 					return
@@ -61,23 +61,23 @@ func Referenced(s *rdb.Stream) map[rdb.ID]bool {
 }
 
 // inChunks groups commands into chunks.
-func inPieces(commands iter.Seq[[]any]) iter.Seq[[][]any] {
+func inChunks(commands iter.Seq[[]any]) iter.Seq[[][]any] {
 	return func(yield func([][]any) bool) {
-		var piece [][]any
+		var chunk [][]any
 		words, bytes := 0, 0
 		for command := range commands {
-			piece = append(piece, command)
+			chunk = append(chunk, command)
 			words += len(command)
 			bytes += CommandBytes(command)
-			if words >= MaxPieceWords || bytes >= maxPieceBytes {
-				if !yield(piece) {
+			if words >= MaxChunkWords || bytes >= maxChunkBytes {
+				if !yield(chunk) {
 					return
 				}
-				piece, words, bytes = nil, 0, 0
+				chunk, words, bytes = nil, 0, 0
 			}
 		}
-		if len(piece) > 0 {
-			yield(piece)
+		if len(chunk) > 0 {
+			yield(chunk)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
 				for len(pending) > 0 {
 					first, n := pending[0], 0
 					command := []any{"XCLAIM", key, g.Name, c.Name, "0"}
-					for ; n < min(len(pending), MaxPieceWords/2) && pending[n].DeliveredAt == first.DeliveredAt &&
+					for ; n < min(len(pending), MaxChunkWords/2) && pending[n].DeliveredAt == first.DeliveredAt &&
 						pending[n].Deliveries == first.Deliveries; n++ {
 						command = append(command, FormatID(pending[n].ID))
 					}
