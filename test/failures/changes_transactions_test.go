@@ -61,8 +61,8 @@ func (b *bankCopy) unfinished() error {
 	return nil
 }
 
-// TestFeedsLinkThePartsOfTransactions follows the bank of the shared workload in both feeds, while a shard is split.
-func TestFeedsLinkThePartsOfTransactions(t *testing.T) {
+// TestFeedsLinkTheParticipantsOfTransactions follows the bank of the shared workload in both feeds, while a shard is split.
+func TestFeedsLinkTheParticipantsOfTransactions(t *testing.T) {
 	t.Parallel()
 	const filter = "prefix=account:&values=true&applied=true"
 	c := harness.Start(t, localcluster.Options{Nodes: 1, Shards: 4})

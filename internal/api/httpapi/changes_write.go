@@ -34,8 +34,8 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 			switch {
 			case c.Effect == cdc.ShardSplit:
 				changes.Split(f.Position, c)
-			case c.Effect != cdc.PartApplied && f.Query.Dumps && f.hidden(c.Database):
-			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.PartApplied,
+			case c.Effect != cdc.ParticipantApplied && f.Query.Dumps && f.hidden(c.Database):
+			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.ParticipantApplied,
 				user.HasFullKeyAccess(), user.MayRead(c.Key):
 				f.unconfirmed = true
 				problem = f.writeChange(out, page.Shard, c)
@@ -87,7 +87,7 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyCh
 	if start = append(start, '"'); c.CrossShard.Shards > 0 {
 		start = fmt.Appendf(start, `,"xid":"%v","shards":%d`, c.CrossShard.ID, c.CrossShard.Shards)
 	}
-	if c.Effect == cdc.PartApplied {
+	if c.Effect == cdc.ParticipantApplied {
 		_, _ = out.Write(append(start, "}\n"...))
 		return nil
 	}

@@ -152,7 +152,7 @@ func TestFieldsSayEverything(t *testing.T) {
 			Kind: journey.Refused, Role: journey.Follower, At: 1200 * time.Microsecond, Margin: 9 * time.Microsecond, Node: 1, Shard: 2, Peer: 3,
 			Term: 4, Index: 5, Code: katakv.CodeTryAgain,
 		},
-		{Kind: journey.PartLogged, Node: 1, Shard: 2, Index: 5},
+		{Kind: journey.ParticipantLogged, Node: 1, Shard: 2, Index: 5},
 	} {
 		var got journey.Step
 		for _, f := range want.Fields(nil) {

@@ -25,12 +25,12 @@ const (
 
 // Steps of the router that coordinates a transaction over several slots.
 const (
-	PartLogged   Kind = Answered + 1 + iota // as the entry Index of Shard: the keys are locked
-	PartRecalled                            // an earlier attempt was committed
-	PartConflict                            // another transaction has locked a key, and goes first
-	PartChanged                             // a watched key has another revision
-	PartRefused                             // somebody has aborted the transaction
-	Committed                               // the transaction
+	ParticipantLogged   Kind = Answered + 1 + iota // as the entry Index of Shard: the keys are locked
+	ParticipantRecalled                            // an earlier attempt was committed
+	ParticipantConflict                            // another transaction has locked a key, and goes first
+	ParticipantChanged                             // a watched key has another revision
+	ParticipantRefused                             // somebody has aborted the transaction
+	Committed                                      // the transaction
 )
 
 // Steps of a replica.
@@ -57,22 +57,22 @@ var kinds = [lastOfReplica]struct {
 	name string
 	text func(s *Step) string
 }{
-	Received:     {"received", (*Step).received},
-	Routed:       {"routed", (*Step).routed},
-	Waiting:      {"waiting", plain("waits for a leader or a retry")},
-	Forwarded:    {"forwarded", withPeer("forwarded to %v")},
-	Heard:        {"heard", withPeer("has the answer of %v")},
-	Queued:       {"queued", plain("queued for the core")},
-	Refused:      {"refused", (*Step).refused},
-	Expired:      {"expired", plain("no answer in time")},
-	Answered:     {"answered", plain("answered")},
-	PartLogged:   {"part-logged", withIndex("the shard has logged its part as entry %d: its keys are locked")},
-	PartRecalled: {"part-recalled", plain("the shard remembers an earlier attempt")},
-	PartConflict: {"part-conflict", plain("another transaction has a key, and goes first")},
-	PartChanged:  {"part-changed", plain("a watched key has changed")},
-	PartRefused:  {"part-refused", plain("too late, the transaction was aborted")},
-	Committed:    {"committed", plain("committed")},
-	Taken:        {"taken", plain("taken up by the core")},
+	Received:            {"received", (*Step).received},
+	Routed:              {"routed", (*Step).routed},
+	Waiting:             {"waiting", plain("waits for a leader or a retry")},
+	Forwarded:           {"forwarded", withPeer("forwarded to %v")},
+	Heard:               {"heard", withPeer("has the answer of %v")},
+	Queued:              {"queued", plain("queued for the core")},
+	Refused:             {"refused", (*Step).refused},
+	Expired:             {"expired", plain("no answer in time")},
+	Answered:            {"answered", plain("answered")},
+	ParticipantLogged:   {"part-logged", withIndex("the shard has logged its part as entry %d: its keys are locked")},
+	ParticipantRecalled: {"part-recalled", plain("the shard remembers an earlier attempt")},
+	ParticipantConflict: {"part-conflict", plain("another transaction has a key, and goes first")},
+	ParticipantChanged:  {"part-changed", plain("a watched key has changed")},
+	ParticipantRefused:  {"part-refused", plain("too late, the transaction was aborted")},
+	Committed:           {"committed", plain("committed")},
+	Taken:               {"taken", plain("taken up by the core")},
 	Proposed: {
 		"proposed",
 		func(s *Step) string { return fmt.Sprintf("proposed as entry %d of term %d", s.Index, s.Term) },

@@ -51,7 +51,7 @@ func TestTimelineOfSeveralShards(t *testing.T) {
 		{Kind: journey.Received, Node: 1},
 		{Kind: journey.Queued, Node: 1, Shard: 9},
 		{Kind: journey.Queued, Node: 1, Shard: 40},
-		{Kind: journey.PartLogged, Node: 1, Shard: 9, Index: 17},
+		{Kind: journey.ParticipantLogged, Node: 1, Shard: 9, Index: 17},
 		{Kind: journey.Committed, Node: 1},
 	}})
 	want := `     at ms       +ms   n1

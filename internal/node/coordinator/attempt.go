@@ -19,7 +19,7 @@ type attempt struct {
 	// size is the number of transactions that share the attempt.
 	size uint64
 	// participants has one element for each shard, the primary first.
-	parts []part
+	participants []participant
 	// began is when the prepares were sent, by the clock that also runs while the machine is suspended.
 	began time.Duration
 
@@ -37,22 +37,22 @@ type attempt struct {
 }
 
 // participant is what the coordinator knows of one shard's prepare.
-type part struct {
+type participant struct {
 	slot  katakv.Slot
-	state partState
+	state participantState
 	// replies are those of the trial, or of the earlier attempt that the slot remembers.
 	replies []command.Reply
 }
 
-type partState uint8
+type participantState uint8
 
 const (
 	// participantInDoubt means that the prepare has no definite answer: the shard may have logged it, or may still do
 	// so.
-	partDoubtful partState = iota
-	partLogged
+	participantInDoubt participantState = iota
+	participantLogged
 	// participantAbsent means that the shard has not logged the prepare, and never will.
-	partAbsent
+	participantAbsent
 )
 
 // begin begins the next attempt of a transaction, or lets it wait for a group. It divides the transaction anew, since
@@ -77,11 +77,11 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.answer(t)
 		return
 	}
-	c.sendParts(t)
+	c.sendPrepares(t)
 }
 
 // sendPrepares begins an attempt: it sends each share of the transaction to its shard, all in one round.
-func (c *Coordinator) sendParts(t *Transaction) {
+func (c *Coordinator) sendPrepares(t *Transaction) {
 	locking := t.Clients()
 	for _, m := range locking {
 		m.place.locking++
@@ -95,17 +95,17 @@ func (c *Coordinator) sendParts(t *Transaction) {
 	c.figures.Unfinished++
 	a := &attempt{
 		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)),
-		transaction: t, locking: locking, began: c.boot, parts: make([]part, len(t.shares)),
+		transaction: t, locking: locking, began: c.boot, participants: make([]participant, len(t.shares)),
 	}
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}
 	slots := make([]katakv.Slot, len(t.shares))
 	for i := range t.shares {
-		slots[i], a.parts[i].slot = t.shares[i].slot, t.shares[i].slot
+		slots[i], a.participants[i].slot = t.shares[i].slot, t.shares[i].slot
 	}
 	priority, rules, writers := c.priority(t), t.scriptRules(), c.writers(t)
 	for i := range t.shares {
 		s := &t.shares[i]
-		p := txn.Part{
+		p := txn.Participant{
 			Transaction: a.id, Slot: s.slot, Repeats: priority, Anchor: slots[0], Once: t.Once,
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
@@ -167,7 +167,7 @@ type votes struct {
 	// released is set if a shard has rejected the request id, because the client has gone on to a later request.
 	released bool
 	// locked are the answers that name a key which another transaction has locked.
-	locked []txn.PartAnswer
+	locked []txn.ParticipantAnswer
 	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
 	outranked int
 	highest   uint64
@@ -175,41 +175,41 @@ type votes struct {
 
 // count tallies the answers to the prepares of an attempt, and sets the state of each participant.
 func (a *attempt) count(replies []command.Reply) (v votes) {
-	for i := range a.parts {
-		p, reply := &a.parts[i], &replies[i]
-		answer, malformed := txn.DecodePartAnswer(reply)
+	for i := range a.participants {
+		p, reply := &a.participants[i], &replies[i]
+		answer, malformed := txn.DecodeParticipantAnswer(reply)
 		p.replies = answer.Replies
 		switch {
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
 			// A participant is absent only if the answer proves that its prepare is not logged; it is never sent again.
 			// After a timeout or a lost leader it is in doubt: counted as absent, it would let the client hear "not
 			// applied" of a transaction that a takeover then commits.
-			p.state, v.err = partAbsent, reply.Err
+			p.state, v.err = participantAbsent, reply.Err
 		case reply.Kind == command.ReplyError && command.IsReleasedRequest(reply.Err):
-			p.state, v.released = partAbsent, true
+			p.state, v.released = participantAbsent, true
 		case malformed != nil:
-			p.state = partDoubtful
+			p.state = participantInDoubt
 			v.doubtful++
-		case answer.Outcome == txn.PartLogged:
-			p.state = partLogged
+		case answer.Outcome == txn.ParticipantLogged:
+			p.state = participantLogged
 			v.executed += min(len(answer.Replies), 1)
 		default:
-			p.state = partAbsent
+			p.state = participantAbsent
 		}
-		if p.state == partAbsent {
+		if p.state == participantAbsent {
 			v.absent++
 		}
 		switch answer.Outcome {
-		case txn.PartConflict:
+		case txn.ParticipantConflict:
 			if len(answer.Key) > 0 {
 				v.locked = append(v.locked, answer)
 			}
 			if answer.HasPriority {
 				v.outranked, v.highest = v.outranked+1, max(v.highest, answer.Priority)
 			}
-		case txn.PartChanged:
+		case txn.ParticipantChanged:
 			v.changed++
-		case txn.PartRecalled:
+		case txn.ParticipantRecalled:
 			v.recalled += min(len(answer.Replies), 1)
 		}
 	}
@@ -314,7 +314,7 @@ func (c *Coordinator) committed(a *attempt) {
 	}
 	// The replies came with the answers to the prepares, and are lost for a participant in doubt. Only a request id
 	// makes another attempt safe: it recalls the stored replies instead of executing the commands.
-	if t.Once != nil && slices.ContainsFunc(a.parts, func(p part) bool { return p.state == partDoubtful }) {
+	if t.Once != nil && slices.ContainsFunc(a.participants, func(p participant) bool { return p.state == participantInDoubt }) {
 		t.doubtful = true
 		c.repeat(t) // another node has committed it, and the slots remember the replies
 		return
@@ -324,9 +324,9 @@ func (c *Coordinator) committed(a *attempt) {
 
 // reply answers a client with the replies of all participants.
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
-	replies := make([][]command.Reply, len(a.parts))
-	for i := range a.parts {
-		if replies[i] = a.parts[i].replies; len(replies[i]) == len(t.shares[i].commands) {
+	replies := make([][]command.Reply, len(a.participants))
+	for i := range a.participants {
+		if replies[i] = a.participants[i].replies; len(replies[i]) == len(t.shares[i].commands) {
 			continue
 		}
 		if len(t.Members) == 0 {

@@ -98,7 +98,7 @@ type Figures struct {
 
 // Coordinator is the state machine. See the package comment.
 type Coordinator struct {
-	// CountsWriters makes prepares carry [txn.Part.Writers].
+	// CountsWriters makes prepares carry [txn.Participant.Writers].
 	CountsWriters bool
 	// AppliesEarly is set if all nodes support [txn.StepApplyEarly].
 	AppliesEarly bool

@@ -83,7 +83,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		sh.watched = append(sh.watched, w)
 	}
 	for i := range s.list {
-		if p := (txn.Part{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
+		if p := (txn.Participant{Watched: s.list[i].watched, Commands: s.list[i].commands}); !p.Fits() {
 			return nil, errManyArguments
 		}
 	}

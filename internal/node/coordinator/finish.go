@@ -45,7 +45,7 @@ const (
 
 // decide asks the primary participant to log a decision. If it has one already, that one stands.
 func (c *Coordinator) decide(a *attempt, step txn.Step) {
-	a.phase, a.steps = deciding, []slotStep{{a.id, a.parts[0].slot, step}}
+	a.phase, a.steps = deciding, []slotStep{{a.id, a.participants[0].slot, step}}
 	c.sendSteps(a)
 }
 
@@ -53,9 +53,9 @@ func (c *Coordinator) decide(a *attempt, step txn.Step) {
 // unlock their keys without waiting for the primary's decision.
 func (c *Coordinator) discard(a *attempt) {
 	a.phase, a.steps = dropping, nil
-	for i, p := range a.parts {
+	for i, p := range a.participants {
 		switch {
-		case p.state == partAbsent:
+		case p.state == participantAbsent:
 		case i == 0:
 			a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAbort})
 		default:
@@ -68,8 +68,8 @@ func (c *Coordinator) discard(a *attempt) {
 
 // addStep adds a step for a participant other than the primary. A prepare without an answer may still be waiting for a
 // lock. StepAsk makes the shard refuse it, so that it cannot lock its keys after StepDrop.
-func (a *attempt) addStep(p part, step txn.Step) {
-	if step == txn.StepDrop && p.state == partDoubtful && !a.takenOver {
+func (a *attempt) addStep(p participant, step txn.Step) {
+	if step == txn.StepDrop && p.state == participantInDoubt && !a.takenOver {
 		a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAsk})
 	}
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
@@ -89,7 +89,7 @@ func (c *Coordinator) release(a *attempt) {
 	c.figures.Committed += a.size
 	a.followed = a.transaction.Followed
 	c.committed(a)
-	a.phase, a.steps = applying, []slotStep{{a.id, a.parts[0].slot, txn.StepCommit}}
+	a.phase, a.steps = applying, []slotStep{{a.id, a.participants[0].slot, txn.StepCommit}}
 	c.spread(a, step)
 }
 
@@ -105,7 +105,7 @@ func (c *Coordinator) sendSteps(a *attempt) {
 	case a.phase == counting: // all participants are prepared
 		c.decide(a, txn.StepCommit)
 	case a.phase == applying && a.takenOver: // its coordinator may still ask
-		a.phase, a.steps = forgetting, []slotStep{{a.id, a.parts[0].slot, txn.StepForgetOld}}
+		a.phase, a.steps = forgetting, []slotStep{{a.id, a.participants[0].slot, txn.StepForgetOld}}
 		c.sendSteps(a)
 	case a.phase == applying:
 		// Only now may the decision go. Without it, the primary answers a takeover with Aborted, and a participant that
@@ -123,7 +123,7 @@ func (c *Coordinator) forgetLater(a *attempt) {
 		c.cleanup = &attempt{phase: forgetting, began: c.boot, retryAt: c.now + forgetDelay}
 		c.figures.Unfinished++
 	}
-	for i, p := range a.parts {
+	for i, p := range a.participants {
 		if i == 0 || a.appliedEarly {
 			c.cleanup.steps = append(c.cleanup.steps, slotStep{a.id, p.slot, txn.StepForget})
 		}
@@ -222,7 +222,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 
 // spread asks all participants but the primary to take a step.
 func (c *Coordinator) spread(a *attempt, step txn.Step) {
-	for _, p := range a.parts[1:] {
+	for _, p := range a.participants[1:] {
 		a.addStep(p, step)
 	}
 	c.sendSteps(a)

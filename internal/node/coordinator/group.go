@@ -198,11 +198,11 @@ func (c *Coordinator) preferLocalAnchor(shares []share) {
 // blame finds the members that may be the reason why a participant has not logged its prepare, and keeps them out of
 // further groups.
 func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []command.Reply) {
-	for i, p := range a.parts {
-		if p.state == partLogged {
+	for i, p := range a.participants {
+		if p.state == participantLogged {
 			continue
 		}
-		answer, _ := txn.DecodePartAnswer(&replies[i]) // empty after an error
+		answer, _ := txn.DecodeParticipantAnswer(&replies[i]) // empty after an error
 		suspect := func(database uint8, key []byte) bool {
 			if len(answer.Key) > 0 {
 				return string(key) == string(answer.Key)
@@ -210,7 +210,7 @@ func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []comman
 			return c.homeOf(slot.In(database, key)) == p.slot
 		}
 		for _, m := range members {
-			m.ungrouped = m.ungrouped || (answer.Outcome != txn.PartChanged || len(m.Watched) > 0) && m.hasKey(suspect)
+			m.ungrouped = m.ungrouped || (answer.Outcome != txn.ParticipantChanged || len(m.Watched) > 0) && m.hasKey(suspect)
 		}
 	}
 }

@@ -19,7 +19,7 @@ type modelSlot struct {
 	values     map[string]string
 	revisions  map[string]katakv.Revision
 	last       katakv.Revision
-	parts      map[txn.ID]*txn.Part
+	prepared   map[txn.ID]*txn.Participant
 	decisions  map[txn.ID]txn.Outcome
 	lists      map[txn.ID][]katakv.Slot   // all slots of transactions that have their primary here
 	remembered map[string][]command.Reply // by request id; nil: a watched key had changed
@@ -29,7 +29,7 @@ type modelSlot struct {
 func newModelSlot(number katakv.Slot) *modelSlot {
 	return &modelSlot{
 		number: number, values: make(map[string]string), revisions: make(map[string]katakv.Revision),
-		parts:      make(map[txn.ID]*txn.Part),
+		prepared:   make(map[txn.ID]*txn.Participant),
 		decisions:  make(map[txn.ID]txn.Outcome),
 		lists:      make(map[txn.ID][]katakv.Slot),
 		remembered: make(map[string][]command.Reply), found: make(map[txn.ID]time.Duration),
@@ -37,7 +37,7 @@ func newModelSlot(number katakv.Slot) *modelSlot {
 }
 
 // keysOf returns the keys that a participant locks.
-func keysOf(p *txn.Part) map[string]bool {
+func keysOf(p *txn.Participant) map[string]bool {
 	keys := make(map[string]bool)
 	for _, w := range p.Watched {
 		keys[string(w.Key)] = true
@@ -51,19 +51,19 @@ func keysOf(p *txn.Part) map[string]bool {
 }
 
 // prepare handles a prepare. It returns false if that has to wait for a lock.
-func (s *modelSlot) part(p *txn.Part) (answer txn.PartAnswer, answered bool) {
+func (s *modelSlot) prepare(p *txn.Participant) (answer txn.ParticipantAnswer, answered bool) {
 	if s.decisions[p.Transaction] == txn.Aborted {
-		return txn.PartAnswer{Outcome: txn.PartRefused}, true
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}, true
 	}
 	if p.Once != nil {
 		if replies, found := s.remembered[string(p.Once.ID)]; found && replies == nil {
-			return txn.PartAnswer{Outcome: txn.PartChanged}, true
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		} else if found {
-			return txn.PartAnswer{Outcome: txn.PartRecalled, Replies: replies}, true
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: replies}, true
 		}
 	}
 	keys, waits := keysOf(p), false
-	for id, held := range s.parts {
+	for id, held := range s.prepared {
 		locked := false
 		for key := range keysOf(held) {
 			locked = locked || keys[key]
@@ -73,29 +73,29 @@ func (s *modelSlot) part(p *txn.Part) (answer txn.PartAnswer, answered bool) {
 		}
 		lower := p.Transaction.Node < id.Node || p.Transaction.Node == id.Node && p.Transaction.Number < id.Number
 		if p.Repeats < held.Repeats || p.Repeats == held.Repeats && !lower {
-			return txn.PartAnswer{
-				Outcome: txn.PartConflict, Key: []byte("hot"), Priority: held.Repeats, HasPriority: true,
+			return txn.ParticipantAnswer{
+				Outcome: txn.ParticipantConflict, Key: []byte("hot"), Priority: held.Repeats, HasPriority: true,
 			}, true
 		}
 		waits = true
 	}
 	if waits {
-		return txn.PartAnswer{}, false
+		return txn.ParticipantAnswer{}, false
 	}
 	for _, w := range p.Watched {
 		if s.revisions[string(w.Key)] != w.Revision {
 			if p.Once != nil {
 				s.remembered[string(p.Once.ID)] = nil
 			}
-			return txn.PartAnswer{Outcome: txn.PartChanged}, true
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		}
 	}
-	s.parts[p.Transaction], s.lists[p.Transaction] = p, p.Slots
-	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: s.execute(p, false)}, true
+	s.prepared[p.Transaction], s.lists[p.Transaction] = p, p.Slots
+	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: s.execute(p, false)}, true
 }
 
 // execute executes the commands of a participant. Unless apply is set, their changes are dropped.
-func (s *modelSlot) execute(p *txn.Part, apply bool) []command.Reply {
+func (s *modelSlot) execute(p *txn.Participant, apply bool) []command.Reply {
 	values, replies := make(map[string]string), make([]command.Reply, len(p.Commands))
 	get := func(key []byte) string {
 		if v, changed := values[string(key)]; changed {
@@ -146,19 +146,19 @@ func (s *modelSlot) execute(p *txn.Part, apply bool) []command.Reply {
 // step takes a step.
 func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 	end := func(apply bool) {
-		if p := s.parts[id]; p != nil && apply {
+		if p := s.prepared[id]; p != nil && apply {
 			s.execute(p, true)
 		}
-		delete(s.parts, id)
+		delete(s.prepared, id)
 	}
 	decided := s.decisions[id]
 	switch step {
 	case txn.StepAsk:
-		if decided == txn.Unknown && s.parts[id] == nil {
+		if decided == txn.Unknown && s.prepared[id] == nil {
 			s.decisions[id] = txn.Aborted
 		}
 	case txn.StepCommit:
-		if decided == txn.Unknown && s.parts[id] != nil {
+		if decided == txn.Unknown && s.prepared[id] != nil {
 			s.decisions[id] = txn.Committed
 			end(true)
 		}
@@ -170,7 +170,7 @@ func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 	case txn.StepApply:
 		end(true)
 	case txn.StepApplyEarly:
-		if s.parts[id] != nil {
+		if s.prepared[id] != nil {
 			s.decisions[id] = txn.Committed
 			end(true)
 		}
@@ -180,16 +180,16 @@ func (s *modelSlot) step(id txn.ID, step txn.Step) txn.State {
 		delete(s.decisions, id)
 	}
 	state := txn.State{Outcome: s.decisions[id], Slots: s.lists[id]}
-	if state.Outcome == txn.Unknown && s.parts[id] != nil {
+	if state.Outcome == txn.Unknown && s.prepared[id] != nil {
 		state.Outcome = txn.Logged
 	}
 	return state
 }
 
 // old returns the participants that have been prepared for a second, in the order of their ids.
-func (s *modelSlot) old(now time.Duration) []*txn.Part {
-	var old []*txn.Part
-	for id, p := range s.parts {
+func (s *modelSlot) old(now time.Duration) []*txn.Participant {
+	var old []*txn.Participant
+	for id, p := range s.prepared {
 		if _, known := s.found[id]; !known {
 			s.found[id] = now
 		}
@@ -197,7 +197,7 @@ func (s *modelSlot) old(now time.Duration) []*txn.Part {
 			old = append(old, p)
 		}
 	}
-	slices.SortFunc(old, func(a, b *txn.Part) int {
+	slices.SortFunc(old, func(a, b *txn.Participant) int {
 		return cmp.Or(cmp.Compare(a.Transaction.Node, b.Transaction.Node),
 			cmp.Compare(a.Transaction.Number, b.Transaction.Number))
 	})
@@ -206,7 +206,7 @@ func (s *modelSlot) old(now time.Duration) []*txn.Part {
 
 // read reads a value outside of transactions. It returns false while the key is locked.
 func (s *modelSlot) read(key string) (value string, revision katakv.Revision, ok bool) {
-	for _, held := range s.parts {
+	for _, held := range s.prepared {
 		if keysOf(held)[key] {
 			return "", 0, false
 		}

@@ -38,10 +38,10 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 
 // setSlots sets the known participants by their home slots, the primary first.
 func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
-	a.parts = []part{{slot: anchor}}
+	a.participants = []participant{{slot: anchor}}
 	for _, s := range all {
 		if s != anchor {
-			a.parts = append(a.parts, part{slot: s})
+			a.participants = append(a.participants, participant{slot: s})
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 // prepared, the other participants are asked whether they are too.
 func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
-		a.setSlots(a.parts[0].slot, state.Slots)
+		a.setSlots(a.participants[0].slot, state.Slots)
 	}
 	// A primary without a prepare has just logged an abort in answer to StepAsk, so it too has a decision.
 	if state.Outcome != txn.Logged {

@@ -43,17 +43,17 @@ func (a *abandoned) execute(op command.Operation) command.Reply {
 }
 
 // log has a slot log its prepare, unless it refuses that.
-func (a *abandoned) log(i int) txn.PartOutcome {
+func (a *abandoned) log(i int) txn.ParticipantOutcome {
 	a.t.Helper()
 	key := []byte(a.keys[i])
-	p := txn.Part{
+	p := txn.Participant{
 		Transaction: a.id, Slot: a.slot(i), Anchor: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
 	}
 	if i == 0 {
 		p.Slots = []katakv.Slot{a.slot(0), a.slot(1), a.slot(2)}
 	}
 	reply := a.execute(p.Operation())
-	answer, err := txn.DecodePartAnswer(&reply)
+	answer, err := txn.DecodeParticipantAnswer(&reply)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestTakeOver(t *testing.T) {
 						t.Errorf("%d keys are written, want %d", got, want)
 					}
 					for i := range a.keys { // what was on its way all the time
-						if logged>>i&1 == 0 && a.log(i) == txn.PartLogged {
+						if logged>>i&1 == 0 && a.log(i) == txn.ParticipantLogged {
 							a.finish(i, all)
 						}
 					}
@@ -185,8 +185,8 @@ func TestTakeOverRepeatsLostSteps(t *testing.T) {
 	}
 }
 
-// TestTakeOverNeedsOneMissingPart aborts a transaction although one of its shards cannot be asked.
-func TestTakeOverNeedsOneMissingPart(t *testing.T) {
+// TestTakeOverNeedsOneMissingParticipant aborts a transaction although one of its shards cannot be asked.
+func TestTakeOverNeedsOneMissingParticipant(t *testing.T) {
 	const many = 1000
 	a := newAbandoned(t)
 	a.log(0)

@@ -185,14 +185,14 @@ func (w *world) ask(op *command.Operation, answer func(command.Reply)) {
 		})
 		return
 	}
-	p, err := txn.ParsePart(op.Args)
+	p, err := txn.ParseParticipant(op.Args)
 	if err != nil {
 		panic(err)
 	}
 	until := w.now + patience
 	var try func()
 	try = func() {
-		switch got, ok := s.part(p); {
+		switch got, ok := s.prepare(p); {
 		case ok:
 			reply(got.Reply())
 		case w.now > until:
@@ -223,7 +223,7 @@ func (w *world) settled() bool {
 		}
 	}
 	for _, s := range w.slots {
-		if len(s.parts) > 0 {
+		if len(s.prepared) > 0 {
 			return false
 		}
 	}

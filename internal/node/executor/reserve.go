@@ -196,19 +196,19 @@ func (l *Lane) releasesIn(
 	if len(l.reservation.keys) == 0 {
 		return nil, nil
 	}
-	topology, takesPart := l.host.Topology(), make(map[katakv.ShardID]bool)
+	topology, participates := l.host.Topology(), make(map[katakv.ShardID]bool)
 	shardAt := func(s katakv.Slot) katakv.ShardID {
 		shard, _ := topology.ShardAt(s)
 		return shard.ID
 	}
 	for i := range watched {
-		takesPart[shardAt(slot.In(watched[i].DB, watched[i].Key))] = true
+		participates[shardAt(slot.In(watched[i].DB, watched[i].Key))] = true
 	}
 	for i := range writes {
-		takesPart[shardAt(writes[i].Slot())] = true
+		participates[shardAt(writes[i].Slot())] = true
 	}
 	for _, key := range l.reservation.keys {
-		if op := txn.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder); takesPart[shardAt(op.Slot())] {
+		if op := txn.Unreserve(key.DB, []byte(key.Key), l.reservation.Holder); participates[shardAt(op.Slot())] {
 			releases = append(releases, op)
 		} else {
 			others = append(others, key)

@@ -88,7 +88,7 @@ func (a *availability) LeadsHere(s katakv.Slot) bool {
 
 // isSharedPrepare reports whether g carries a prepare of grouped or merged transactions. Such a prepare never waits for
 // an election, because some of the transactions may not need its shard.
-func (g *group) isSharedPart() bool {
+func (g *group) isSharedPrepare() bool {
 	if g.batch == nil || g.batch.request == nil {
 		return false
 	}
@@ -97,11 +97,11 @@ func (g *group) isSharedPart() bool {
 }
 
 // abandonSharedPrepares stops waiting for shared prepares that are late, or whose shard has lost its leader.
-func (r *Router) abandonSharedParts() {
+func (r *Router) abandonSharedPrepares() {
 	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {
 		switch {
-		case g.state == answered || !g.isSharedPart():
+		case g.state == answered || !g.isSharedPrepare():
 		case r.cluster.liveLeader(g.request.Shard) == 0:
 			r.timeOut(g)
 		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-r.deadlines.startOf(g) <= maxLateAfter:

@@ -20,7 +20,7 @@ type burst struct {
 	// silent is a node that answers nothing.
 	silent katakv.NodeID
 	// intercept may replace the answer to a prepare.
-	intercept func(*txn.Part, *command.Reply)
+	intercept func(*txn.Participant, *command.Reply)
 	// tookOver makes the primary report a commit when it is asked to abort.
 	tookOver bool
 	attempts map[txn.ID]bool
@@ -44,15 +44,15 @@ func (b *burst) run() {
 
 // execute answers each command of a prepare with its key.
 func (b *burst) execute(op *command.Operation) command.Reply {
-	if !txn.IsPart(op) {
+	if !txn.IsPrepare(op) {
 		if _, _, step, _ := txn.ParseStep(op.Args); step == txn.StepAbort && !b.tookOver {
 			return state(txn.Aborted)(op)
 		}
 		return state(txn.Committed)(op)
 	}
-	p, _ := txn.ParsePart(op.Args)
+	p, _ := txn.ParseParticipant(op.Args)
 	b.attempts[p.Transaction] = true
-	answer := txn.PartAnswer{Outcome: txn.PartLogged}
+	answer := txn.ParticipantAnswer{Outcome: txn.ParticipantLogged}
 	for i := range p.Commands {
 		answer.Replies = append(answer.Replies, command.BulkReply(p.Commands[i].Key(0)))
 	}
@@ -87,7 +87,7 @@ func (b *burst) want(results string) {
 
 // failFirst gives a reply to each prepare with the first key of the first member.
 func (b *burst) failFirst(with command.Reply) {
-	b.intercept = func(p *txn.Part, reply *command.Reply) {
+	b.intercept = func(p *txn.Participant, reply *command.Reply) {
 		if string(p.Commands[0].Key(0)) == string(b.key(3, 0)) {
 			*reply = with
 		}
@@ -117,7 +117,7 @@ func TestGroupCombinesMSets(t *testing.T) {
 		h.startAtomic(&client{}, mset(0)), h.startAtomic(&client{}, mset(1), command.New("get", h.key(1, 2)), mset(2)),
 	}
 	fx := h.router.Effects()
-	p, _ := txn.ParsePart(fx.Submit[0].Operations[0].Args)
+	p, _ := txn.ParseParticipant(fx.Submit[0].Operations[0].Args)
 	got := ""
 	for i := range p.Commands {
 		got += fmt.Sprintf("%s", p.Commands[i].Args)
@@ -150,7 +150,7 @@ func TestGroupsFormOnlyUnderLoad(t *testing.T) {
 }
 
 func TestGroupMembersFailSeparately(t *testing.T) {
-	changed := txn.PartAnswer{Outcome: txn.PartChanged}
+	changed := txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
 	for want, reply := range map[string]command.Reply{
 		"E+++++++": command.ErrorReply(katakv.Errorf(katakv.CodeFull, "full")),
 		"W+++++++": changed.Reply(),
@@ -247,8 +247,8 @@ func TestMergedTransactionsDoNotShareAnOutage(t *testing.T) {
 
 func TestConflictsSuspendGroups(t *testing.T) {
 	b := newBurst(t)
-	conflict := txn.PartAnswer{Outcome: txn.PartConflict, Key: []byte("hot"), HasPriority: true}
-	b.intercept = func(_ *txn.Part, reply *command.Reply) {
+	conflict := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, Key: []byte("hot"), HasPriority: true}
+	b.intercept = func(_ *txn.Participant, reply *command.Reply) {
 		if len(b.attempts) <= 11 { // three groups, and each member alone
 			*reply = conflict.Reply()
 		}

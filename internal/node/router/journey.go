@@ -93,27 +93,27 @@ func (t *tracer) reply(g *group, m *wire.ForwardReply) {
 }
 
 // prepares adds each participant's answer to the journey of a transaction.
-func (t *tracer) parts(parts *Batch) {
-	if parts.Journey == nil {
+func (t *tracer) prepares(prepares *Batch) {
+	if prepares.Journey == nil {
 		return
 	}
-	for i := range parts.Calls {
-		c := &parts.Calls[i]
-		if answer, err := txn.DecodePartAnswer(&c.Reply); err == nil {
-			parts.Journey.Note(*t.now, journey.Step{
-				Kind: partKinds[answer.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
+	for i := range prepares.Calls {
+		c := &prepares.Calls[i]
+		if answer, err := txn.DecodeParticipantAnswer(&c.Reply); err == nil {
+			prepares.Journey.Note(*t.now, journey.Step{
+				Kind: participantKinds[answer.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
 			})
 		}
 	}
 }
 
-// partKinds are the steps for the answers to prepares.
-var partKinds = map[txn.PartOutcome]journey.Kind{
-	txn.PartLogged:   journey.PartLogged,
-	txn.PartRecalled: journey.PartRecalled,
-	txn.PartConflict: journey.PartConflict,
-	txn.PartChanged:  journey.PartChanged,
-	txn.PartRefused:  journey.PartRefused,
+// participantKinds are the steps for the answers to prepares.
+var participantKinds = map[txn.ParticipantOutcome]journey.Kind{
+	txn.ParticipantLogged:   journey.ParticipantLogged,
+	txn.ParticipantRecalled: journey.ParticipantRecalled,
+	txn.ParticipantConflict: journey.ParticipantConflict,
+	txn.ParticipantChanged:  journey.ParticipantChanged,
+	txn.ParticipantRefused:  journey.ParticipantRefused,
 }
 
 // report ends the journey of a peer's forward, and returns it for the answer.

@@ -157,7 +157,7 @@ func TestJourneyOfATransaction(t *testing.T) {
 		if op.Slot() == h.router.Topology().Map.Shard(1).Slots.First {
 			return logged(op)
 		}
-		a := txn.PartAnswer{Outcome: txn.PartConflict}
+		a := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 		return a.Reply()
 	})
 	answered := h.reply(&fx, func(op *command.Operation) command.Reply {

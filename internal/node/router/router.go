@@ -186,7 +186,7 @@ func (r *Router) Tick(now time.Duration) {
 	r.now, r.ticked, r.excused = now, now, 0
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
-	r.abandonSharedParts()
+	r.abandonSharedPrepares()
 	r.SendDelayed(r.transactions.delayed) // the core that has the timer may be busy
 	r.retryParked(func(g *group) bool { return g.retryAt <= now })
 	r.admission.loads.update(now)
@@ -321,7 +321,7 @@ func (r *Router) park(g *group) {
 	if g.batch.request != nil {
 		r.transactions.availability.noteOutage()
 	}
-	if g.isSharedPart() {
+	if g.isSharedPrepare() {
 		r.fail(g, r.cluster.noLeader(g))
 		return
 	}

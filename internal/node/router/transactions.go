@@ -182,9 +182,9 @@ func (r *Router) requestAnswered(b *Batch) {
 	}
 	if t := b.request.Transaction; t != nil {
 		if t.Caller != nil {
-			r.trace.parts(b)
+			r.trace.prepares(b)
 		}
-		r.recordParts(append(t.Clients(), t.Merged...), b) // a group has no merged transactions
+		r.recordPrepares(append(t.Clients(), t.Merged...), b) // a group has no merged transactions
 	}
 	r.transactions.coordinator.Healthy = r.deadlines.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)
@@ -192,10 +192,10 @@ func (r *Router) requestAnswered(b *Batch) {
 
 // recordPrepares tells the clients' sessions and calls at which indexes the participants have logged their prepares. A
 // later read at these indexes finds the keys locked or changed, so it cannot miss the transaction.
-func (r *Router) recordParts(clients []*coordinator.Transaction, parts *Batch) {
+func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Batch) {
 	var served []katakv.Served
-	for i := range parts.Calls {
-		if s := parts.Calls[i].Served; s.Index != 0 {
+	for i := range prepares.Calls {
+		if s := prepares.Calls[i].Served; s.Index != 0 {
 			served = addServed(served, s)
 		}
 	}

@@ -37,8 +37,8 @@ func (h *harness) reply(fx *router.Effects, f func(op *command.Operation) comman
 }
 
 func logged(op *command.Operation) command.Reply {
-	p, _ := txn.ParsePart(op.Args)
-	a := txn.PartAnswer{Outcome: txn.PartLogged}
+	p, _ := txn.ParseParticipant(op.Args)
+	a := txn.ParticipantAnswer{Outcome: txn.ParticipantLogged}
 	for range p.Commands {
 		a.Replies = append(a.Replies, command.OKReply())
 	}
@@ -139,7 +139,7 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 		h.router.SendDelayed(fx.Delayed) // the timer comes too late
 		fx = h.router.Effects()
 		last := min(i, 1)
-		if len(fx.Submit) != last+1 || len(fx.Frames) != last+1 || !txn.IsPart(&fx.Submit[last].Operations[0]) {
+		if len(fx.Submit) != last+1 || len(fx.Frames) != last+1 || !txn.IsPrepare(&fx.Submit[last].Operations[0]) {
 			t.Fatalf("transaction %d begins with %+v", i, fx)
 		}
 		if fx = h.reply(&fx, shards.execute); len(fx.Done) != 1 {
@@ -167,16 +167,16 @@ func TestAllowOOMNeedsItsLevel(t *testing.T) {
 		op := set(h.key(2, 0))
 		op.AllowOOM = true
 		h.startAtomic(&client{}, op)
-		p, err := txn.ParsePart(h.forwarded().Operations[0].Args)
+		p, err := txn.ParseParticipant(h.forwarded().Operations[0].Args)
 		if err != nil || p.Commands[0].AllowOOM != want {
 			t.Errorf("level %d: got %+v, %v, want AllowOOM %v", level, p, err, want)
 		}
 	}
 }
 
-// TestLostPartOfTransaction loses the node that has a prepare. The prepare must not be sent again: the router has the
+// TestLostPrepareOfTransaction loses the node that has a prepare. The prepare must not be sent again: the router has the
 // transaction aborted, and begins another one.
-func TestLostPartOfTransaction(t *testing.T) {
+func TestLostPrepareOfTransaction(t *testing.T) {
 	h := newHarness(t)
 	b := h.startAtomic(&client{}, set(h.key(1, 0)), set(h.key(2, 0)))
 	fx := h.router.Effects()
@@ -189,7 +189,7 @@ func TestLostPartOfTransaction(t *testing.T) {
 	more := h.router.Effects()
 	fx.Frames = append(fx.Frames, more.Frames...)
 	answered := h.reply(&fx, func(op *command.Operation) command.Reply {
-		if _, err := txn.ParsePart(op.Args); op.Spec.Name == "transactionpart" && err == nil {
+		if _, err := txn.ParseParticipant(op.Args); op.Spec.Name == "transactionpart" && err == nil {
 			return logged(op)
 		}
 		return state(txn.Aborted)(op)

@@ -130,7 +130,7 @@ func (s *Stream) addChange(
 		fields = append(fields, "xid", x.ID.String(), "shards", strconv.Itoa(x.Shards))
 	}
 	switch change.Effect {
-	case cdc.PartApplied:
+	case cdc.ParticipantApplied:
 		fields = slices.Delete(fields, 2, 6) // no key and no database
 	case cdc.KeysFlushed:
 		fields = slices.Delete(fields, 2, 4) // no key

@@ -52,12 +52,12 @@ func (p *WritePause) thawFor(write *Request) {
 	if !p.frozen() || p.freeze.force || write.Until == 0 || write.waits() {
 		return
 	}
-	if p.freeze.allWrites || slices.ContainsFunc(write.Operations, isPart) {
+	if p.freeze.allWrites || slices.ContainsFunc(write.Operations, isParticipant) {
 		p.thawBy(write.Until - thawMargin)
 	}
 }
 
-func isPart(op command.Operation) bool { return txn.IsPart(&op) }
+func isParticipant(op command.Operation) bool { return txn.IsPrepare(&op) }
 
 func snapshotStepOf(req *Request) (internode.SnapshotStep, bool) {
 	if len(req.Operations) != 1 {

@@ -23,16 +23,16 @@ func newFreezable(t *testing.T) (*alone, *Time) {
 	return a, now
 }
 
-func partOf(number uint64, key string) command.Operation {
-	p := txn.Part{
+func participantOf(number uint64, key string) command.Operation {
+	p := txn.Participant{
 		Transaction: txn.ID{Node: 1, Number: number}, Slots: []katakv.Slot{0},
 		Commands: []command.Operation{do("incr", key)},
 	}
 	return p.Operation()
 }
 
-func (a *alone) partOutcome(req *Request) txn.PartOutcome {
-	answer, _ := txn.DecodePartAnswer(&a.replies(req)[0]) // a malformed answer has no outcome
+func (a *alone) participantOutcome(req *Request) txn.ParticipantOutcome {
+	answer, _ := txn.DecodeParticipantAnswer(&a.replies(req)[0]) // a malformed answer has no outcome
 	return answer.Outcome
 }
 
@@ -43,11 +43,11 @@ func (a *alone) answered(req *Request) bool {
 
 func TestSnapshotRounds(t *testing.T) {
 	a, _ := newFreezable(t)
-	open := a.submit(partOf(1, "a"))
+	open := a.submit(participantOf(1, "a"))
 	drain := a.submit(snapshotStep(7, internode.RoundDrain))
-	rejected, plain := a.submit(partOf(2, "b")), a.submit(do("incr", "n"))
+	rejected, plain := a.submit(participantOf(2, "b")), a.submit(do("incr", "n"))
 	a.sync()
-	if a.partOutcome(open) != txn.PartLogged || a.partOutcome(rejected) != txn.PartConflict ||
+	if a.participantOutcome(open) != txn.ParticipantLogged || a.participantOutcome(rejected) != txn.ParticipantConflict ||
 		!a.answered(plain) || a.answered(drain) {
 		t.Fatalf("while a participant is prepared: got %+v; want only new participants rejected, and no reply to the drain", a.done)
 	}
@@ -69,16 +69,16 @@ func TestSnapshotRounds(t *testing.T) {
 	if a.done[confirm].Index != a.done[pin].Index {
 		t.Errorf("confirmed at index %d, pinned at %d", a.done[confirm].Index, a.done[pin].Index)
 	}
-	retried := a.submit(partOf(3, "b"))
+	retried := a.submit(participantOf(3, "b"))
 	a.sync()
-	if a.replies(late)[0].Int != 3 || a.partOutcome(retried) != txn.PartLogged {
+	if a.replies(late)[0].Int != 3 || a.participantOutcome(retried) != txn.ParticipantLogged {
 		t.Errorf("after the snapshot: got %+v and %+v", a.done[late], a.done[retried])
 	}
 }
 
-func TestNothingIsPinnedWhileAPartIsOpen(t *testing.T) {
+func TestNothingIsPinnedWhileAParticipantIsPrepared(t *testing.T) {
 	a, now := newFreezable(t)
-	a.submit(partOf(1, "a"))
+	a.submit(participantOf(1, "a"))
 	drain := a.submit(snapshotStep(7, internode.RoundDrain))
 	a.sync()
 	now.Monotonic += testFreeze
@@ -104,11 +104,11 @@ func TestFreezeEndsWithoutItsRequester(t *testing.T) {
 }
 
 func TestFreezeYieldsToDeadlinesUnlessForced(t *testing.T) {
-	for _, op := range []command.Operation{do("incr", "n"), partOf(1, "a")} {
+	for _, op := range []command.Operation{do("incr", "n"), participantOf(1, "a")} {
 		for _, force := range []bool{false, true} {
 			a, now := newFreezable(t)
 			a.submit(internode.SnapshotStep{ID: 7, Round: internode.RoundDrain, Freeze: testFreeze, Force: force}.Operation(1))
-			if !txn.IsPart(&op) {
+			if !txn.IsPrepare(&op) {
 				a.submit(snapshotStep(7, internode.RoundPin))
 			}
 			a.Submit(&Request{Shard: 1, Operations: []command.Operation{op}, Until: now.Monotonic + thawMargin + 1}, &Output{})

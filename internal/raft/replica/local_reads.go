@@ -70,7 +70,7 @@ func (r *readPath) run(out *Output) {
 		r.answerRead(q, out)
 	}
 	if applied != r.pending.checkedAt {
-		for _, q := range takeAll(&r.pending.awaitingParts) {
+		for _, q := range takeAll(&r.pending.awaitingTxns) {
 			r.answerRead(q, out)
 		}
 		for _, q := range takeAll(&r.pending.behind) {
@@ -138,7 +138,7 @@ func (r *readPath) answerRead(q read, out *Output) {
 		r.answerSnapshotStep(q, step, done, out)
 		return
 	}
-	if r.awaitParts(q, out) {
+	if r.awaitDecisions(q, out) {
 		return
 	}
 	if Long(q.Operations) {
@@ -227,7 +227,7 @@ func (r *readPath) referToLeader(q read) Completion {
 
 // awaitDecisions makes a read that needs all keys of some slots wait until the transactions that were prepared before
 // it are decided, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
-func (r *readPath) awaitParts(q read, out *Output) bool {
+func (r *readPath) awaitDecisions(q read, out *Output) bool {
 	if r.raft.state.Meta().Transactions == 0 || !slices.ContainsFunc(q.Operations, usesKeyspace) {
 		return false
 	}
@@ -235,13 +235,13 @@ func (r *readPath) awaitParts(q read, out *Output) bool {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return true
 	}
-	if q.parts == 0 {
-		q.parts = r.raft.applied()
+	if q.preparedUpTo == 0 {
+		q.preparedUpTo = r.raft.applied()
 	}
-	if !r.raft.state.HasParts(q.parts) {
+	if !r.raft.state.HasPrepared(q.preparedUpTo) {
 		return false
 	}
-	r.pending.awaitingParts = append(r.pending.awaitingParts, q)
+	r.pending.awaitingTxns = append(r.pending.awaitingTxns, q)
 	return true
 }
 

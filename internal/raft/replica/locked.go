@@ -33,14 +33,14 @@ func (w *writePath) block(req *Request) {
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
 	w.blocked.tried = append(w.blocked.tried, req)
 	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
-	w.refuseParts()
+	w.refuseParticipants()
 }
 
 // refuseParticipants tells the evaluator whether to reject new participants of cross-shard transactions. It must while
 // a request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
-func (w *writePath) refuseParts() {
+func (w *writePath) refuseParticipants() {
 	if w.evaluator != nil {
-		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen() ||
+		w.evaluator.RefuseParticipants = w.blocked.allKeys || w.pause.frozen() ||
 			!w.raft.state.Meta().Step.Pending && w.wantsShift()
 	}
 }
@@ -79,5 +79,5 @@ func (w *writePath) unblock() {
 		w.proposals.queue = slices.Concat(b.requests, w.proposals.queue)
 	}
 	b.requests, b.tried, b.allKeys = nil, nil, false
-	w.refuseParts()
+	w.refuseParticipants()
 }

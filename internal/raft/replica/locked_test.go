@@ -19,10 +19,10 @@ var (
 // lock prepares a participant of a transaction that writes to a key in the slot of a.
 func (a *alone) lock(id txn.ID, commands ...command.Operation) *Request {
 	a.t.Helper()
-	part := txn.Part{
+	participant := txn.Participant{
 		Transaction: id, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor}, Commands: commands,
 	}
-	return a.submit(part.Operation())
+	return a.submit(participant.Operation())
 }
 
 func (a *alone) step(step txn.Step) { a.submit(txn.StepOf(payment, anchor, step)) }
@@ -42,7 +42,7 @@ func TestRequestsWaitForLockedKeys(t *testing.T) {
 		a.expect(r, "")
 	}
 	a.expect(other, "nil")
-	if answer, err := txn.DecodePartAnswer(&a.replies(younger)[0]); err != nil || answer.Outcome != txn.PartConflict {
+	if answer, err := txn.DecodeParticipantAnswer(&a.replies(younger)[0]); err != nil || answer.Outcome != txn.ParticipantConflict {
 		t.Errorf("the younger transaction: %+v, %v", answer, err)
 	}
 	a.step(txn.StepCommit)
@@ -55,13 +55,13 @@ func TestRequestsWaitForLockedKeys(t *testing.T) {
 	if got := a.replies(write); brief(&got[1]) != "12" {
 		t.Errorf("after the write: %s", brief(&got[1]))
 	}
-	if answer, err := txn.DecodePartAnswer(&a.replies(older)[0]); err != nil || brief(&answer.Replies[0]) != "12" {
+	if answer, err := txn.DecodeParticipantAnswer(&a.replies(older)[0]); err != nil || brief(&answer.Replies[0]) != "12" {
 		t.Errorf("the older transaction: %+v, %v", answer, err)
 	}
 }
 
 // TestReadsOfAllKeysWaitForEarlierParticipants has a participant prepared while a listing waits for another one.
-func TestReadsOfAllKeysWaitForEarlierParts(t *testing.T) {
+func TestReadsOfAllKeysWaitForEarlierParticipants(t *testing.T) {
 	a := newAlone(t)
 	a.lock(payment, do("set", "a", "1"))
 	a.sync()
@@ -85,7 +85,7 @@ func TestFlushIsNotOvertakenByTransactions(t *testing.T) {
 	behind := a.lock(txn.ID{Node: 1}, do("set", "{a}b", "1"))
 	a.sync()
 	a.expect(flush, "")
-	if answer, err := txn.DecodePartAnswer(&a.replies(behind)[0]); err != nil || answer.Outcome != txn.PartConflict {
+	if answer, err := txn.DecodeParticipantAnswer(&a.replies(behind)[0]); err != nil || answer.Outcome != txn.ParticipantConflict {
 		t.Errorf("behind the flush: %+v, %v", answer, err)
 	}
 	a.step(txn.StepCommit)
@@ -97,7 +97,7 @@ func TestFlushIsNotOvertakenByTransactions(t *testing.T) {
 	}
 	after := a.lock(txn.ID{Node: 1}, do("set", "{a}b", "1"))
 	a.sync()
-	if answer, err := txn.DecodePartAnswer(&a.replies(after)[0]); err != nil || answer.Outcome != txn.PartLogged {
+	if answer, err := txn.DecodeParticipantAnswer(&a.replies(after)[0]); err != nil || answer.Outcome != txn.ParticipantLogged {
 		t.Errorf("after the flush: %+v, %v", answer, err)
 	}
 }

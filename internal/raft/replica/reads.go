@@ -37,7 +37,7 @@ type reads struct {
 	local          []read       // new in this pass, below LevelStrong
 	behind         []read       // wait until the index of their session is applied
 	awaitingStatus []read       // ask for the shard's status, and wait until it is what they want
-	awaitingParts  []read       // read all keys, and wait until prepared transactions are decided; see locked.go
+	awaitingTxns   []read       // read all keys, and wait until prepared transactions are decided; see locked.go
 	showing        []read       // have replies that depend on entries which are not applied yet
 	preparedBytes  int          // of the replies of all reads with prepared replies
 	checkedAt      katakv.Index // the applied index when behind was last checked
@@ -47,10 +47,10 @@ type reads struct {
 // read is a request that waits for a confirmed or applied index, or for the status of the shard.
 type read struct {
 	*Request
-	until    time.Duration // when it stops waiting here; zero: no limit, since only the leader may answer it
-	parts    katakv.Index  // it waits for the transactions prepared up to this index; zero: not known yet
-	prepared *prepared     // its replies, if it was evaluated like a write and changed nothing; nil: not read yet
-	waited   bool          // it has found nothing before, and has waited for a change: see awaitEntries
+	until        time.Duration // when it stops waiting here; zero: no limit, since only the leader may answer it
+	preparedUpTo katakv.Index  // it waits for the transactions prepared up to this index; zero: not known yet
+	prepared     *prepared     // its replies, if it was evaluated like a write and changed nothing; nil: not read yet
+	waited       bool          // it has found nothing before, and has waited for a change: see awaitEntries
 }
 
 // confirmedRead holds the reads of a round that has ended. They may run once index is applied. That index covers
@@ -161,8 +161,8 @@ func (r *reads) ready(applied katakv.Index) []read {
 // new leader.
 func (r *reads) leaderLost() []read {
 	r.restart()
-	out := slices.Concat(r.awaitingStatus, r.awaitingParts, r.showing)
-	r.awaitingStatus, r.awaitingParts, r.showing, r.preparedBytes = nil, nil, nil, 0
+	out := slices.Concat(r.awaitingStatus, r.awaitingTxns, r.showing)
+	r.awaitingStatus, r.awaitingTxns, r.showing, r.preparedBytes = nil, nil, nil, 0
 	for i := range r.confirmed {
 		r.confirmed[i].reads = slices.DeleteFunc(r.confirmed[i].reads, func(q read) bool {
 			lost := q.prepared != nil || q.waits()
@@ -185,11 +185,11 @@ func (r *reads) leaderLost() []read {
 // all removes and returns every read that has no answer yet.
 func (r *reads) all() []read {
 	r.restart()
-	out := slices.Concat(r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingParts, r.showing)
+	out := slices.Concat(r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingTxns, r.showing)
 	for i := range r.confirmed {
 		out = append(out, r.confirmed[i].reads...)
 	}
-	r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingParts = nil, nil, nil, nil, nil
+	r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingTxns = nil, nil, nil, nil, nil
 	r.showing, r.preparedBytes, r.confirmed = nil, 0, nil
 	return out
 }
@@ -202,7 +202,7 @@ func (r *reads) statusOverdue(now time.Duration) bool {
 // busy reports whether any read or index request has no answer yet.
 func (r *reads) busy() bool {
 	return r.rounding || r.startable() || len(r.local) > 0 || len(r.behind) > 0 ||
-		len(r.awaitingStatus) > 0 || len(r.awaitingParts) > 0 || len(r.showing) > 0 || len(r.confirmed) > 0
+		len(r.awaitingStatus) > 0 || len(r.awaitingTxns) > 0 || len(r.showing) > 0 || len(r.confirmed) > 0
 }
 
 // waiting reports whether a read waits until more entries are applied.

@@ -314,7 +314,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		}
 	}
 	r.members.propose()
-	r.writes.refuseParts()
+	r.writes.refuseParticipants()
 	if err := r.writes.propose(); err != nil {
 		return err
 	}

@@ -11,18 +11,18 @@ import (
 
 // A participant that is scheduled between the expiry of two keys sees exactly one of them, however late the leader gets
 // to it. No reader sees the second key expire before the participant takes effect.
-func TestScheduledPart(t *testing.T) {
+func TestScheduledParticipant(t *testing.T) {
 	for _, wokenByRead := range []bool{false, true} {
 		a, now := newAlone(t), at(1, 1)
 		a.cfg.Now = &now
 		a.submit(do("set", "early", "1", "px", "100"), do("set", "late", "1", "px", "101"))
 		a.sync()
-		part := txn.Part{
+		participant := txn.Participant{
 			Transaction: payment, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor},
 			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("early"), From: now.Wall + 100}}},
 			Commands: []command.Operation{do("persist", "late")},
 		}
-		scheduled, before := a.submit(part.Operation()), a.submit(do("get", "early"))
+		scheduled, before := a.submit(participant.Operation()), a.submit(do("get", "early"))
 		a.Tick()
 		a.sync()
 		a.expect(scheduled, "")
@@ -37,7 +37,7 @@ func TestScheduledPart(t *testing.T) {
 		}
 		after := a.submit(do("get", "late"))
 		a.sync()
-		if got := a.partOutcome(scheduled); got != txn.PartLogged {
+		if got := a.participantOutcome(scheduled); got != txn.ParticipantLogged {
 			t.Fatalf("woken by a read %v: got outcome %v", wokenByRead, got)
 		}
 		a.expect(after, "")

@@ -62,12 +62,12 @@ func (s *splitter) due(evaluator *kv.Evaluator) bool {
 		s.raft.transferring() != 0 {
 		return false
 	}
-	return (s.child != s.target.Split.Child || s.term != s.raft.term) && !s.awaitsParts(evaluator)
+	return (s.child != s.target.Split.Child || s.term != s.raft.term) && !s.awaitsTransactions(evaluator)
 }
 
 // awaitsTransactions reports whether transactions have locked keys that the wanted split would give to the new shard.
 // No further ones do: see [kv.Evaluator.SplitAt].
-func (s *splitter) awaitsParts(evaluator *kv.Evaluator) bool {
+func (s *splitter) awaitsTransactions(evaluator *kv.Evaluator) bool {
 	at := s.target.Split.At
 	if evaluator != nil {
 		return evaluator.LocksFrom(at)

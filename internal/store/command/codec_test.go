@@ -27,14 +27,14 @@ func withOnce(op command.Operation, id string, retention time.Duration) command.
 
 // operations has those that nodes send each other beside clients' commands, and the extremes.
 func operations() []command.Operation {
-	all := withoutParts()
-	for _, p := range commandtest.Parts() {
+	all := withoutPrepares()
+	for _, p := range commandtest.Participants() {
 		all = append(all, p.Operation())
 	}
 	return append(all, txn.StepOf(txn.ID{Node: 1, Number: 2}, 3, txn.StepAsk))
 }
 
-func withoutParts() []command.Operation {
+func withoutPrepares() []command.Operation {
 	scan := internode.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
 	inDatabase := command.New("get", []byte("k"))
 	inDatabase.DB, inDatabase.Untraced = 15, true

@@ -28,7 +28,7 @@ type Operation struct {
 	// Internal is set for writes that the cluster makes itself, also while it takes none of clients.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
-	// script that is allowed there. It reaches other nodes only within a [txn.Part], from feature level 11 on.
+	// script that is allowed there. It reaches other nodes only within a [txn.Participant], from feature level 11 on.
 	AllowOOM bool
 	// NoTouch keeps the operation from updating the access statistics of its keys, unless it is a TOUCH.
 	Untraced bool

@@ -51,7 +51,7 @@ func (t *tx) databaseFull() bool {
 		return t.sandbox.limits.Full
 	}
 	l := t.writer.limited
-	return l != nil && !t.locks.inPart && (l.full(t.database) || l.counts(t.database) && t.writer.sharedLimitFull())
+	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && t.writer.sharedLimitFull())
 }
 
 // full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change

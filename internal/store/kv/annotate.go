@@ -26,16 +26,16 @@ func (w *writes) count() logical.EffectCount {
 
 // annotateParticipant calls apply, and annotates its effects as those of a transaction participant. Later writes of the
 // entry are appended instead of replacing these records, so that CDC attributes each change to its transaction.
-func (e *Evaluator) annotatePart(p *txn.Part, apply func()) {
+func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 	if p.Writers < 2 || !e.shard.meta.History.On() {
 		apply()
 		return
 	}
 	d := &e.draft
-	part := logical.AppliedPart{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
+	applied := logical.AppliedParticipant{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
 	apply()
-	part.To, d.sealed = d.count(), len(d.list)
-	d.annotations.Parts = append(d.annotations.Parts, part)
+	applied.To, d.sealed = d.count(), len(d.list)
+	d.annotations.Participants = append(d.annotations.Participants, applied)
 }
 
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Annotations }

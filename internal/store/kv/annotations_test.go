@@ -42,17 +42,17 @@ func (p *place) annotated(q cdc.Query, ops ...command.Operation) string {
 	return strings.Join(lines, "; ")
 }
 
-func TestAppliedPartsKeepTheirChanges(t *testing.T) {
-	for want, c := range map[string]struct{ inPart, after command.Operation }{
+func TestAppliedParticipantsKeepTheirChanges(t *testing.T) {
+	for want, c := range map[string]struct{ inParticipant, after command.Operation }{
 		"set a 5 {n1-1 2}; set a 6; applied {n1-1 2}": {incrBy("a", 5), incrBy("a", 1)},
 		"set b 1; applied {n1-1 2}":                   {do("del", "a"), incrBy("b", 1)},
 		"flushed {n1-1 2}; set b 1; applied {n1-1 2}": {keyspace.FlushRange(slot.All, false), incrBy("b", 1)},
 	} {
-		p, part := newPlace(t), shardPart(attempt(1), c.inPart)
+		p, participant := newPlace(t), shardParticipant(attempt(1), c.inParticipant)
 		applyEntry(t, p.w, p.m, history.ControlEntry(every(), 1, 1))
-		part.Writers = 2
-		p.prepare(part)
-		commit := txn.StepOf(attempt(1), part.Slot, txn.StepCommit)
+		participant.Writers = 2
+		p.prepare(participant)
+		commit := txn.StepOf(attempt(1), participant.Slot, txn.StepCommit)
 		if got := p.annotated(cdc.Query{Values: true, Applied: true}, commit, c.after); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

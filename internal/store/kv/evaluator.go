@@ -85,7 +85,7 @@ type Evaluator struct {
 	Subscribers command.SubscriberCounter
 	// RefuseParticipants makes the shard reject new transaction participants. It is set while a command waits for all
 	// locks to be released.
-	RefuseParts bool
+	RefuseParticipants bool
 	// SplitAt is the slot at which the shard is about to be split; zero: it is not. No transaction may lock keys from
 	// there on.
 	SplitAt katakv.Slot

@@ -41,7 +41,7 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 		return 0
 	}
 	w.Last = min(w.Last, t.shard.meta.Slots.Last)
-	if t.awaitsParts(slot.Range{First: w.First, Last: w.Last}) {
+	if t.awaitsTransactions(slot.Range{First: w.First, Last: w.Last}) {
 		return 0
 	}
 	k := walker{tx: t, visit: visit}
@@ -170,7 +170,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		return 0
 	}
 	slots := slot.Range{First: w.First, Last: min(w.Last, t.shard.meta.Slots.Last)}
-	if t.locks.inPart && !t.ownsSlot(w.Last) || t.awaitsParts(slots) { // after a split the coordinator divides it anew
+	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) { // after a split the coordinator divides it anew
 		return 0
 	}
 	if t.locks.taking != nil {

@@ -32,7 +32,7 @@ type lockGuard struct {
 
 	// inParticipant is set while the commands of a transaction participant are executed, on trial or for good. Database
 	// limits were checked before the trial, and must make no difference when it is applied.
-	inPart bool
+	inParticipant bool
 	// acquiring collects the keys that a participant uses during its trial run; nil at other times.
 	taking *locks.Lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
@@ -92,7 +92,7 @@ func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
 // awaitsTransactions reports whether a command that needs all keys of some slots has to wait for transactions there,
 // and refuses it if so. Reads outside an evaluator never wait here: the replica, which knows when they arrived, has
 // already held them back for the transactions that were prepared before.
-func (t *tx) awaitsParts(slots slot.Range) bool {
+func (t *tx) awaitsTransactions(slots slot.Range) bool {
 	if t.sandbox != nil {
 		t.refuse(errOnlyCopies)
 		return true
@@ -111,7 +111,7 @@ func (t *tx) awaitsParts(slots slot.Range) bool {
 }
 
 // HasPrepared reports whether the shard still has participants that were prepared at or before an index.
-func (m *ShardState) HasParts(upTo katakv.Index) bool {
+func (m *ShardState) HasPrepared(upTo katakv.Index) bool {
 	return slices.ContainsFunc(m.recent.locks, func(l *locks.Lock) bool { return l.Index <= upTo })
 }
 
@@ -141,7 +141,7 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 		sub := key[layout.SlotKeyBytes]
 		s, id := locks.SplitTransactionKey(key)
 		t := Transaction{ID: id, Anchor: s}
-		if sub == locks.SubPart {
+		if sub == locks.SubPrepared {
 			var p locks.Prepared
 			p, failure = locks.DecodePrepared(key, value)
 			t.Anchor = p.Anchor
@@ -156,7 +156,7 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 			known[t.ID], all = at, append(all, t)
 		}
 		all[at].Slots = append(all[at].Slots, s)
-		all[at].Locks = all[at].Locks || sub == locks.SubPart
+		all[at].Locks = all[at].Locks || sub == locks.SubPrepared
 		return failure
 	})
 	return all, err

@@ -167,7 +167,7 @@ func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.Matc
 	switch {
 	case t.FeatureLevel() < feature.ScriptShardChannels || t.writer.Subscribers == nil:
 		return 0
-	case t.locks.inPart:
+	case t.locks.inParticipant:
 		// A participant runs twice, perhaps on two nodes, and must do the same both times. Scripts stop publishing when
 		// they get zero, so assume a subscriber.
 		return 1

@@ -229,7 +229,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 		case d.state.Remembered >= e.requests.budget.forClient(&seq):
 			t.refuse(errFull)
 		}
-		if t.refusal != nil || t.locks.inPart {
+		if t.refusal != nil || t.locks.inParticipant {
 			return
 		}
 	}

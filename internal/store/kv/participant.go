@@ -17,16 +17,16 @@ import (
 type participant struct {
 	*view
 	requests *requestTable
-	executor partExecutor
+	executor participantExecutor
 	// releases counts how often a prepared participant has released its locks.
 	releases int
 }
 
 // participantExecutor executes the commands of participants.
-type partExecutor interface {
+type participantExecutor interface {
 	// ownsSlot refuses the current operation if it returns false.
 	ownsSlot(s katakv.Slot) bool
-	replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply
+	replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply
 	sequenceOf(id []byte) sequence
 }
 
@@ -49,10 +49,10 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 		}
 		return txn.State{Outcome: txn.Committed, Slots: made.Slots}
 	}
-	key := locks.TransactionKey(locks.SubPart, s, id)
+	key := locks.TransactionKey(locks.SubPrepared, s, id)
 	data, found := x.raw(key)
 	if !found {
-		return x.stepWithoutPart(id, s, step)
+		return x.stepUnprepared(id, s, step)
 	}
 	logged, err := locks.DecodePrepared(key, data)
 	if err != nil {
@@ -72,7 +72,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 			break
 		}
 		commit := step != txn.StepDrop
-		x.endPart(s, id, &logged, commit)
+		x.endPrepared(s, id, &logged, commit)
 		// The primary may not have decided yet. Without an applied record, a node that takes over would find nothing
 		// here, and abort a transaction that is acknowledged and partly applied.
 		if step == txn.StepApplyEarly {
@@ -88,7 +88,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 
 // stepUnprepared answers a step for a transaction of which the shard has neither a prepared participant nor the
 // decision to commit.
-func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
+func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
 	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.draft.state.Clock < r.Until {
 		return aborted
@@ -98,7 +98,7 @@ func (x *participant) stepWithoutPart(id txn.ID, s katakv.Slot, step txn.Step) t
 	}
 	// The caller will abort because of this answer, so it must stay true: the request to prepare may still be on its
 	// way.
-	x.refusePart(id, s)
+	x.refusePrepare(id, s)
 	return aborted
 }
 
@@ -108,9 +108,9 @@ func (x *participant) decide(
 ) txn.State {
 	// The decision replaces the prepared participant in one entry. If the primary had neither for a moment, a node that
 	// asked then would take a committed transaction for aborted.
-	x.endPart(s, id, logged, commit)
+	x.endPrepared(s, id, logged, commit)
 	if !commit {
-		x.refusePart(id, s)
+		x.refusePrepare(id, s)
 		return txn.State{Outcome: txn.Aborted}
 	}
 	slots := x.slotsOf(logged)
@@ -126,7 +126,7 @@ func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot
 }
 
 // refusePrepare remembers that the transaction was aborted, so that the slot rejects a late request to prepare it.
-func (x *participant) refusePart(transaction txn.ID, s katakv.Slot) {
+func (x *participant) refusePrepare(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
 	if x.draft.state.Remembered >= x.requests.budget.forNodes() {
@@ -153,7 +153,7 @@ func (x *participant) decision(id txn.ID, s katakv.Slot) (d locks.Decision, foun
 // slotsOf returns the first slots of all shards of the transaction, if logged is the primary participant. For others it
 // returns none.
 func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
-	_, p, err := logged.Part()
+	_, p, err := logged.Participant()
 	if err != nil {
 		x.fail(err, "read the slots of a transaction")
 		return nil
@@ -163,7 +163,7 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 
 // logPrepared adds the prepared participant to the pending entry, which locks its keys. changed is about how many bytes
 // its commands write.
-func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.Prepared, changed int) {
+func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
 	d := x.draft
 	if p.Once != nil {
 		logged.Changes++ // the slots will remember the replies
@@ -174,12 +174,12 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 		d.level = max(d.level, byte(feature.Annotations))
 	}
 	// A committed participant cannot be refused, so its effects must be known now to fit into one entry.
-	if changed+partsReserve > maxChangeBytes {
+	if changed+commitReserve > maxChangeBytes {
 		x.refuse(errLargeTransaction)
 		return
 	}
 	logged.Lock.Seal()
-	d.set(locks.TransactionKey(locks.SubPart, p.Slot, p.Transaction), logged.Encode(op))
+	d.set(locks.TransactionKey(locks.SubPrepared, p.Slot, p.Transaction), logged.Encode(op))
 	d.locks = d.locks.With(logged.Lock)
 	d.transactions++
 	d.level = max(d.level, byte(feature.CrossShardTransactions))
@@ -187,24 +187,24 @@ func (x *participant) logPart(op *command.Operation, p *txn.Part, logged *locks.
 
 // endPrepared applies a prepared participant if commit is set, and drops it otherwise. Either way it releases the
 // locks.
-func (x *participant) endPart(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
+func (x *participant) endPrepared(s katakv.Slot, id txn.ID, logged *locks.Prepared, commit bool) {
 	if commit && logged.Changes > 0 {
-		op, p, err := logged.Part()
+		op, p, err := logged.Participant()
 		if err != nil {
 			x.fail(err, fmt.Sprintf("apply prepared transaction %v", id))
 			return
 		}
-		replies := x.executor.replayPart(op, p, logged)
+		replies := x.executor.replayPrepared(op, p, logged)
 		if x.refusal != nil {
 			// For instance, the entry is full. The step is rolled back and the keys stay locked until it is repeated.
 			return
 		}
 		if p.Once != nil {
-			x.rememberPart(p, replies)
+			x.rememberReplies(p, replies)
 		}
 	}
 	// The locks go in the entry that has the writes, so no command sees the keys unlocked with their old values.
-	x.draft.delete(locks.TransactionKey(locks.SubPart, s, id))
+	x.draft.delete(locks.TransactionKey(locks.SubPrepared, s, id))
 	x.draft.locks = x.draft.locks.Without(s, id)
 	x.draft.transactions--
 	x.releases++
@@ -222,7 +222,7 @@ type slotShare struct {
 }
 
 // sharesOf divides a participant by slots.
-func sharesOf(p *txn.Part) []slotShare {
+func sharesOf(p *txn.Participant) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
 	of := func(s katakv.Slot) *slotShare {
@@ -245,9 +245,9 @@ func sharesOf(p *txn.Part) []slotShare {
 
 // recallReplies returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
 // had all of them in one participant, since shards are never merged.
-func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled bool) {
+func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
-	answer = txn.PartAnswer{Outcome: txn.PartRecalled, Replies: make([]command.Reply, len(p.Commands))}
+	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
 	seq := x.executor.sequenceOf(p.Once.ID)
 	if seq.released() {
 		x.refuse(command.ErrReleasedRequest)
@@ -265,7 +265,7 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 			x.refuse(errOtherRequest)
 			return answer, false
 		case r.Reply.Kind == command.ReplyNil:
-			return txn.PartAnswer{Outcome: txn.PartChanged}, true
+			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		}
 		known++
 		for i := range min(len(r.Reply.Array), len(share.commands)) {
@@ -283,7 +283,7 @@ func (x *participant) recallPart(p *txn.Part) (answer txn.PartAnswer, recalled b
 
 // rememberReplies stores a participant's replies under the request id of its transaction. nil means that a watched key
 // has changed.
-func (x *participant) rememberPart(p *txn.Part, replies []command.Reply) {
+func (x *participant) rememberReplies(p *txn.Participant, replies []command.Reply) {
 	shares := sharesOf(p)
 	kept := make([]layout.SlotReply, 0, len(shares))
 	for _, share := range shares {

@@ -12,15 +12,15 @@ import (
 // TestReplayFinishesTransactions restores a shard at a moment at which transactions were under way.
 func TestReplayFinishesTransactions(t *testing.T) {
 	p := newPlace(t)
-	p.prepare(partOf(attempt(1), "a", set("a", "all parts are there")))
-	p.prepare(partOf(attempt(1), "b", set("b", "all parts are there")))
-	p.prepare(partOf(attempt(2), "{a}2", set("{a}2", "one part is missing")))
-	p.prepare(partOf(attempt(3), "{b}3", set("{b}3", "the anchor's part is missing")))
-	p.prepare(partOf(attempt(4), "{a}4", set("{a}4", "committed")))
-	p.prepare(partOf(attempt(4), "{b}4", set("{b}4", "committed")))
+	p.prepare(participantOf(attempt(1), "a", set("a", "all parts are there")))
+	p.prepare(participantOf(attempt(1), "b", set("b", "all parts are there")))
+	p.prepare(participantOf(attempt(2), "{a}2", set("{a}2", "one part is missing")))
+	p.prepare(participantOf(attempt(3), "{b}3", set("{b}3", "the anchor's part is missing")))
+	p.prepare(participantOf(attempt(4), "{a}4", set("{a}4", "committed")))
+	p.prepare(participantOf(attempt(4), "{b}4", set("{b}4", "committed")))
 	p.step(attempt(4), "a", txn.StepCommit)
-	p.prepare(partOf(attempt(5), "{a}5", set("{a}5", "applied early")))
-	p.prepare(partOf(attempt(5), "{b}5", set("{b}5", "applied early")))
+	p.prepare(participantOf(attempt(5), "{a}5", set("{a}5", "applied early")))
+	p.prepare(participantOf(attempt(5), "{b}5", set("{b}5", "applied early")))
 	p.step(attempt(5), "b", txn.StepApplyEarly)
 
 	e := engine.NewMemory()

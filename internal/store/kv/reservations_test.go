@@ -14,8 +14,8 @@ func TestReservations(t *testing.T) {
 		return txn.Reserve(0, key, txn.Reservation{Holder: attempt(holder), Priority: priority})
 	}
 	unreserve := func(holder uint64) command.Operation { return txn.Unreserve(0, key, attempt(holder)) }
-	part := func(repeats uint64, commands ...command.Operation) command.Operation {
-		p := partOf(attempt(9), "a", commands...)
+	participant := func(repeats uint64, commands ...command.Operation) command.Operation {
+		p := participantOf(attempt(9), "a", commands...)
 		p.Repeats = repeats
 		return p.Operation()
 	}
@@ -35,9 +35,9 @@ func TestReservations(t *testing.T) {
 		{"a renewal", 0, []command.Operation{reserve(5, 2)}, "passes"},
 		{"a lower priority", 0, []command.Operation{reserve(4, 1)}, "waits"},
 		{"a higher priority", 0, []command.Operation{reserve(6, 3)}, "passes"},
-		{"a part", 0, []command.Operation{part(2, set("a", "1"))}, "conflicts"},
-		{"a part that has lost often", 0, []command.Operation{part(3, set("a", "1"))}, "passes"},
-		{"the holder's part", 0, []command.Operation{part(0, set("a", "1"), unreserve(5))}, "passes"},
+		{"a part", 0, []command.Operation{participant(2, set("a", "1"))}, "conflicts"},
+		{"a part that has lost often", 0, []command.Operation{participant(3, set("a", "1"))}, "passes"},
+		{"the holder's part", 0, []command.Operation{participant(0, set("a", "1"), unreserve(5))}, "passes"},
 	} {
 		p := newPlace(t)
 		evaluator := kv.NewEvaluator(p.e, p.m)
@@ -46,7 +46,7 @@ func TestReservations(t *testing.T) {
 		got := "waits"
 		if len(replies) == len(c.ops) {
 			got = "passes"
-			if answer, _ := txn.DecodePartAnswer(&replies[len(replies)-1]); answer.Outcome == txn.PartConflict {
+			if answer, _ := txn.DecodeParticipantAnswer(&replies[len(replies)-1]); answer.Outcome == txn.ParticipantConflict {
 				got = "conflicts"
 			}
 		}

@@ -68,7 +68,7 @@ func (s *sequenceShard) expect(want string, ops ...command.Operation) {
 func (s *sequenceShard) prepare(id string, commands ...command.Operation) (command.Reply, command.Operation) {
 	s.Helper()
 	home := commands[0].Slot()
-	p := txn.Part{
+	p := txn.Participant{
 		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Anchor: home,
 		Slots: []katakv.Slot{home}, Commands: commands, Once: &command.Once{ID: []byte(id), Retention: time.Minute},
 	}
@@ -182,7 +182,7 @@ func TestSequenceOfTransactions(t *testing.T) {
 	_, commit := s.prepare(sequenceID("a", 1), commands...)
 	s.apply(commit)
 	reply, _ := s.prepare(sequenceID("a", 1), commands...)
-	if answer, _ := txn.DecodePartAnswer(&reply); answer.Outcome != txn.PartRecalled || texts(answer.Replies) != "1; 2; " {
+	if answer, _ := txn.DecodeParticipantAnswer(&reply); answer.Outcome != txn.ParticipantRecalled || texts(answer.Replies) != "1; 2; " {
 		t.Errorf("a retry: got %s", text(reply))
 	}
 

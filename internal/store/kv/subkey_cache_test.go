@@ -146,9 +146,9 @@ var cacheHazards = []struct {
 	}},
 	{"trial", func(c *cacheTwins) {
 		id := attempt(c.rng.Uint64N(1 << 30))
-		part := partOf(id, "b", c.draw(8)...)
-		c.propose(append(c.draw(3), part.Operation())...)
-		c.propose(txn.StepOf(id, part.Slot, []txn.Step{txn.StepApply, txn.StepDrop}[c.rng.IntN(2)]))
+		participant := participantOf(id, "b", c.draw(8)...)
+		c.propose(append(c.draw(3), participant.Operation())...)
+		c.propose(txn.StepOf(id, participant.Slot, []txn.Step{txn.StepApply, txn.StepDrop}[c.rng.IntN(2)]))
 	}},
 	{"discarded entry", func(c *cacheTwins) { c.evaluate(c.draw(8)...) }},
 	{"patch", func(c *cacheTwins) {

@@ -91,11 +91,11 @@ func TestWatchOutlastsForgottenWrites(t *testing.T) {
 	p.want("after a restart", "nil", execIf(renewed))
 }
 
-func TestFlushingPartLocksItsDatabase(t *testing.T) {
+func TestFlushingParticipantLocksItsDatabase(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
 	p.want("before", "OK; OK", set("a", "0"), in(1, set("a", "0")))
-	part := partOf(id, "a", keyspace.FlushRange(*every(), false), set("b", "1"))
-	if got := p.prepare(part); got.Outcome != txn.PartLogged {
+	participant := participantOf(id, "a", keyspace.FlushRange(*every(), false), set("b", "1"))
+	if got := p.prepare(participant); got.Outcome != txn.ParticipantLogged {
 		t.Fatalf("got %+v", got)
 	}
 	p.m = openState(t, p.e, 1) // the lock is in the record

@@ -97,13 +97,13 @@ func (h *host) seal() workspace.Outcome {
 func (h *host) commit(o workspace.Outcome) bool {
 	h.t.Helper()
 	id := attempt(uint64(h.m.Meta().Applied))
-	part := txn.Part{Transaction: id, Slots: []katakv.Slot{0}, Watched: o.Watched, Commands: o.Writes}
-	reply := h.send(part.Operation())
-	answer, err := txn.DecodePartAnswer(&reply)
+	participant := txn.Participant{Transaction: id, Slots: []katakv.Slot{0}, Watched: o.Watched, Commands: o.Writes}
+	reply := h.send(participant.Operation())
+	answer, err := txn.DecodeParticipantAnswer(&reply)
 	if err != nil || strings.Contains(texts(answer.Replies), "error") {
 		h.t.Fatalf("commit: %s", text(reply))
 	}
-	if answer.Outcome != txn.PartLogged {
+	if answer.Outcome != txn.ParticipantLogged {
 		h.ws.Reset()
 		return false
 	}

@@ -112,11 +112,11 @@ func TextsOf(args [][]byte) []string {
 
 // Participants returns sample participants of a cross-shard transaction: a primary participant, one with a request id,
 // script rules and watched keys, and an empty one.
-func Parts() []txn.Part {
+func Participants() []txn.Participant {
 	key := []byte("{a}k")
 	here := slot.Of(key)
 	single := slot.In(3, nil)
-	return []txn.Part{
+	return []txn.Participant{
 		{
 			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Anchor: here, Repeats: 4,
 			Slots: []katakv.Slot{0, here, katakv.SlotCount - 1},

@@ -96,14 +96,14 @@ func TestTransactionOfLeadersThatDoNotHearEachOther(t *testing.T) {
 	keys := [][]byte{ledBy(t, c, 0), ledBy(t, c, 1)}
 	slots := []katakv.Slot{slot.Of(keys[0]), slot.Of(keys[1])}
 	for i, key := range keys {
-		part := txn.Part{
+		participant := txn.Participant{
 			Transaction: txn.ID{Node: 3, Number: 1}, Slot: slots[i], Anchor: slots[0],
 			Commands: []command.Operation{command.New("set", key, []byte("v"))},
 		}
 		if i == 0 {
-			part.Slots = slots
+			participant.Slots = slots
 		}
-		execute(t, c, 2, part.Operation())
+		execute(t, c, 2, participant.Operation())
 	}
 	c.Cut(0, 1)
 	must(t, c.Run(6*time.Second))

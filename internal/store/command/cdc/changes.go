@@ -35,15 +35,15 @@ const (
 	// ShardSplit means that the shard has given some of its slots to Child. Their further changes are in that shard's
 	// history, from the next index on.
 	ShardSplit
-	// PartApplied follows a shard's changes of a cross-shard transaction, also if there are none.
-	PartApplied
+	// ParticipantApplied follows a shard's changes of a cross-shard transaction, also if there are none.
+	ParticipantApplied
 	keyEffectCount
 )
 
 // Event returns the name of the effect in change feeds, which leave out splits.
 func (e KeyEffect) Event() string {
 	return [...]string{
-		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed", PartApplied: "applied",
+		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed", ParticipantApplied: "applied",
 	}[e]
 }
 
@@ -113,7 +113,7 @@ type Query struct {
 	Elements bool
 	// Dumps asks for the values of short strings and small collections as DUMP returns them.
 	Dumps bool
-	// Applied asks for the changes with the effect PartApplied, whatever keys are wanted.
+	// Applied asks for the changes with the effect ParticipantApplied, whatever keys are wanted.
 	Applied bool
 	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
 	// feature level 11. The page's Changes then hold what kv.EachEntry reads.
@@ -125,7 +125,7 @@ const AllDatabases = 0xff
 
 // Wants reports whether a change is one of those that the query asks for.
 func (q *Query) Wants(c *KeyChange) bool {
-	if c.Effect == ShardSplit || c.Effect == PartApplied {
+	if c.Effect == ShardSplit || c.Effect == ParticipantApplied {
 		return c.Effect == ShardSplit || q.Applied
 	}
 	ofType := c.Effect != KeySet || q.Type == command.TypeNone || q.Type == c.Type

@@ -59,14 +59,14 @@ func IsReservation(op *command.Operation) bool {
 }
 
 // Passes reports whether a write may use a key despite its reservation. That holds for the holder's own commit, which
-// contains an [Unreserve], and for a [Part] that has been repeated more often than the reservation's priority.
+// contains an [Unreserve], and for a [Participant] that has been repeated more often than the reservation's priority.
 func Passes(op *command.Operation, r Reservation) bool {
 	if !op.Spec.HasCommands {
 		return op.Spec.Name == reserveName // the shard has compared the two reservations
 	}
-	if op.Spec == partSpec {
-		var p Part // the lowest byte of Repeats counts the attempts that it has lost
-		if p.takeHead(op.Args[partHead]); uint64(uint8(p.Repeats)) > r.Priority {
+	if op.Spec == prepareSpec {
+		var p Participant // the lowest byte of Repeats counts the attempts that it has lost
+		if p.takeHead(op.Args[prepareHead]); uint64(uint8(p.Repeats)) > r.Priority {
 			return true
 		}
 	}

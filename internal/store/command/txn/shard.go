@@ -12,7 +12,7 @@ var Commands command.Family
 type Shard interface {
 	// PrepareParticipant executes this shard's share of a cross-shard transaction on trial, logs it and locks its keys.
 	// Its reply is a [ParticipantAnswer].
-	PreparePart(p *Part) command.Reply
+	PrepareParticipant(p *Participant) command.Reply
 	// StepTransaction does the next step of such a transaction in a slot. Its reply is a [State].
 	StepTransaction(id ID, s katakv.Slot, step Step) command.Reply
 	// Remember stores a request that this shard has not executed alone, and its reply, in the slot of a key. It refuses

@@ -148,7 +148,7 @@ func keepTransactionsIn(r engine.Reader, b engine.Batch, slots slot.Range) (int6
 	held, err := locks.Read(r, slots)
 	for _, l := range held {
 		if l.Slots.Last > slots.Last {
-			b.Delete(locks.TransactionKey(locks.SubPart, l.Home, l.Holder))
+			b.Delete(locks.TransactionKey(locks.SubPrepared, l.Home, l.Holder))
 			n--
 		}
 	}

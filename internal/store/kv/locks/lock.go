@@ -132,7 +132,7 @@ func (all Table) From(s katakv.Slot) bool {
 // Read reads the locks of all participants that the engine holds for some slots.
 func Read(r engine.Reader, slots slot.Range) (all Table, err error) {
 	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, slots), func(key, value []byte) error {
-		if key[layout.SlotKeyBytes] != SubPart {
+		if key[layout.SlotKeyBytes] != SubPrepared {
 			return nil
 		}
 		p, err := DecodePrepared(key, value)

@@ -24,7 +24,7 @@ import (
 // [layout.Meta.Transactions] counts prepared participants and decisions.
 const (
 	SubDecision = 1
-	SubPart     = 2
+	SubPrepared = 2
 
 	transactionKeyBytes = layout.SlotKeyBytes + 1 + 16
 )
@@ -45,7 +45,7 @@ func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 
 // IsPreparedKey reports whether an engine key is that of a prepared participant.
 func IsPreparedKey(key []byte) bool {
-	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == SubPart
+	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == SubPrepared
 }
 
 func appendTransactionID(dst []byte, id txn.ID) []byte {
@@ -90,7 +90,7 @@ type Prepared struct {
 }
 
 const (
-	partVersion = 1
+	preparedVersion = 1
 	// level12Mark is the bit of a nonzero stored count of changes that holds [Trial.Level12]. No count reaches it, and
 	// older programs only compare the count with zero.
 	level12Mark = 1 << 34
@@ -102,7 +102,7 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	if p.Level12 && changes > 0 {
 		changes |= level12Mark
 	}
-	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), partVersion)
+	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
 		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Anchor),
 		changes, l.Repeats, uint64(l.Slots.First), uint64(l.Slots.Last), uint64(l.databases),
@@ -113,12 +113,12 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	return command.AppendOperation(data, op)
 }
 
-var errNoLoggedPart = errors.New("unknown format of a prepared transaction: upgrade this node")
+var errPreparedFormat = errors.New("unknown format of a prepared transaction: upgrade this node")
 
 // DecodePrepared decodes the record of a participant. Only the operation aliases data.
 func DecodePrepared(key, data []byte) (p Prepared, err error) {
-	if !IsPreparedKey(key) || len(data) == 0 || data[0] != partVersion {
-		return p, errNoLoggedPart
+	if !IsPreparedKey(key) || len(data) == 0 || data[0] != preparedVersion {
+		return p, errPreparedFormat
 	}
 	const any64, lastSlot = 1<<64 - 1, katakv.SlotCount - 1
 	r := codec.Decoder{Data: data[1:]}
@@ -133,7 +133,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	l.databases = uint32(r.Uvarint(1<<32 - 1))
 	hashes := r.Take(4 * r.Uvarint(uint64(len(data))))
 	if r.Failed {
-		return p, errNoLoggedPart
+		return p, errPreparedFormat
 	}
 	l.keys = make([]uint32, len(hashes)/4)
 	for i := range l.keys {
@@ -144,16 +144,16 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 }
 
 // Participant decodes the operation that has prepared the participant.
-func (p *Prepared) Part() (*command.Operation, *txn.Part, error) {
+func (p *Prepared) Participant() (*command.Operation, *txn.Participant, error) {
 	op, rest, err := command.DecodeOperation(p.operation)
 	if err != nil || len(rest) > 0 {
-		return nil, nil, errors.Join(errNoLoggedPart, err)
+		return nil, nil, errors.Join(errPreparedFormat, err)
 	}
-	part, refusal := txn.ParsePart(op.Args)
+	participant, refusal := txn.ParseParticipant(op.Args)
 	if refusal != nil {
 		return nil, nil, refusal
 	}
-	return &op, part, nil
+	return &op, participant, nil
 }
 
 // Decision is the value under the key of a decision: when it was made, by the shard's clock, and all slots of the

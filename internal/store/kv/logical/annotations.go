@@ -18,14 +18,14 @@ import (
 //	number of participants  { node  number  shards  first record  end  first range  end }
 //	journaled (0 or 1)  { database  slot  creation  revision  incomplete (0 or 1)  length  edits }
 type Annotations struct {
-	Parts []AppliedPart
+	Participants []AppliedParticipant
 	// Journaled says that edits has every change of an older list or stream, except those of its expiry.
 	Journaled bool
 	Edits     []ValueEdits
 }
 
 // AppliedParticipant is the participant of a cross-shard transaction that has made the effects between two counts.
-type AppliedPart struct {
+type AppliedParticipant struct {
 	cdc.CrossShard
 	From, To EffectCount
 }
@@ -42,11 +42,11 @@ type ValueEdits struct {
 
 // Encode returns nil if the annotations say nothing.
 func (a *Annotations) Encode() []byte {
-	if len(a.Parts) == 0 && !a.Journaled {
+	if len(a.Participants) == 0 && !a.Journaled {
 		return nil
 	}
-	data := layout.AppendUvarints(nil, uint64(len(a.Parts)))
-	for _, p := range a.Parts {
+	data := layout.AppendUvarints(nil, uint64(len(a.Participants)))
+	for _, p := range a.Participants {
 		data = layout.AppendUvarints(data, uint64(p.ID.Node), p.ID.Number, uint64(p.Shards),
 			uint64(p.From.Records), uint64(p.To.Records), uint64(p.From.Ranges), uint64(p.To.Ranges))
 	}
@@ -69,10 +69,10 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	r := codec.Decoder{Data: data}
 	count := func() int { return int(r.Uvarint(katakv.MaxEntryBytes)) }
 	for n := count(); n > 0 && !r.Failed; n-- {
-		var p AppliedPart
+		var p AppliedParticipant
 		p.ID.Node, p.ID.Number, p.Shards = katakv.NodeID(r.Uvarint(any64)), r.Uvarint(any64), count()
 		p.From.Records, p.To.Records, p.From.Ranges, p.To.Ranges = count(), count(), count(), count()
-		a.Parts = append(a.Parts, p)
+		a.Participants = append(a.Participants, p)
 	}
 	for a.Journaled = r.Uvarint(1) == 1; len(r.Data) > 0; {
 		var e ValueEdits
@@ -88,13 +88,13 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 }
 
 // transactionOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
-func (a *Annotations) partOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
+func (a *Annotations) transactionOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
 	if kind == layout.EffectDeleteRange {
 		at.Ranges++
 	} else if layout.IsRecordKey(key) {
 		at.Records++
 	}
-	for _, p := range a.Parts {
+	for _, p := range a.Participants {
 		if kind == layout.EffectDeleteRange && p.From.Ranges < at.Ranges && at.Ranges <= p.To.Ranges ||
 			kind != layout.EffectDeleteRange && p.From.Records < at.Records && at.Records <= p.To.Records {
 			return p.CrossShard

@@ -56,8 +56,8 @@ func Changes(
 	if err := e.EachEffect(d.add); err != nil {
 		return err
 	}
-	for _, p := range d.annotations.Parts {
-		visit(&cdc.KeyChange{Effect: cdc.PartApplied, Index: index, CrossShard: p.CrossShard})
+	for _, p := range d.annotations.Participants {
+		visit(&cdc.KeyChange{Effect: cdc.ParticipantApplied, Index: index, CrossShard: p.CrossShard})
 	}
 	return nil
 }
@@ -76,11 +76,11 @@ type describer struct {
 }
 
 func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
-	part := d.annotations.partOf(&d.seen, kind, key)
+	transaction := d.annotations.transactionOf(&d.seen, kind, key)
 	if !layout.IsRecordKey(key) {
 		return nil
 	}
-	c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: part}
+	c := cdc.KeyChange{Effect: cdc.KeyDeleted, Index: d.index, CrossShard: transaction}
 	if kind == layout.EffectDeleteRange {
 		c.Effect = cdc.KeysFlushed
 		return eachFlushed(engine.Span{Start: key, End: value}, slot.Single, func(database uint8, slots slot.Range) {

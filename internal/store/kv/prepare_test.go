@@ -66,13 +66,13 @@ func (p *place) step(id txn.ID, key string, step txn.Step) txn.State {
 }
 
 // prepare sends a part.
-func (p *place) prepare(part *txn.Part) txn.PartAnswer {
+func (p *place) prepare(participant *txn.Participant) txn.ParticipantAnswer {
 	p.t.Helper()
-	blocked, replies := evaluateAndApply(p, part.Operation())
+	blocked, replies := evaluateAndApply(p, participant.Operation())
 	if blocked {
-		return txn.PartAnswer{}
+		return txn.ParticipantAnswer{}
 	}
-	answer, err := txn.DecodePartAnswer(&replies[0])
+	answer, err := txn.DecodeParticipantAnswer(&replies[0])
 	if err != nil {
 		p.t.Fatalf("part: %s", text(replies[0]))
 	}
@@ -89,9 +89,9 @@ func evaluateAndApply(p *place, op command.Operation) (blocked bool, replies []c
 
 func attempt(n uint64) txn.ID { return txn.ID{Node: 1, Number: n} }
 
-// partOf returns a part for the slot of a key. The anchor is the slot of a.
-func partOf(id txn.ID, key string, commands ...command.Operation) *txn.Part {
-	p := &txn.Part{
+// participantOf returns a part for the slot of a key. The anchor is the slot of a.
+func participantOf(id txn.ID, key string, commands ...command.Operation) *txn.Participant {
+	p := &txn.Participant{
 		Transaction: id, Slot: slot.Of([]byte(key)), Anchor: slot.Of([]byte("a")), Commands: commands,
 	}
 	if p.Slot == p.Anchor {
@@ -100,7 +100,7 @@ func partOf(id txn.ID, key string, commands ...command.Operation) *txn.Part {
 	return p
 }
 
-func TestCommittedParts(t *testing.T) {
+func TestCommittedParticipants(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
 	p.want("before", "OK; OK", set("a", "0"), set("c", "0"))
 	for key, want := range map[string]string{"a": "7; ", "b": "OK; "} {
@@ -108,7 +108,7 @@ func TestCommittedParts(t *testing.T) {
 		if key == "b" {
 			op = set("b", "8")
 		}
-		if got := p.prepare(partOf(id, key, op)); got.Outcome != txn.PartLogged || texts(got.Replies) != want {
+		if got := p.prepare(participantOf(id, key, op)); got.Outcome != txn.ParticipantLogged || texts(got.Replies) != want {
 			t.Fatalf("part of %s: got %d, %s", key, got.Outcome, texts(got.Replies))
 		}
 	}
@@ -145,17 +145,17 @@ func TestCommittedParts(t *testing.T) {
 	}
 }
 
-func TestAbortedParts(t *testing.T) {
+func TestAbortedParticipants(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
-	p.prepare(partOf(id, "a", set("a", "1")))
-	p.prepare(partOf(id, "b", set("b", "1")))
+	p.prepare(participantOf(id, "a", set("a", "1")))
+	p.prepare(participantOf(id, "b", set("b", "1")))
 	if got := p.step(id, "a", txn.StepAsk); got.Outcome != txn.Logged || len(got.Slots) != 2 {
 		t.Errorf("the anchor: got %+v", got)
 	}
 	if got := p.step(id, "c", txn.StepAsk); got.Outcome != txn.Aborted {
 		t.Errorf("a slot without its part: got %+v", got)
 	}
-	if got := p.prepare(partOf(id, "c", set("c", "1"))); got.Outcome != txn.PartRefused {
+	if got := p.prepare(participantOf(id, "c", set("c", "1"))); got.Outcome != txn.ParticipantRefused {
 		t.Errorf("a late part: got %+v", got)
 	}
 	for range 2 {
@@ -178,10 +178,10 @@ func TestAbortedParts(t *testing.T) {
 	}
 }
 
-func TestPartsDecidedByOthers(t *testing.T) {
+func TestParticipantsDecidedByOthers(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
-	p.prepare(partOf(id, "a", set("a", "1")))
-	p.prepare(partOf(id, "b", set("b", "1")))
+	p.prepare(participantOf(id, "a", set("a", "1")))
+	p.prepare(participantOf(id, "b", set("b", "1")))
 	for key, step := range map[string]txn.Step{"a": txn.StepApply, "b": txn.StepCommit} {
 		if got := p.do(txn.StepOf(id, slot.Of([]byte(key)), step)); !strings.Contains(got, "only follow") {
 			t.Errorf("step %d for %s: %s", step, key, got)
@@ -198,14 +198,14 @@ func TestPartsDecidedByOthers(t *testing.T) {
 
 func TestWaitOrConflict(t *testing.T) {
 	p := newPlace(t)
-	holder := partOf(attempt(5), "a", get("a"))
+	holder := participantOf(attempt(5), "a", get("a"))
 	holder.Repeats = 3
 	p.prepare(holder)
 	for _, tt := range []struct {
 		number, repeats uint64
-		want            txn.PartOutcome // zero: it waits
-	}{{4, 3, 0}, {9, 4, 0}, {6, 3, txn.PartConflict}, {4, 2, txn.PartConflict}} {
-		next := partOf(attempt(tt.number), "a", set("a", "1"))
+		want            txn.ParticipantOutcome // zero: it waits
+	}{{4, 3, 0}, {9, 4, 0}, {6, 3, txn.ParticipantConflict}, {4, 2, txn.ParticipantConflict}} {
+		next := participantOf(attempt(tt.number), "a", set("a", "1"))
 		next.Repeats = tt.repeats
 		if got := p.prepare(next); got.Outcome != tt.want {
 			t.Errorf("transaction %d, repeated %d times: got %d", tt.number, tt.repeats, got.Outcome)
@@ -216,17 +216,17 @@ func TestWaitOrConflict(t *testing.T) {
 	}
 }
 
-func TestWatchedParts(t *testing.T) {
+func TestWatchedParticipants(t *testing.T) {
 	p := newPlace(t)
 	p.do(set("a", "1"))
 	revision := katakv.NewRevision(p.m.Meta().Applied, 0)
-	part := partOf(attempt(1), "a", set("a", "2"))
-	part.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a"), Revision: revision + 1}}}
-	if got := p.prepare(part); got.Outcome != txn.PartChanged {
+	participant := participantOf(attempt(1), "a", set("a", "2"))
+	participant.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a"), Revision: revision + 1}}}
+	if got := p.prepare(participant); got.Outcome != txn.ParticipantChanged {
 		t.Errorf("changed: got %d", got.Outcome)
 	}
-	part.Watched[0].Revision = revision
-	if got := p.prepare(part); got.Outcome != txn.PartLogged {
+	participant.Watched[0].Revision = revision
+	if got := p.prepare(participant); got.Outcome != txn.ParticipantLogged {
 		t.Errorf("unchanged: got %d", got.Outcome)
 	}
 	if got := p.step(attempt(1), "a", txn.StepCommit); got.Outcome != txn.Committed {
@@ -236,10 +236,10 @@ func TestWatchedParts(t *testing.T) {
 
 	// With a request id the slot remembers that a key had changed, whatever the key holds when a late attempt comes.
 	for number, what := range []string{"changed", "a late attempt"} {
-		again := partOf(attempt(uint64(2+number)), "a", set("a", "3"))
+		again := participantOf(attempt(uint64(2+number)), "a", set("a", "3"))
 		again.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
 		again.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a")}}}
-		if got := p.prepare(again); got.Outcome != txn.PartChanged {
+		if got := p.prepare(again); got.Outcome != txn.ParticipantChanged {
 			t.Errorf("%s: got %d", what, got.Outcome)
 		}
 		p.do(do("del", "a"))
@@ -250,7 +250,7 @@ func TestWatchedParts(t *testing.T) {
 func TestLockedKeysDoNotExpire(t *testing.T) {
 	p := newPlace(t)
 	p.do(do("set", "a", "1", "px", "1000"), do("set", "b", "1", "px", "1000"))
-	if got := p.prepare(partOf(attempt(1), "a", do("append", "a", "2"), do("persist", "a"))); texts(got.Replies) != "2; 1; " {
+	if got := p.prepare(participantOf(attempt(1), "a", do("append", "a", "2"), do("persist", "a"))); texts(got.Replies) != "2; 1; " {
 		t.Fatalf("got %s", texts(got.Replies))
 	}
 	for range 5 {
@@ -261,21 +261,21 @@ func TestLockedKeysDoNotExpire(t *testing.T) {
 	p.step(attempt(1), "a", txn.StepCommit)
 	p.want("the locked key", `"12"`, get("a"))
 	p.step(attempt(1), "a", txn.StepForget)
-	p.prepare(partOf(attempt(2), "a", do("pexpire", "a", "10")))
+	p.prepare(participantOf(attempt(2), "a", do("pexpire", "a", "10")))
 	p.clock += minute
 	p.step(attempt(2), "a", txn.StepCommit)
 	p.want("it expires once it is released", "nil", get("a"))
 }
 
-func TestFlushWaitsForParts(t *testing.T) {
+func TestFlushWaitsForParticipants(t *testing.T) {
 	p := newPlace(t)
-	p.prepare(partOf(attempt(1), "a", set("a", "2")))
+	p.prepare(participantOf(attempt(1), "a", set("a", "2")))
 	flush := keyspace.FlushRange(slot.All, true)
 	p.want("flush", "waits", flush)
 	evaluator := kv.NewEvaluator(p.e, p.m)
-	evaluator.RefuseParts = true
-	_, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, partOf(attempt(2), "b").Operation())
-	if answer, err := txn.DecodePartAnswer(&replies[0]); err != nil || answer.Outcome != txn.PartConflict {
+	evaluator.RefuseParticipants = true
+	_, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, participantOf(attempt(2), "b").Operation())
+	if answer, err := txn.DecodeParticipantAnswer(&replies[0]); err != nil || answer.Outcome != txn.ParticipantConflict {
 		t.Errorf("a part behind it: %+v, %v", answer, err)
 	}
 	p.step(attempt(1), "a", txn.StepCommit)
@@ -308,14 +308,14 @@ func TestRepliesOfTrials(t *testing.T) {
 		for range rng.IntN(3) {
 			p.do(draw())
 		}
-		part := partOf(attempt(n), "a", draw(), draw(), draw())
-		part.Once = &command.Once{ID: fmt.Append(nil, n), Retention: time.Minute}
-		before := []command.Operation{draw(), part.Operation()} // the part uses what the same entry has written
+		participant := participantOf(attempt(n), "a", draw(), draw(), draw())
+		participant.Once = &command.Once{ID: fmt.Append(nil, n), Retention: time.Minute}
+		before := []command.Operation{draw(), participant.Operation()} // the part uses what the same entry has written
 		if rng.IntN(2) == 0 {
 			before = before[1:]
 		}
 		_, replies := evaluateMany(p, before)
-		logged, err := txn.DecodePartAnswer(&replies[len(replies)-1])
+		logged, err := txn.DecodeParticipantAnswer(&replies[len(replies)-1])
 		if err != nil {
 			t.Fatalf("part %d: %s", n, text(replies[len(replies)-1]))
 		}
@@ -323,12 +323,12 @@ func TestRepliesOfTrials(t *testing.T) {
 			p.clock += rng.Int64N(30)
 			p.do(set("b", "1"))
 		}
-		p.step(part.Transaction, "a", txn.StepCommit)
-		p.step(part.Transaction, "a", txn.StepForget)
-		again := *part
+		p.step(participant.Transaction, "a", txn.StepCommit)
+		p.step(participant.Transaction, "a", txn.StepForget)
+		again := *participant
 		again.Transaction = attempt(n + 1e6)
 		recalled := p.prepare(&again)
-		if recalled.Outcome != txn.PartRecalled || texts(recalled.Replies) != texts(logged.Replies) {
+		if recalled.Outcome != txn.ParticipantRecalled || texts(recalled.Replies) != texts(logged.Replies) {
 			t.Fatalf("part %d: got %d, %s; the trial: %s", n, recalled.Outcome, texts(recalled.Replies), texts(logged.Replies))
 		}
 		committed++
@@ -348,20 +348,20 @@ func evaluateMany(p *place, ops []command.Operation) (blocked bool, replies []co
 
 func TestRequestIDOfAnotherTransaction(t *testing.T) {
 	p := newPlace(t)
-	part := partOf(attempt(1), "a", set("a", "1"))
-	part.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
-	p.prepare(part)
+	participant := participantOf(attempt(1), "a", set("a", "1"))
+	participant.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
+	p.prepare(participant)
 	p.step(attempt(1), "a", txn.StepCommit)
-	other := partOf(attempt(2), "a", set("a", "2"))
-	other.Once = part.Once
+	other := participantOf(attempt(2), "a", set("a", "2"))
+	other.Once = participant.Once
 	if got := p.do(other.Operation()); !strings.Contains(got, "used for another command") {
 		t.Errorf("got %s", got)
 	}
 }
 
-// shardPart returns the only part of a transaction, as a coordinator makes it for the shard with all slots.
-func shardPart(id txn.ID, commands ...command.Operation) *txn.Part {
-	return &txn.Part{Transaction: id, Slots: []katakv.Slot{0}, Commands: commands}
+// shardParticipant returns the only part of a transaction, as a coordinator makes it for the shard with all slots.
+func shardParticipant(id txn.ID, commands ...command.Operation) *txn.Participant {
+	return &txn.Participant{Transaction: id, Slots: []katakv.Slot{0}, Commands: commands}
 }
 
 func (p *place) commit(id txn.ID) {
@@ -379,41 +379,41 @@ func (p *place) splitBetween() *place {
 	return &place{t: p.t, e: p.e, m: openState(p.t, p.e, 2), w: p.w, clock: p.clock}
 }
 
-func TestPartOfSeveralSlots(t *testing.T) {
+func TestParticipantOfSeveralSlots(t *testing.T) {
 	p, id := newPlace(t), attempt(1)
-	p.prepare(shardPart(id, do("mset", "a", "1", "b", "2"), do("del", "c", "d")))
+	p.prepare(shardParticipant(id, do("mset", "a", "1", "b", "2"), do("del", "c", "d")))
 	p.m = openState(t, p.e, 1) // as after a restart, or a snapshot
 	for _, key := range []string{"a", "b", "c", "d"} {
 		p.want(key, "waits", get(key))
 	}
 	p.want("another key", "OK", set("e", "1"))
-	if got := p.prepare(shardPart(attempt(2), set("d", "1"))); got.Outcome != txn.PartConflict || string(got.Key) != "d" {
+	if got := p.prepare(shardParticipant(attempt(2), set("d", "1"))); got.Outcome != txn.ParticipantConflict || string(got.Key) != "d" {
 		t.Errorf("a later transaction: got %+v", got)
 	}
 	p.commit(id)
 	p.want("afterwards", `"1"; "2"; nil`, get("a"), get("b"), get("c"))
 }
 
-// TestSplitAndParts splits a shard only where no part has keys on both sides.
-func TestSplitAndParts(t *testing.T) {
+// TestSplitAndParticipants splits a shard only where no part has keys on both sides.
+func TestSplitAndParticipants(t *testing.T) {
 	p, at := newPlace(t), slot.Of([]byte("a"))
-	p.prepare(shardPart(attempt(1), do("mset", "a", "1", "b", "1")))
+	p.prepare(shardParticipant(attempt(1), do("mset", "a", "1", "b", "1")))
 	if !p.m.LocksFrom(at) || !kv.NewEvaluator(p.e, p.m).LocksFrom(at) || p.m.LocksFrom(at+1) {
 		t.Error("the shard does not know up to which slot keys are locked")
 	}
 	p.commit(attempt(1))
-	for i, want := range []txn.PartOutcome{txn.PartConflict, txn.PartLogged} {
+	for i, want := range []txn.ParticipantOutcome{txn.ParticipantConflict, txn.ParticipantLogged} {
 		evaluator := kv.NewEvaluator(p.e, p.m)
 		evaluator.SplitAt = at
-		part := shardPart(attempt(uint64(2+i)), set([]string{"a", "b"}[i], "2"))
-		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, part.Operation())
+		participant := shardParticipant(attempt(uint64(2+i)), set([]string{"a", "b"}[i], "2"))
+		data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, participant.Operation())
 		applyEntry(t, p.w, p.m, data)
-		if got, _ := txn.DecodePartAnswer(&replies[0]); got.Outcome != want {
+		if got, _ := txn.DecodeParticipantAnswer(&replies[0]); got.Outcome != want {
 			t.Errorf("part %d before the split: got %d, want %d", i, got.Outcome, want)
 		}
 	}
 	child := p.splitBetween()
-	if got := p.prepare(shardPart(attempt(4), set("a", "3"))); got.Outcome != txn.PartConflict {
+	if got := p.prepare(shardParticipant(attempt(4), set("a", "3"))); got.Outcome != txn.ParticipantConflict {
 		t.Errorf("a part by the old map: got %d", got.Outcome)
 	}
 	p.commit(attempt(3))
@@ -424,17 +424,17 @@ func TestSplitAndParts(t *testing.T) {
 // TestRetryAfterSplit repeats a request id in two parts that was executed in one.
 func TestRetryAfterSplit(t *testing.T) {
 	p, once := newPlace(t), &command.Once{ID: []byte("id"), Retention: time.Minute}
-	first := shardPart(attempt(1), incrBy("a", 1), incrBy("b", 5), incrBy("a", 2))
+	first := shardParticipant(attempt(1), incrBy("a", 1), incrBy("b", 5), incrBy("a", 2))
 	first.Once = once
 	p.prepare(first)
 	p.commit(attempt(1))
 	child := p.splitBetween()
-	low, high := shardPart(attempt(2), incrBy("b", 5)), partOf(attempt(2), "a", incrBy("a", 1), incrBy("a", 2))
+	low, high := shardParticipant(attempt(2), incrBy("b", 5)), participantOf(attempt(2), "a", incrBy("a", 1), incrBy("a", 2))
 	low.Once, high.Once = once, once
-	if got := p.prepare(low); got.Outcome != txn.PartRecalled || texts(got.Replies) != "5; " {
+	if got := p.prepare(low); got.Outcome != txn.ParticipantRecalled || texts(got.Replies) != "5; " {
 		t.Errorf("the old shard: got %d, %s", got.Outcome, texts(got.Replies))
 	}
-	if got := child.prepare(high); got.Outcome != txn.PartRecalled || texts(got.Replies) != "1; 3; " {
+	if got := child.prepare(high); got.Outcome != txn.ParticipantRecalled || texts(got.Replies) != "1; 3; " {
 		t.Errorf("the new shard: got %d, %s", got.Outcome, texts(got.Replies))
 	}
 }
@@ -445,13 +445,13 @@ func TestWatchedDatabase(t *testing.T) {
 	p.do(in(set("a", "1")))
 	revision := katakv.NewRevision(p.m.Meta().Applied, 0)
 	all := txn.WatchedIn{DB: 3, AllKeys: true}
-	part := shardPart(attempt(1), in(set("b", "1")))
-	part.Watched = []txn.WatchedIn{all}
-	if got := p.prepare(part); got.Outcome != txn.PartChanged {
+	participant := shardParticipant(attempt(1), in(set("b", "1")))
+	participant.Watched = []txn.WatchedIn{all}
+	if got := p.prepare(participant); got.Outcome != txn.ParticipantChanged {
 		t.Errorf("taken for empty: got %d", got.Outcome)
 	}
-	part.Watched[0].Revision = txn.AddToDigest(0, []byte("a"), revision)
-	if got := p.prepare(part); got.Outcome != txn.PartLogged {
+	participant.Watched[0].Revision = txn.AddToDigest(0, []byte("a"), revision)
+	if got := p.prepare(participant); got.Outcome != txn.ParticipantLogged {
 		t.Errorf("unchanged: got %d", got.Outcome)
 	}
 	p.want("a new key", "waits", in(set("c", "1")))
@@ -483,7 +483,7 @@ func TestDatedReads(t *testing.T) {
 	expect("unchanged", known, true, "a", "brief", "never")
 	expect("written", known, false, "a", "b")
 	expect("absent again", known, false, "c")
-	p.prepare(shardPart(attempt(1), set("a", "2")))
+	p.prepare(shardParticipant(attempt(1), set("a", "2")))
 	_, known = dates("b")
 	p.commit(attempt(1))
 	expect("written by a part that was open", known, false, "a")
@@ -499,23 +499,23 @@ func TestDatedReads(t *testing.T) {
 	expect("later", known, true, "a", "b", "c", "brief", "never")
 }
 
-// TestPartBeforeFeatureLevel sends a part to a leader that has not heard yet that the cluster allows them. The
+// TestParticipantBeforeFeatureLevel sends a part to a leader that has not heard yet that the cluster allows them. The
 // coordinator must repeat it: the MSET that it is for has worked until then.
-func TestPartBeforeFeatureLevel(t *testing.T) {
+func TestParticipantBeforeFeatureLevel(t *testing.T) {
 	p := newPlace(t)
 	evaluator := kv.NewEvaluator(p.e, p.m)
 	evaluator.FeatureLevel = feature.CrossShardTransactions - 1
-	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardPart(attempt(1), set("a", "1")).Operation())
-	if got, err := txn.DecodePartAnswer(&replies[0]); err != nil || got.Outcome != txn.PartConflict || data != nil {
+	data, replies := evaluate(t, evaluator, p.m.Meta().Applied+1, p.clock, shardParticipant(attempt(1), set("a", "1")).Operation())
+	if got, err := txn.DecodeParticipantAnswer(&replies[0]); err != nil || got.Outcome != txn.ParticipantConflict || data != nil {
 		t.Errorf("got %s, and an entry of %d bytes", text(replies[0]), len(data))
 	}
 }
 
-// TestPartThatOnlyRemembers has a part whose trial writes nothing, though the part does when it is applied.
-func TestPartThatOnlyRemembers(t *testing.T) {
+// TestParticipantThatOnlyRemembers has a part whose trial writes nothing, though the part does when it is applied.
+func TestParticipantThatOnlyRemembers(t *testing.T) {
 	p := newPlace(t)
 	r := &txn.Remembered{Once: command.Once{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
-	p.prepare(shardPart(attempt(1), txn.Remember([]byte("a"), r)))
+	p.prepare(shardParticipant(attempt(1), txn.Remember([]byte("a"), r)))
 	p.commit(attempt(1))
 	if got := p.do(txn.Recall([]byte("a"), r)); !strings.Contains(got, "7") {
 		t.Errorf("got %s", got)
@@ -526,9 +526,9 @@ func TestPartThatOnlyRemembers(t *testing.T) {
 func TestFailedRewrite(t *testing.T) {
 	p := newPlace(t)
 	p.want("before", "OK", set("a", "0"))
-	part := shardPart(attempt(1), keyspace.Rewrite([]byte("a"), nil, 0, nil),
+	participant := shardParticipant(attempt(1), keyspace.Rewrite([]byte("a"), nil, 0, nil),
 		keyspace.Rewrite([]byte("b"), []byte("no payload of DUMP"), 0, nil))
-	if _, replies := evaluateAndApply(p, part.Operation()); replies[0].Kind != command.ReplyError {
+	if _, replies := evaluateAndApply(p, participant.Operation()); replies[0].Kind != command.ReplyError {
 		t.Errorf("the part is answered with %s", text(replies[0]))
 	}
 	p.want("afterwards", `"0"`, get("a"))
@@ -536,7 +536,7 @@ func TestFailedRewrite(t *testing.T) {
 
 // A large SPOP chooses other members from feature level 12 on. The level may rise before a part is applied, or a new
 // leader may not know yet that it has risen.
-func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
+func TestParticipantIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 	kv.SetRemovalBudget(t, 0)
 	const older, newer = feature.TrialLevel - 1, feature.TrialLevel
 	for _, levels := range [][2]katakv.FeatureLevel{{older, newer}, {newer, older}} {
@@ -552,7 +552,7 @@ func TestPartIsAppliedAtTheLevelOfItsTrial(t *testing.T) {
 			members = append(members, fmt.Sprint(i))
 		}
 		p.do(do("sadd", members...))
-		answer, err := txn.DecodePartAnswer(atLevel(levels[0], partOf(id, "a", do("spop", "a", "1000")).Operation()))
+		answer, err := txn.DecodeParticipantAnswer(atLevel(levels[0], participantOf(id, "a", do("spop", "a", "1000")).Operation()))
 		if err != nil {
 			t.Fatal(err)
 		}

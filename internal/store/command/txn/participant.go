@@ -35,7 +35,7 @@ func (id ID) String() string { return fmt.Sprintf("%v-%d", id.Node, id.Number) }
 // The leader prepares it: it executes the commands on trial to get their replies, logs the participant, and locks its
 // keys until the decision. Send each prepare only once. If the answer is lost, ask the primary participant to abort the
 // transaction.
-type Part struct {
+type Participant struct {
 	Transaction ID
 	// Slot is where the participant is logged: the first slot of the shard.
 	Slot katakv.Slot
@@ -56,7 +56,7 @@ type Part struct {
 	ScriptRules []byte
 	// Watched are keys whose revisions must be the given ones.
 	Watched []WatchedIn
-	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers PartConflict if
+	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers ParticipantConflict if
 	// it lacks a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
 	Commands []command.Operation
 }
@@ -92,13 +92,13 @@ const allowOOMMark = 200
 //	node  number  repeats  primary  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
-const partHead = 2 // position of the head
+const prepareHead = 2 // position of the head
 
 // Operation returns the prepare, which a coordinator sends to the leader of the slot. Its reply is that of
-// [DecodePartAnswer].
-func (p *Part) Operation() command.Operation {
+// [DecodeParticipantAnswer].
+func (p *Participant) Operation() command.Operation {
 	args := make([][]byte, 0, p.arguments())
-	args = append(args, []byte(partSpec.Name), syntax.Number(p.Slot), p.appendHead(nil),
+	args = append(args, []byte(prepareSpec.Name), syntax.Number(p.Slot), p.appendHead(nil),
 		syntax.Number(uint64(len(p.Watched))))
 	for _, w := range p.Watched {
 		database := uint64(w.DB)
@@ -115,21 +115,21 @@ func (p *Part) Operation() command.Operation {
 		}
 		args = append(append(args, syntax.Number(database), syntax.Number(uint64(len(c.Args)))), c.Args...)
 	}
-	return command.Operation{Spec: partSpec, Args: args, ScriptRules: p.ScriptRules}
+	return command.Operation{Spec: prepareSpec, Args: args, ScriptRules: p.ScriptRules}
 }
 
 // Fits reports whether the participant's prepare has so few arguments that nodes can decode it.
-func (p *Part) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
+func (p *Participant) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
 
-func (p *Part) arguments() int {
-	n := partHead + 2 + 3*len(p.Watched)
+func (p *Participant) arguments() int {
+	n := prepareHead + 2 + 3*len(p.Watched)
 	for i := range p.Commands {
 		n += 2 + len(p.Commands[i].Args)
 	}
 	return n
 }
 
-func (p *Part) appendHead(dst []byte) []byte {
+func (p *Participant) appendHead(dst []byte) []byte {
 	once := command.Once{}
 	if p.Once != nil {
 		once = *p.Once
@@ -151,7 +151,7 @@ func (p *Part) appendHead(dst []byte) []byte {
 }
 
 // takeHead decodes the head, and reports whether it is valid.
-func (p *Part) takeHead(data []byte) bool {
+func (p *Participant) takeHead(data []byte) bool {
 	var n [5]uint64
 	for i := range n {
 		var ok bool
@@ -183,30 +183,30 @@ func (p *Part) takeHead(data []byte) bool {
 	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
 }
 
-var errNoPart = syntax.Invalidf("malformed transaction part")
+var errMalformedPrepare = syntax.Invalidf("malformed transaction part")
 
-// ParsePart parses the arguments of [Part.Operation]. The result aliases args, and lacks the rules for scripts.
-func ParsePart(args [][]byte) (*Part, *katakv.Error) {
+// ParseParticipant parses the arguments of [Participant.Operation]. The result aliases args, and lacks the rules for scripts.
+func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	s, _ := syntax.ParseInt(args[1])
-	p := &Part{Slot: katakv.Slot(s)}
-	watched, rest, ok := syntax.TakeNumber(args[partHead+1:])
-	if !ok || watched > len(rest)/3 || !p.takeHead(args[partHead]) {
-		return nil, errNoPart
+	p := &Participant{Slot: katakv.Slot(s)}
+	watched, rest, ok := syntax.TakeNumber(args[prepareHead+1:])
+	if !ok || watched > len(rest)/3 || !p.takeHead(args[prepareHead]) {
+		return nil, errMalformedPrepare
 	}
 	p.Watched = slices.Grow(p.Watched, watched)
 	for ; watched > 0; watched-- {
 		w, ok := parseWatched(rest[0], rest[1], rest[2])
 		if !ok {
-			return nil, errNoPart
+			return nil, errMalformedPrepare
 		}
 		p.Watched = append(p.Watched, w)
 		rest = rest[3:]
 	}
-	p.Commands = slices.Grow(p.Commands, countPartCommands(rest))
+	p.Commands = slices.Grow(p.Commands, countPrepareCommands(rest))
 	for len(rest) > 0 {
 		var c command.Operation
 		var err *katakv.Error
-		if c, rest, err = takePartCommand(rest); err != nil {
+		if c, rest, err = takePrepareCommand(rest); err != nil {
 			return nil, err
 		}
 		p.Commands = append(p.Commands, c)
@@ -232,8 +232,8 @@ func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
 	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
 }
 
-// countPartCommands returns the number of commands in args, up to the first malformed one.
-func countPartCommands(args [][]byte) (commands int) {
+// countPrepareCommands returns the number of commands in args, up to the first malformed one.
+func countPrepareCommands(args [][]byte) (commands int) {
 	for ; len(args) > 0; commands++ {
 		n, rest, ok := syntax.TakeNumber(args[1:])
 		if !ok || n > len(rest) {
@@ -244,12 +244,12 @@ func countPartCommands(args [][]byte) (commands int) {
 	return commands
 }
 
-// takePartCommand parses one command.
-func takePartCommand(args [][]byte) (c command.Operation, rest [][]byte, err *katakv.Error) {
+// takePrepareCommand parses one command.
+func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err *katakv.Error) {
 	database, allowOOM, ok := takeDatabase(args[0])
 	n, rest, valid := syntax.TakeNumber(args[1:])
 	if !ok || !valid || n == 0 || n > len(rest) {
-		return c, nil, errNoPart
+		return c, nil, errMalformedPrepare
 	}
 	spec, err := command.ResolveInternal(rest[:n])
 	if err != nil {
@@ -261,47 +261,47 @@ func takePartCommand(args [][]byte) (c command.Operation, rest [][]byte, err *ka
 	}
 	if !spec.AllowedInTransaction() || c.NumKeys() == 0 || c.Check() != nil ||
 		spec.Join == command.JoinNone && !c.OneSlot() {
-		return c, nil, errNoPart
+		return c, nil, errMalformedPrepare
 	}
 	return c, rest[n:], nil
 }
 
 // ParticipantOutcome says what a shard's leader did with a prepare.
-type PartOutcome uint8
+type ParticipantOutcome uint8
 
 const (
 	// ParticipantLogged means that the participant is prepared: it is in the log, and its keys are locked. Replies has
 	// the reply that the client gets for each command if the transaction commits.
-	PartLogged PartOutcome = iota + 1
-	// PartRecalled means that an earlier attempt with the same request id was committed. Replies are its replies. This
+	ParticipantLogged ParticipantOutcome = iota + 1
+	// ParticipantRecalled means that an earlier attempt with the same request id was committed. Replies are its replies. This
 	// attempt has locked nothing here.
-	PartRecalled
-	// PartConflict means that another transaction has locked a key and goes first, or that the shard is being split or
+	ParticipantRecalled
+	// ParticipantConflict means that another transaction has locked a key and goes first, or that the shard is being split or
 	// emptied. Abort, and repeat the transaction with one more repetition.
-	PartConflict
-	// PartChanged means that a watched key has another revision. With a request id, no attempt is executed any more.
-	PartChanged
+	ParticipantConflict
+	// ParticipantChanged means that a watched key has another revision. With a request id, no attempt is executed any more.
+	ParticipantChanged
 	// ParticipantRefused means that the prepare came too late: somebody has aborted the transaction.
-	PartRefused
+	ParticipantRefused
 )
 
 // ParticipantAnswer is a leader's answer to a prepare. Only after ParticipantLogged does the shard hold locks for the
 // transaction.
-type PartAnswer struct {
-	Outcome PartOutcome
+type ParticipantAnswer struct {
+	Outcome ParticipantOutcome
 	Replies []command.Reply
-	// DB and Key name the locked key of a PartConflict, if there is one.
+	// DB and Key name the locked key of a ParticipantConflict, if there is one.
 	DB  uint8
 	Key []byte
-	// Priority is the [Part.Repeats] of the transaction that has locked the key, from feature level 11 on.
+	// Priority is the [Participant.Repeats] of the transaction that has locked the key, from feature level 11 on.
 	Priority    uint64
 	HasPriority bool
 }
 
 // Reply returns the answer as a reply.
-func (a *PartAnswer) Reply() command.Reply {
+func (a *ParticipantAnswer) Reply() command.Reply {
 	rest := a.Replies
-	if a.Outcome == PartConflict && len(a.Key) > 0 {
+	if a.Outcome == ParticipantConflict && len(a.Key) > 0 {
 		rest = []command.Reply{command.IntReply(int64(a.DB)), command.BulkReply(a.Key)}
 		if a.HasPriority {
 			rest = append(rest, command.IntReply(int64(a.Priority)))
@@ -315,42 +315,42 @@ func (a *PartAnswer) Reply() command.Reply {
 // DecodeParticipantAnswer decodes the reply to a prepare. Any other reply is an error that wraps
 // [command.ErrMalformed]. If the leader could not execute the prepare, for example because it is too large, the reply
 // is a [command.ReplyError]: check for that first.
-func DecodePartAnswer(r *command.Reply) (PartAnswer, error) {
+func DecodeParticipantAnswer(r *command.Reply) (ParticipantAnswer, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) == 0 || r.Array[0].Kind != command.ReplyInt ||
-		r.Array[0].Int < int64(PartLogged) || r.Array[0].Int > int64(PartRefused) {
-		return PartAnswer{}, command.Malformed("reply of kind %d is no answer to a prepare", r.Kind)
+		r.Array[0].Int < int64(ParticipantLogged) || r.Array[0].Int > int64(ParticipantRefused) {
+		return ParticipantAnswer{}, command.Malformed("reply of kind %d is no answer to a prepare", r.Kind)
 	}
-	outcome, rest := PartOutcome(r.Array[0].Int), r.Array[1:]
-	if outcome == PartConflict && len(rest) >= 2 {
-		answer := PartAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}
+	outcome, rest := ParticipantOutcome(r.Array[0].Int), r.Array[1:]
+	if outcome == ParticipantConflict && len(rest) >= 2 {
+		answer := ParticipantAnswer{Outcome: outcome, DB: uint8(rest[0].Int), Key: rest[1].Bulk}
 		if len(rest) > 2 {
 			answer.Priority, answer.HasPriority = uint64(rest[2].Int), true
 		}
 		return answer, nil
 	}
-	return PartAnswer{Outcome: outcome, Replies: rest}, nil
+	return ParticipantAnswer{Outcome: outcome, Replies: rest}, nil
 }
 
-var partSpec = &command.Spec{
+var prepareSpec = &command.Spec{
 	Name: "transactionpart", Arity: -4, Flags: command.SpecWrite, Target: command.TargetSlot,
 	FeatureLevel: feature.CrossShardTransactions, HasCommands: true,
 	Options: func(args [][]byte) *katakv.Error {
 		if err := syntax.CheckSlot(1)(args); err != nil {
 			return err
 		}
-		_, err := ParsePart(args)
+		_, err := ParseParticipant(args)
 		return err
 	},
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
-		p, err := ParsePart(args)
+		p, err := ParseParticipant(args)
 		if err != nil {
 			return command.ErrorReply(err)
 		}
-		return tx.(Shard).PreparePart(p)
+		return tx.(Shard).PrepareParticipant(p)
 	},
 }
 
-var _ = Commands.AddInternal(partSpec)
+var _ = Commands.AddInternal(prepareSpec)
 
 // IsPrepare reports whether the operation prepares a participant of a cross-shard transaction.
-func IsPart(op *command.Operation) bool { return op.Spec == partSpec }
+func IsPrepare(op *command.Operation) bool { return op.Spec == prepareSpec }

@@ -19,32 +19,32 @@ import (
 const (
 	// commitReserve is the capacity that the entry which applies a participant needs besides its changes: for the
 	// decision with all slots, and the remembered replies.
-	partsReserve = 2*katakv.SlotCount + 2*katakv.MaxRememberedReplyBytes
+	commitReserve = 2*katakv.SlotCount + 2*katakv.MaxRememberedReplyBytes
 	// slotReserve is the capacity that each command needs in addition, if its slot remembers a request id.
 	slotReserve = 2*katakv.MaxRequestIDBytes + 128
 )
 
-// PreparePart implements [command.Tx].
-func (t *tx) PreparePart(p *txn.Part) command.Reply {
+// PrepareParticipant implements [command.Tx].
+func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	e := t.writer
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
 	if e.FeatureLevel < feature.CrossShardTransactions { // the coordinator has a newer map, which is about to arrive here
-		later := txn.PartAnswer{Outcome: txn.PartConflict}
+		later := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 		return later.Reply()
 	}
 	t.allowRollback()
-	answer := t.preparePart(p)
+	answer := t.prepare(p)
 	switch {
 	case t.refusal == errLocked:
 		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
 		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
 		// its coordinator aborts and retries it.
-		if e.RefuseParts || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
+		if e.RefuseParticipants || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
-			answer = txn.PartAnswer{Outcome: txn.PartConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
-			if !e.RefuseParts && e.FeatureLevel >= feature.KeyReservations {
+			answer = txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
+			if !e.RefuseParticipants && e.FeatureLevel >= feature.KeyReservations {
 				answer.HasPriority = true
 				if t.locks.met != reservedLock {
 					answer.Priority = t.locks.met.Repeats
@@ -52,24 +52,24 @@ func (t *tx) PreparePart(p *txn.Part) command.Reply {
 			}
 		}
 	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet
-		t.refusal, answer = nil, txn.PartAnswer{Outcome: txn.PartConflict}
+		t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	return answer.Reply()
 }
 
-func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
+func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	e := t.writer
 	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
 	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
 	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
 		e.draft.locks.Position(p.Slot, p.Transaction) >= 0 {
-		return txn.PartAnswer{Outcome: txn.PartRefused}
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
 	}
-	if e.RefuseParts {
-		return txn.PartAnswer{Outcome: txn.PartConflict}
+	if e.RefuseParticipants {
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if p.Once != nil {
-		if answer, recalled := t.writer.participant.recallPart(p); recalled || t.refusal != nil {
+		if answer, recalled := t.writer.participant.recallReplies(p); recalled || t.refusal != nil {
 			return answer
 		}
 	}
@@ -83,7 +83,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 		t.database = p.Commands[i].DB
 		if err := t.mayExecute(&p.Commands[i]); err != nil {
 			t.refuse(err)
-			return txn.PartAnswer{}
+			return txn.ParticipantAnswer{}
 		}
 	}
 	logged.Lock = &locks.Lock{
@@ -96,7 +96,7 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	if p.Once != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
-	replies, unchanged := t.executePart(p)
+	replies, unchanged := t.executeParticipant(p)
 	all := command.Reply{Kind: command.ReplyArray, Array: replies}
 	if p.Once != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
 		t.refuse(errLargeReply)
@@ -106,27 +106,27 @@ func (t *tx) preparePart(p *txn.Part) txn.PartAnswer {
 	e.draft.decide(before, false)
 	t.last, t.locks.taking = found{}, nil
 	if t.refusal != nil {
-		return txn.PartAnswer{}
+		return txn.ParticipantAnswer{}
 	}
 	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // else the split might wait for ever
-		return txn.PartAnswer{Outcome: txn.PartConflict}
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if !unchanged {
 		if p.Once != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
-			t.writer.participant.rememberPart(p, nil)
+			t.writer.participant.rememberReplies(p, nil)
 		}
-		return txn.PartAnswer{Outcome: txn.PartChanged}
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
 	}
 	// A participant that only reads is logged too. Locks in the leader's memory would be lost with the leader, and the
 	// keys could change before the other participants are prepared.
-	t.writer.participant.logPart(t.op, p, &logged, changed)
-	return txn.PartAnswer{Outcome: txn.PartLogged, Replies: replies}
+	t.writer.participant.logPrepared(t.op, p, &logged, changed)
+	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: replies}
 }
 
 // executeParticipant executes the commands of a participant. It returns false if a watched key has another revision.
-func (t *tx) executePart(p *txn.Part) (replies []command.Reply, unchanged bool) {
-	t.locks.inPart = true
-	defer func() { t.locks.inPart = false }()
+func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
+	t.locks.inParticipant = true
+	defer func() { t.locks.inParticipant = false }()
 	for _, w := range p.Watched {
 		t.database, t.last = w.DB, found{}
 		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Recreated(t) {
@@ -162,7 +162,7 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 
 // replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
 // unchanged since, so it writes what the client was told, also on another leader.
-func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepared) []command.Reply {
+func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
 	e := t.writer
 	d := &e.draft
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
@@ -174,7 +174,7 @@ func (t *tx) replayPart(op *command.Operation, p *txn.Part, logged *locks.Prepar
 	commands := *p
 	commands.Watched = nil // their revisions were right
 	var replies []command.Reply
-	e.annotatePart(p, func() { replies, _ = t.executePart(&commands) })
+	e.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
 	d.trial, e.FeatureLevel = nil, level
 	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, generator, maxValue
 	t.last = found{}
@@ -200,7 +200,7 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 const maxScheduleWait = 1400
 
 // awaitsSchedule reports whether a participant has arrived before its time, and blocks it if so.
-func (t *tx) awaitsSchedule(p *txn.Part) bool {
+func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	at := int64(math.MaxInt64)
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)

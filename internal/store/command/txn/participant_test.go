@@ -12,14 +12,14 @@ import (
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
-func TestPartRoundTrip(t *testing.T) {
-	for i, want := range commandtest.Parts() {
+func TestParticipantRoundTrip(t *testing.T) {
+	for i, want := range commandtest.Participants() {
 		op := want.Operation()
 		sent, rest, err := command.DecodeOperation(command.AppendOperation(nil, &op))
 		if err != nil || len(rest) > 0 || !sent.Writes() || sent.Slot() != want.Slot {
 			t.Fatalf("participant %d: got %+v for slot %d, %v", i, sent, sent.Slot(), err)
 		}
-		got, refusal := txn.ParsePart(sent.Args)
+		got, refusal := txn.ParseParticipant(sent.Args)
 		if refusal != nil {
 			t.Fatalf("participant %d: %v", i, refusal)
 		}
@@ -39,25 +39,25 @@ func TestPartRoundTrip(t *testing.T) {
 	}
 }
 
-func TestPartsRefused(t *testing.T) {
+func TestMalformedParticipantsAreRefused(t *testing.T) {
 	key := []byte("{a}k")
 	here := slot.Of(key)
-	for name, spoil := range map[string]func(*txn.Part){
-		"primary without slots":  func(p *txn.Part) { p.Slots = nil },
-		"slots without primary":  func(p *txn.Part) { p.Slots = []katakv.Slot{here + 1} },
-		"slots at a non-primary": func(p *txn.Part) { p.Anchor++ },
-		"copy to another slot":   func(p *txn.Part) { p.Commands[0] = command.New("copy", key, []byte("other")) },
-		"unknown database":       func(p *txn.Part) { p.Commands[0].DB = slot.Single + 1 },
-		"no key":                 func(p *txn.Part) { p.Commands[0] = command.New("dbsize") },
-		"watched nowhere":        func(p *txn.Part) { p.Watched[0].DB = slot.Single + 1 },
-		"long key":               func(p *txn.Part) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
+	for name, spoil := range map[string]func(*txn.Participant){
+		"primary without slots":  func(p *txn.Participant) { p.Slots = nil },
+		"slots without primary":  func(p *txn.Participant) { p.Slots = []katakv.Slot{here + 1} },
+		"slots at a non-primary": func(p *txn.Participant) { p.Anchor++ },
+		"copy to another slot":   func(p *txn.Participant) { p.Commands[0] = command.New("copy", key, []byte("other")) },
+		"unknown database":       func(p *txn.Participant) { p.Commands[0].DB = slot.Single + 1 },
+		"no key":                 func(p *txn.Participant) { p.Commands[0] = command.New("dbsize") },
+		"watched nowhere":        func(p *txn.Participant) { p.Watched[0].DB = slot.Single + 1 },
+		"long key":               func(p *txn.Participant) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
 	} {
-		p := txn.Part{
+		p := txn.Participant{
 			Slot: here, Anchor: here, Slots: []katakv.Slot{here},
 			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: key}}},
 			Commands: []command.Operation{command.New("get", key)},
 		}
-		if _, err := txn.ParsePart(p.Operation().Args); err != nil {
+		if _, err := txn.ParseParticipant(p.Operation().Args); err != nil {
 			t.Fatal(err)
 		}
 		spoil(&p)
@@ -68,18 +68,18 @@ func TestPartsRefused(t *testing.T) {
 	}
 }
 
-func TestPartAnswers(t *testing.T) {
-	for _, want := range []txn.PartAnswer{
-		{Outcome: txn.PartLogged, Replies: []command.Reply{command.OKReply(), {}}},
-		{Outcome: txn.PartRefused, Replies: []command.Reply{}},
+func TestParticipantAnswers(t *testing.T) {
+	for _, want := range []txn.ParticipantAnswer{
+		{Outcome: txn.ParticipantLogged, Replies: []command.Reply{command.OKReply(), {}}},
+		{Outcome: txn.ParticipantRefused, Replies: []command.Reply{}},
 	} {
 		reply := want.Reply()
-		if got, err := txn.DecodePartAnswer(&reply); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := txn.DecodeParticipantAnswer(&reply); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}
 	for _, reply := range commandtest.Replies() {
-		if got, err := txn.DecodePartAnswer(&reply); err == nil && got.Outcome > txn.PartRefused {
+		if got, err := txn.DecodeParticipantAnswer(&reply); err == nil && got.Outcome > txn.ParticipantRefused {
 			t.Errorf("%s: got %+v", commandtest.Show(&reply), got)
 		}
 	}
