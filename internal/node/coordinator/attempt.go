@@ -87,7 +87,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 		m.place.locking++
 	}
 	if len(t.Members) > 0 {
-		c.preferLocalAnchor(t.shares)
+		c.preferLocalPrimary(t.shares)
 	}
 	// Every attempt has a new id. Shards remember the refusals of an aborted id, and its delayed prepares and steps
 	// must not be taken for those of the next attempt.
@@ -106,7 +106,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 	for i := range t.shares {
 		s := &t.shares[i]
 		p := txn.Participant{
-			Transaction: a.id, Slot: s.slot, Repeats: priority, Anchor: slots[0], Once: t.Once,
+			Transaction: a.id, Slot: s.slot, Repeats: priority, Primary: slots[0], Once: t.Once,
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {

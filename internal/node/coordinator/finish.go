@@ -180,7 +180,7 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 		a.retryAt = c.now + stepPause
 		c.paused = append(c.paused, a)
 	case a.phase == asking:
-		c.anchorAsked(a, state)
+		c.primaryAsked(a, state)
 	case a.phase == deciding:
 		c.decided(a, state.Outcome)
 	default:

@@ -135,17 +135,17 @@ func (g *gathering) preparing(boot time.Duration) (n int) {
 // shard on the primary's nodes, and one with the primary's leader unless that is this node.
 func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (*Transaction, []*Transaction) {
 	group := &Transaction{Deadline: first.Deadline}
-	anchor, used := first.Commands[0].Slot(), make(map[uint32]bool)
+	primary, used := first.Commands[0].Slot(), make(map[uint32]bool)
 	isUsed := func(hash uint32) bool { return used[hash] }
-	local := false // preferLocalAnchor will find a shard
+	local := false // preferLocalPrimary will find a shard
 	ledHere := func(database uint8, key []byte) bool {
 		at := slot.In(database, key)
-		return c.Placement.LeadsHere(at) && c.Placement.SameNodes(anchor, at)
+		return c.Placement.LeadsHere(at) && c.Placement.SameNodes(primary, at)
 	}
-	nearAnchor := func(database uint8, key []byte) bool {
+	nearPrimary := func(database uint8, key []byte) bool {
 		at := slot.In(database, key)
-		return c.Placement.SameNodes(anchor, at) &&
-			(local || c.Placement.LeadsHere(at) || c.Placement.SameLeader(anchor, at))
+		return c.Placement.SameNodes(primary, at) &&
+			(local || c.Placement.LeadsHere(at) || c.Placement.SameLeader(primary, at))
 	}
 	add := func(m *Transaction) {
 		local = local || m.hasKey(ledHere)
@@ -158,7 +158,7 @@ func (c *Coordinator) formGroup(first *Transaction, candidates []*Transaction) (
 	rest := candidates[:0]
 	for _, m := range candidates {
 		if len(used) < maxGroupKeys && group.bytes < maxGroupBytes && !slices.ContainsFunc(m.place.keys, isUsed) &&
-			m.hasKey(nearAnchor) {
+			m.hasKey(nearPrimary) {
 			add(m)
 		} else {
 			rest = append(rest, m)
@@ -186,7 +186,7 @@ func (t *Transaction) hasKey(matches func(database uint8, key []byte) bool) bool
 
 // preferLocalPrimary makes a shard that this node leads the primary participant, by moving its share to the front. The
 // group can then be aborted when another node fails, without waiting for an election.
-func (c *Coordinator) preferLocalAnchor(shares []share) {
+func (c *Coordinator) preferLocalPrimary(shares []share) {
 	for i := range shares {
 		if at := shares[i].slot; c.Placement.LeadsHere(at) && c.Placement.SameNodes(shares[0].slot, at) {
 			shares[0], shares[i] = shares[i], shares[0]

@@ -30,17 +30,17 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 	// A takeover needs no lock or election. It only proposes what the participants' logs imply, the primary's log picks
 	// the first proposal, and every step may be repeated.
 	a := &attempt{
-		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Anchor, txn.StepAsk}},
+		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Primary, txn.StepAsk}},
 	}
-	a.setSlots(t.Anchor, t.Slots)
+	a.setSlots(t.Primary, t.Slots)
 	c.sendSteps(a)
 }
 
 // setSlots sets the known participants by their home slots, the primary first.
-func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
-	a.participants = []participant{{slot: anchor}}
+func (a *attempt) setSlots(primary katakv.Slot, all []katakv.Slot) {
+	a.participants = []participant{{slot: primary}}
 	for _, s := range all {
-		if s != anchor {
+		if s != primary {
 			a.participants = append(a.participants, participant{slot: s})
 		}
 	}
@@ -48,7 +48,7 @@ func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
 
 // primaryAsked continues a takeover with the primary's answer. A decision is carried out. If the primary is only
 // prepared, the other participants are asked whether they are too.
-func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
+func (c *Coordinator) primaryAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.participants[0].slot, state.Slots)
 	}

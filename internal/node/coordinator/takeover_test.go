@@ -47,7 +47,7 @@ func (a *abandoned) log(i int) txn.ParticipantOutcome {
 	a.t.Helper()
 	key := []byte(a.keys[i])
 	p := txn.Participant{
-		Transaction: a.id, Slot: a.slot(i), Anchor: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
+		Transaction: a.id, Slot: a.slot(i), Primary: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
 	}
 	if i == 0 {
 		p.Slots = []katakv.Slot{a.slot(0), a.slot(1), a.slot(2)}
@@ -73,7 +73,7 @@ func (a *abandoned) step(i int, step txn.Step) txn.State {
 // finish has another coordinator finish the transaction, which slot i has reported. It stops after so many requests.
 func (a *abandoned) finish(i, most int) {
 	c := coordinator.New(1, ownHome)
-	c.TakeOver(kv.Transaction{ID: a.id, Anchor: a.slot(0), Slots: []katakv.Slot{a.slot(i)}})
+	c.TakeOver(kv.Transaction{ID: a.id, Primary: a.slot(0), Slots: []katakv.Slot{a.slot(i)}})
 	now := time.Duration(0)
 	for fx := c.Effects(); len(fx.Requests) > 0 && most > 0; most-- {
 		r := fx.Requests[0]
@@ -155,19 +155,19 @@ func TestTakeOver(t *testing.T) {
 
 // An applied record stands for the prepare while the primary is undecided, and is deleted afterwards.
 func TestTakeOverAfterEarlyApply(t *testing.T) {
-	for _, anchorSteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
+	for _, primarySteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
 		a := newAbandoned(t)
 		for i := range a.keys {
 			a.log(i)
 		}
 		a.step(1, txn.StepApplyEarly)
-		for _, step := range anchorSteps {
+		for _, step := range primarySteps {
 			a.step(2, txn.StepApplyEarly)
 			a.step(0, step)
 		}
 		a.finish(1, 100)
 		if got, record := a.written(), a.step(1, txn.StepAsk); got != 3 || record.Outcome == txn.Committed {
-			t.Errorf("after steps %v: %d keys are written, want 3; the shard still has %+v", anchorSteps, got, record)
+			t.Errorf("after steps %v: %d keys are written, want 3; the shard still has %+v", primarySteps, got, record)
 		}
 	}
 }

@@ -209,7 +209,7 @@ func (w *world) finishOld() {
 	for _, s := range w.slots {
 		for _, p := range s.old(w.now) {
 			w.drive(w.nodes[w.rng.IntN(len(w.nodes))], func(c *coordinator.Coordinator) {
-				c.TakeOver(kv.Transaction{ID: p.Transaction, Anchor: p.Anchor, Slots: []katakv.Slot{p.Slot}})
+				c.TakeOver(kv.Transaction{ID: p.Transaction, Primary: p.Primary, Slots: []katakv.Slot{p.Slot}})
 			})
 		}
 	}

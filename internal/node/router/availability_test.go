@@ -271,7 +271,7 @@ func TestConflictsSuspendGroups(t *testing.T) {
 }
 
 // The primary of the first member must not lock the keys of members that survive the loss of its nodes.
-func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
+func TestGroupMembersNeedThePrimarysNodes(t *testing.T) {
 	b := newBurst(t)
 	b.m.Shard(3).Replicas[0].Node, b.silent = 4, 3
 	b.run()
@@ -279,7 +279,7 @@ func TestGroupMembersNeedTheAnchorsNodes(t *testing.T) {
 }
 
 // Only the primary can abort a group. If another node leads it, members that do not need that node stay out.
-func TestGroupMembersNeedARemoteAnchorsLeader(t *testing.T) {
+func TestGroupMembersNeedARemotePrimarysLeader(t *testing.T) {
 	b := &burst{harness: newHarness(t), attempts: make(map[txn.ID]bool), silent: 3}
 	for i := range 8 {
 		first := b.key(katakv.ShardID(3-i%2), i)

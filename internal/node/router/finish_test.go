@@ -13,12 +13,12 @@ import (
 // TestFinishAsksOneAfterTheOther has a router finish a transaction whose primary is led here, and another slot elsewhere.
 func TestFinishAsksOneAfterTheOther(t *testing.T) {
 	h := newHarness(t)
-	anchor, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First
+	primary, other := h.m.Shard(1).Slots.First, h.m.Shard(2).Slots.First
 	lost := []replica.Unfinished{{
-		ID: txn.ID{Node: 3, Number: 8}, Anchor: anchor, Slots: []katakv.Slot{other},
+		ID: txn.ID{Node: 3, Number: 8}, Primary: primary, Slots: []katakv.Slot{other},
 	}}
 	state := func(outcome txn.Outcome) []command.Reply {
-		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{anchor, other}}
+		s := txn.State{Outcome: outcome, Slots: []katakv.Slot{primary, other}}
 		return []command.Reply{s.Reply()}
 	}
 	h.router.Finish(h.now, h.now, lost)

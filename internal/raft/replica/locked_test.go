@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	anchor  = slot.Of([]byte("a"))
+	primary = slot.Of([]byte("a"))
 	payment = txn.ID{Node: 2, Number: 7}
 )
 
@@ -20,12 +20,12 @@ var (
 func (a *alone) lock(id txn.ID, commands ...command.Operation) *Request {
 	a.t.Helper()
 	participant := txn.Participant{
-		Transaction: id, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor}, Commands: commands,
+		Transaction: id, Slot: primary, Primary: primary, Slots: []katakv.Slot{primary}, Commands: commands,
 	}
 	return a.submit(participant.Operation())
 }
 
-func (a *alone) step(step txn.Step) { a.submit(txn.StepOf(payment, anchor, step)) }
+func (a *alone) step(step txn.Step) { a.submit(txn.StepOf(payment, primary, step)) }
 
 func TestRequestsWaitForLockedKeys(t *testing.T) {
 	a := newAlone(t)
@@ -123,7 +123,7 @@ func TestUnfinishedTransactionsAreReported(t *testing.T) {
 			a.Finish(&out)
 			for _, u := range out.Unfinished {
 				reports = append(reports, now.Monotonic-time.Hour)
-				if u.ID != payment || u.Anchor != anchor {
+				if u.ID != payment || u.Primary != primary {
 					t.Errorf("got %+v", u)
 				}
 			}

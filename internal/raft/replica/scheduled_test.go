@@ -18,7 +18,7 @@ func TestScheduledParticipant(t *testing.T) {
 		a.submit(do("set", "early", "1", "px", "100"), do("set", "late", "1", "px", "101"))
 		a.sync()
 		participant := txn.Participant{
-			Transaction: payment, Slot: anchor, Anchor: anchor, Slots: []katakv.Slot{anchor},
+			Transaction: payment, Slot: primary, Primary: primary, Slots: []katakv.Slot{primary},
 			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("early"), From: now.Wall + 100}}},
 			Commands: []command.Operation{do("persist", "late")},
 		}

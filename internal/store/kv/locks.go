@@ -124,8 +124,8 @@ func (e *Evaluator) LocksFrom(s katakv.Slot) bool { return e.latest().locks.From
 
 // Transaction names a transaction over several slots of which a shard has a prepared participant or the decision.
 type Transaction struct {
-	ID     txn.ID
-	Anchor katakv.Slot // the slot that decides it
+	ID      txn.ID
+	Primary katakv.Slot // the slot that decides it
 	// Slots are those of the shard that have a prepared participant, an applied record or the decision.
 	Slots []katakv.Slot
 	// Locks is set if it locks keys here. After the decision, the primary participant's keys are free again.
@@ -140,15 +140,15 @@ func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error
 	err = layout.ScanAll(r, span, func(key, value []byte) (failure error) {
 		sub := key[layout.SlotKeyBytes]
 		s, id := locks.SplitTransactionKey(key)
-		t := Transaction{ID: id, Anchor: s}
+		t := Transaction{ID: id, Primary: s}
 		if sub == locks.SubPrepared {
 			var p locks.Prepared
 			p, failure = locks.DecodePrepared(key, value)
-			t.Anchor = p.Anchor
+			t.Primary = p.Primary
 		} else {
 			var d locks.Decision
 			d, failure = locks.DecodeDecision(value)
-			t.Anchor = d.Anchor(s)
+			t.Primary = d.Primary(s)
 		}
 		at, found := known[t.ID]
 		if !found {

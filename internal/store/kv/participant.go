@@ -30,7 +30,7 @@ type participantExecutor interface {
 	sequenceOf(id []byte) sequence
 }
 
-var errNotAnchor = &katakv.Error{
+var errNotPrimary = &katakv.Error{
 	Code: katakv.CodeInvalid, Message: "invalid transaction step: the anchor slot decides, other slots only follow",
 }
 
@@ -41,8 +41,8 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 		// After the retention time, the coordinator cannot ask for the decision any more.
 		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
 		// A primary that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
-		anchorDecided := made.Anchor(s) != s && (step == txn.StepApply || step == txn.StepDrop)
-		if step == txn.StepForget || step == txn.StepForgetOld && old || anchorDecided {
+		primaryDecided := made.Primary(s) != s && (step == txn.StepApply || step == txn.StepDrop)
+		if step == txn.StepForget || step == txn.StepForgetOld && old || primaryDecided {
 			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
 			x.draft.transactions--
 			return txn.State{}
@@ -59,16 +59,16 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 		x.fail(err, fmt.Sprintf("read prepared transaction %v", id))
 		return txn.State{}
 	}
-	isAnchor := logged.Anchor == s
+	isPrimary := logged.Primary == s
 	switch step {
 	case txn.StepCommit, txn.StepAbort:
-		if isAnchor {
+		if isPrimary {
 			return x.decide(id, s, &logged, step == txn.StepCommit)
 		}
-		x.refuse(errNotAnchor)
+		x.refuse(errNotPrimary)
 	case txn.StepApply, txn.StepApplyEarly, txn.StepDrop:
-		if isAnchor {
-			x.refuse(errNotAnchor)
+		if isPrimary {
+			x.refuse(errNotPrimary)
 			break
 		}
 		commit := step != txn.StepDrop
@@ -76,7 +76,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 		// The primary may not have decided yet. Without an applied record, a node that takes over would find nothing
 		// here, and abort a transaction that is acknowledged and partly applied.
 		if step == txn.StepApplyEarly {
-			x.recordCommit(id, s, []katakv.Slot{logged.Anchor})
+			x.recordCommit(id, s, []katakv.Slot{logged.Primary})
 		}
 		if commit {
 			return txn.State{Outcome: txn.Committed}

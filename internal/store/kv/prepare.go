@@ -75,7 +75,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	}
 	// Whatever the commands depend on besides their keys is saved with them, and everything that could refuse them is
 	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
-	logged := locks.Prepared{Anchor: p.Anchor, Trial: locks.Trial{
+	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
 		Index: e.draft.index, Position: e.draft.position, Time: e.draft.state.Time, Random: uint64(t.random),
 		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.TrialLevel,
 	}}

@@ -92,10 +92,10 @@ func attempt(n uint64) txn.ID { return txn.ID{Node: 1, Number: n} }
 // participantOf returns a part for the slot of a key. The anchor is the slot of a.
 func participantOf(id txn.ID, key string, commands ...command.Operation) *txn.Participant {
 	p := &txn.Participant{
-		Transaction: id, Slot: slot.Of([]byte(key)), Anchor: slot.Of([]byte("a")), Commands: commands,
+		Transaction: id, Slot: slot.Of([]byte(key)), Primary: slot.Of([]byte("a")), Commands: commands,
 	}
-	if p.Slot == p.Anchor {
-		p.Slots = []katakv.Slot{p.Anchor, slot.Of([]byte("b"))}
+	if p.Slot == p.Primary {
+		p.Slots = []katakv.Slot{p.Primary, slot.Of([]byte("b"))}
 	}
 	return p
 }

@@ -183,7 +183,7 @@ func (r *Replay) FinishTransactions() error {
 // finish applies or drops all participants of a transaction. t.Slots are the slots that have one, or its applied
 // record.
 func (r *Replay) finish(t Transaction) error {
-	state, err := r.step(t.ID, t.Anchor, txn.StepAsk)
+	state, err := r.step(t.ID, t.Primary, txn.StepAsk)
 	if err != nil {
 		return err
 	}
@@ -194,12 +194,12 @@ func (r *Replay) finish(t Transaction) error {
 		step = txn.StepApply
 	case state.Outcome == txn.Logged && !slices.ContainsFunc(state.Slots, missing):
 		step = txn.StepApply
-		_, err = r.step(t.ID, t.Anchor, txn.StepCommit)
+		_, err = r.step(t.ID, t.Primary, txn.StepCommit)
 	case state.Outcome == txn.Logged:
-		_, err = r.step(t.ID, t.Anchor, txn.StepAbort)
+		_, err = r.step(t.ID, t.Primary, txn.StepAbort)
 	}
 	for _, s := range t.Slots {
-		if err == nil && s != t.Anchor {
+		if err == nil && s != t.Primary {
 			_, err = r.step(t.ID, s, step)
 		}
 	}

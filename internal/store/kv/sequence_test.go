@@ -69,7 +69,7 @@ func (s *sequenceShard) prepare(id string, commands ...command.Operation) (comma
 	s.Helper()
 	home := commands[0].Slot()
 	p := txn.Participant{
-		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Anchor: home,
+		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Primary: home,
 		Slots: []katakv.Slot{home}, Commands: commands, Once: &command.Once{ID: []byte(id), Retention: time.Minute},
 	}
 	return s.apply(p.Operation())[0], txn.StepOf(p.Transaction, home, txn.StepCommit)

@@ -118,14 +118,14 @@ func Participants() []txn.Participant {
 	single := slot.In(3, nil)
 	return []txn.Participant{
 		{
-			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Anchor: here, Repeats: 4,
+			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Primary: here, Repeats: 4,
 			Slots: []katakv.Slot{0, here, katakv.SlotCount - 1},
 			Commands: []command.Operation{
 				command.New("mset", key, []byte("v"), []byte("{a}l"), []byte{}), command.New("get", key),
 			},
 		},
 		{
-			Slot: single, Anchor: here, Once: &command.Once{ID: []byte("id"), Retention: time.Minute},
+			Slot: single, Primary: here, Once: &command.Once{ID: []byte("id"), Retention: time.Minute},
 			ScriptRules: []byte("rules"),
 			Watched: []txn.WatchedIn{
 				{DB: 3, Watched: txn.Watched{Key: []byte("x"), Revision: 7}},
@@ -133,7 +133,7 @@ func Participants() []txn.Participant {
 			},
 			Commands: []command.Operation{inDatabase(3, command.New("incr", []byte("n")))},
 		},
-		{Slot: 7, Anchor: 0},
+		{Slot: 7, Primary: 0},
 	}
 }
 

@@ -97,7 +97,7 @@ func TestTransactionOfLeadersThatDoNotHearEachOther(t *testing.T) {
 	slots := []katakv.Slot{slot.Of(keys[0]), slot.Of(keys[1])}
 	for i, key := range keys {
 		participant := txn.Participant{
-			Transaction: txn.ID{Node: 3, Number: 1}, Slot: slots[i], Anchor: slots[0],
+			Transaction: txn.ID{Node: 3, Number: 1}, Slot: slots[i], Primary: slots[0],
 			Commands: []command.Operation{command.New("set", key, []byte("v"))},
 		}
 		if i == 0 {

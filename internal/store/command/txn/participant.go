@@ -44,8 +44,8 @@ type Participant struct {
 	Repeats uint64
 	// Primary is the Slot of the primary participant, which logs the decision. It is usually the one with the
 	// transaction's first key. Only the primary has Slots, which lists the Slot of every participant, including itself.
-	Anchor katakv.Slot
-	Slots  []katakv.Slot
+	Primary katakv.Slot
+	Slots   []katakv.Slot
 	// Writers is the number of participants with write commands. Each of them carries it if change feeds are to link
 	// their changes; otherwise it is zero. It needs feature level 11.
 	Writers int
@@ -135,7 +135,7 @@ func (p *Participant) appendHead(dst []byte) []byte {
 		once = *p.Once
 	}
 	for _, n := range [...]uint64{
-		uint64(p.Transaction.Node), p.Transaction.Number, p.Repeats, uint64(p.Anchor),
+		uint64(p.Transaction.Node), p.Transaction.Number, p.Repeats, uint64(p.Primary),
 		uint64(once.Retention.Milliseconds()),
 	} {
 		dst = binary.AppendUvarint(dst, n)
@@ -164,7 +164,7 @@ func (p *Participant) takeHead(data []byte) bool {
 		return false
 	}
 	p.Transaction = ID{Node: katakv.NodeID(n[0]), Number: n[1]}
-	p.Repeats, p.Anchor = n[2], katakv.Slot(n[3])
+	p.Repeats, p.Primary = n[2], katakv.Slot(n[3])
 	if len(id) > 0 {
 		p.Once = &command.Once{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
 	}
@@ -180,7 +180,7 @@ func (p *Participant) takeHead(data []byte) bool {
 			p.Writers = int(s - katakv.SlotCount)
 		}
 	}
-	return p.Slot != p.Anchor && len(p.Slots) == 0 || p.Slot == p.Anchor && slices.Contains(p.Slots, p.Anchor)
+	return p.Slot != p.Primary && len(p.Slots) == 0 || p.Slot == p.Primary && slices.Contains(p.Slots, p.Primary)
 }
 
 var errMalformedPrepare = syntax.Invalidf("malformed transaction part")

@@ -45,7 +45,7 @@ func TestMalformedParticipantsAreRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*txn.Participant){
 		"primary without slots":  func(p *txn.Participant) { p.Slots = nil },
 		"slots without primary":  func(p *txn.Participant) { p.Slots = []katakv.Slot{here + 1} },
-		"slots at a non-primary": func(p *txn.Participant) { p.Anchor++ },
+		"slots at a non-primary": func(p *txn.Participant) { p.Primary++ },
 		"copy to another slot":   func(p *txn.Participant) { p.Commands[0] = command.New("copy", key, []byte("other")) },
 		"unknown database":       func(p *txn.Participant) { p.Commands[0].DB = slot.Single + 1 },
 		"no key":                 func(p *txn.Participant) { p.Commands[0] = command.New("dbsize") },
@@ -53,7 +53,7 @@ func TestMalformedParticipantsAreRefused(t *testing.T) {
 		"long key":               func(p *txn.Participant) { p.Watched[0].Key = append(key, make([]byte, katakv.MaxKeyBytes)...) },
 	} {
 		p := txn.Participant{
-			Slot: here, Anchor: here, Slots: []katakv.Slot{here},
+			Slot: here, Primary: here, Slots: []katakv.Slot{here},
 			Watched:  []txn.WatchedIn{{Watched: txn.Watched{Key: key}}},
 			Commands: []command.Operation{command.New("get", key)},
 		}

@@ -81,7 +81,7 @@ func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 //	operation, see package command
 type Prepared struct {
 	Trial
-	Anchor katakv.Slot
+	Primary katakv.Slot
 	// Changes counts the writes and events of the trial. A participant without any need not be executed again.
 	Changes int
 	Lock    *Lock
@@ -104,7 +104,7 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	}
 	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
-		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Anchor),
+		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Primary),
 		changes, l.Repeats, uint64(l.Slots.First), uint64(l.Slots.Last), uint64(l.databases),
 		uint64(len(l.keys)))
 	for _, hash := range l.keys {
@@ -124,7 +124,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	r := codec.Decoder{Data: data[1:]}
 	p.Index, p.Position = katakv.Index(r.Uvarint(any64)), int(r.Uvarint(layout.MaxPosition))
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
-	p.MaxValue, p.Anchor = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
+	p.MaxValue, p.Primary = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
 	changes := r.Uvarint(1 << 62)
 	p.Changes, p.Level12 = int(changes&^level12Mark), changes&level12Mark != 0
 	l := &Lock{Index: p.Index, Repeats: r.Uvarint(any64)}
@@ -168,7 +168,7 @@ type Decision struct {
 
 // Primary returns the primary participant's slot, for a transaction whose decision or applied record is stored in a
 // slot.
-func (d *Decision) Anchor(stored katakv.Slot) katakv.Slot {
+func (d *Decision) Primary(stored katakv.Slot) katakv.Slot {
 	if len(d.Slots) == 1 {
 		return d.Slots[0]
 	}
