@@ -160,17 +160,17 @@ func (c Commands) Do(ctx context.Context, args ...any) (Value, error) {
 // MGet returns the values of several keys in their order, nil for each absent key. Through plain ports all keys are
 // read at one moment, through cluster ports those of each slot: see [Commands.Transact] for more.
 func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
-	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
+	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		return newCall(false, key, append(text("MGET"), keys...)...)
 	})
-	if len(parts) == 0 {
+	if len(fragments) == 0 {
 		return nil, nil
 	}
-	if err := c.runParts(ctx, parts); err != nil {
+	if err := c.runFragments(ctx, fragments); err != nil {
 		return nil, err
 	}
 	values := make([][]byte, len(keys))
-	for _, p := range parts {
+	for _, p := range fragments {
 		o := operation[[][]byte]{p.call, asList(len(p.positions))}
 		some, err := o.result()
 		if err != nil {
@@ -192,7 +192,7 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 	}
 	slices.Sort(keys)
 	if c.set.expiry != "" {
-		return c.runParts(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
+		return c.runFragments(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
 			commands := make([][][]byte, len(keys))
 			for i, key := range keys {
 				commands[i] = c.set.withExpiry([][]byte{[]byte("SET"), key, values[string(key)]})
@@ -200,14 +200,14 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 			return newCall(true, key, transactionArgs(key, nil, commands)...)
 		}))
 	}
-	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
+	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		args := text("MSET")
 		for _, key := range keys {
 			args = append(args, key, values[string(key)])
 		}
 		return newCall(true, key, args...)
 	})
-	return c.runParts(ctx, parts)
+	return c.runFragments(ctx, fragments)
 }
 
 // Delete deletes keys and returns how many existed.

@@ -269,7 +269,7 @@ func TestBatchesKeepOrderAsLongAsNothingFails(t *testing.T) {
 }
 
 // A command over several slots that was only partially applied has an unknown outcome.
-func TestPartsHaveOneOutcome(t *testing.T) {
+func TestFragmentsHaveOneOutcome(t *testing.T) {
 	f := startScripted(t, 1, false)
 	c := f.open(nil)
 	for _, tt := range []struct {

@@ -233,21 +233,21 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 // count counts the keys of a database. A shard that was split meanwhile answers for fewer slots: the rest is then asked
 // for again.
 func (b *backups) count(ctx context.Context, t *router.Topology, database uint8) (keys int64, err error) {
-	var parts []slot.Range
+	var ranges []slot.Range
 	if database == 0 {
 		for i := range t.Map.Shards {
 			if slots := t.Map.Shards[i].Slots; slots != nil {
-				parts = append(parts, *slots)
+				ranges = append(ranges, *slots)
 			}
 		}
 	} else {
 		home := slot.In(database, nil)
-		parts = []slot.Range{{First: home, Last: home}}
+		ranges = []slot.Range{{First: home, Last: home}}
 	}
-	for len(parts) > 0 {
-		calls := make([]router.Call, len(parts))
-		for i := range parts {
-			calls[i].Operation = keyspace.CountRange(parts[i])
+	for len(ranges) > 0 {
+		calls := make([]router.Call, len(ranges))
+		for i := range ranges {
+			calls[i].Operation = keyspace.CountRange(ranges[i])
 			calls[i].Operation.DB = database
 		}
 		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
@@ -261,11 +261,11 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 				return 0, err
 			}
 			keys += page.Count
-			if page.Next <= uint64(parts[i].Last) {
-				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: parts[i].Last})
+			if page.Next <= uint64(ranges[i].Last) {
+				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: ranges[i].Last})
 			}
 		}
-		parts = left
+		ranges = left
 	}
 	return keys, nil
 }

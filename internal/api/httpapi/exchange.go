@@ -124,8 +124,8 @@ func (x *exchange) executeAndDescribe(op command.Operation) *command.Reply {
 		h.Set(headerIndex, strconv.FormatUint(uint64(served.Index), 10))
 		h.Set(headerNode, strconv.FormatUint(uint64(served.Node), 10))
 		x.setLevel(h, served)
-	} else if len(call.Parts) > 0 { // several shards have answered, all at the same level
-		x.setLevel(h, &call.Parts[0])
+	} else if len(call.ServedByShard) > 0 { // several shards have answered, all at the same level
+		x.setLevel(h, &call.ServedByShard[0])
 	}
 	return &call.Reply
 }

@@ -152,7 +152,7 @@ func (r *request) runSpread(
 	r.runInOrder(batch, r.Topology)
 	call := router.Call{}
 	if len(batch.Calls) > 0 {
-		call.Parts = batch.Calls[0].Parts
+		call.ServedByShard = batch.Calls[0].ServedByShard
 	}
 	r.reads.noteServed(&call)
 	if batch.Atomic.Err != nil {

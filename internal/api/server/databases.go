@@ -114,14 +114,14 @@ func (r *request) keyspace() fanout.Database {
 }
 
 // countedRanges returns the slot ranges that DBSIZE covers on this port, for all databases.
-func (s *Server) countedParts(t *router.Topology) (parts []activity.Part) {
+func (s *Server) countedRanges(t *router.Topology) (ranges []activity.Part) {
 	for db := range uint8(s.databases()) {
 		if db == 0 {
 			db = s.DefaultDatabase(t.Map)
 		}
-		parts = append(parts, activity.Parts(t, db, s.clustered())...)
+		ranges = append(ranges, activity.Parts(t, db, s.clustered())...)
 	}
-	return parts
+	return ranges
 }
 
 // databases returns the number of databases: one on the cluster port, as in Redis Cluster.

@@ -56,10 +56,10 @@ func (r *request) kataSession() {
 func (r *request) kataLast() { writeServed(r.W, r.reads.lastServed) }
 
 // writeServed writes a map for each shard that took part in a reply.
-func writeServed(w *resp.Writer, parts []katakv.Served) {
-	w.ArrayHeader(len(parts))
-	for i := range parts {
-		a := &parts[i]
+func writeServed(w *resp.Writer, served []katakv.Served) {
+	w.ArrayHeader(len(served))
+	for i := range served {
+		a := &served[i]
 		w.MapHeader(5)
 		w.IntField("shard", int64(a.Shard))
 		w.IntField("index", int64(a.Index))

@@ -22,7 +22,7 @@ type readState struct {
 
 // recordServed records how a call was answered, for KATA LAST.
 func (r *readState) noteServed(call *router.Call) {
-	r.lastServed = append(r.lastServed[:0], call.Parts...)
+	r.lastServed = append(r.lastServed[:0], call.ServedByShard...)
 	if call.Served.Index != 0 {
 		r.lastServed = append(r.lastServed, call.Served)
 	}

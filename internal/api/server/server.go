@@ -86,7 +86,7 @@ func New(config Config) *Server {
 	_, port := control.HostPort(s.Addr().String())
 	s.info = monitoring.NewInfo(monitoring.InfoConfig{
 		Context: s.ctx, Backend: config.Backend, Port: s, Recorder: s.recorder,
-		Keys: config.Activity.NewKeyspace(s.countedParts), Version: config.Version, RedisVersion: RedisVersion,
+		Keys: config.Activity.NewKeyspace(s.countedRanges), Version: config.Version, RedisVersion: RedisVersion,
 		Mode: s.modeName(), Clustered: s.clustered(), TCPPort: port, MaxConnections: config.MaxConnections,
 		LimitedBytes: config.LimitedBytes,
 	})

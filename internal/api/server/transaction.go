@@ -264,7 +264,7 @@ func revisionsBySlot(op *command.Operation) []router.Call {
 	groups := op.KeysBySlot()
 	calls := make([]router.Call, len(groups))
 	for i := range groups {
-		calls[i].Operation = op.Part(groups[i].Keys)
+		calls[i].Operation = op.Fragment(groups[i].Keys)
 	}
 	return calls
 }

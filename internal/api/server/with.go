@@ -73,10 +73,10 @@ func writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, o
 	}
 	w.ArrayHeader(3)
 	control.WriteReply(w, topology, &call.Reply)
-	parts := call.Parts
+	served := call.ServedByShard
 	if call.Served.Index != 0 {
-		parts = []katakv.Served{call.Served}
+		served = []katakv.Served{call.Served}
 	}
-	writeServed(w, parts)
+	writeServed(w, served)
 	w.Int(int64(topology.Map.Epoch))
 }

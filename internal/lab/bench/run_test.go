@@ -118,7 +118,7 @@ func TestRedirectsAreFollowed(t *testing.T) {
 	}
 }
 
-func TestWaitBelongsToEachPart(t *testing.T) {
+func TestWaitBelongsToEachFragment(t *testing.T) {
 	c := startCluster(t, 5000, katakv.SlotCount)
 	c.replicas = 1
 	config := config(c)

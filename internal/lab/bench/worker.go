@@ -41,8 +41,8 @@ type operation struct {
 	read bool
 }
 
-// nodePart is the part of a round for one node.
-type nodePart struct {
+// nodeFragment is the part of a round for one node.
+type nodeFragment struct {
 	conn   *client.Conn
 	ops    []operation
 	writes int
@@ -58,8 +58,8 @@ type worker struct {
 	key    []byte
 	wait   []byte
 
-	parts      []nodePart // by node
-	roundNodes []int      // nodes with operations in this round
+	fragments  []nodeFragment // by node
+	roundNodes []int          // nodes with operations in this round
 	retry      []operation
 
 	tally      *tally
@@ -117,7 +117,7 @@ func (w *worker) loop(ctx context.Context) {
 }
 
 func (w *worker) close() {
-	for i := range w.parts {
+	for i := range w.fragments {
 		w.drop(i)
 	}
 }
@@ -125,8 +125,8 @@ func (w *worker) close() {
 // round sends the operations to repeat and fresh new ones, and receives the replies.
 func (w *worker) round(ctx context.Context, fresh int) {
 	slots := w.run.topology.current.Load()
-	for len(w.parts) < len(slots.nodes) {
-		w.parts = append(w.parts, nodePart{})
+	for len(w.fragments) < len(slots.nodes) {
+		w.fragments = append(w.fragments, nodeFragment{})
 	}
 	w.roundNodes, w.succeeded = w.roundNodes[:0], 0
 	again := w.retry
@@ -141,7 +141,7 @@ func (w *worker) round(ctx context.Context, fresh int) {
 		w.send(ctx, node, slots.nodes[node])
 	}
 	for _, node := range w.roundNodes {
-		if w.parts[node].sent {
+		if w.fragments[node].sent {
 			w.receive(ctx, node)
 		}
 	}
@@ -153,7 +153,7 @@ func (w *worker) assign(slots *slotMap, op operation) {
 	if w.run.config.Cluster {
 		node = int(slots.owner[slot.Of(w.keyOf(op.key))])
 	}
-	p := &w.parts[node]
+	p := &w.fragments[node]
 	if len(p.ops) == 0 {
 		p.writes, p.sent = 0, false
 		w.roundNodes = append(w.roundNodes, node)
@@ -181,7 +181,7 @@ func (w *worker) value() []byte {
 
 // send sends the operations for one node, and connects to it first if necessary.
 func (w *worker) send(ctx context.Context, node int, addr string) {
-	p := &w.parts[node]
+	p := &w.fragments[node]
 	if p.conn == nil {
 		conn, err := client.Dial(ctx, addr, w.run.options)
 		if err != nil {
@@ -216,7 +216,7 @@ func (w *worker) send(ctx context.Context, node int, addr string) {
 
 // receive receives the replies of one node. All its operations count as ended when the last reply has arrived.
 func (w *worker) receive(ctx context.Context, node int) {
-	p := &w.parts[node]
+	p := &w.fragments[node]
 	reads, writes, misses := 0, 0, 0
 	for i, op := range p.ops {
 		value, err := p.conn.Receive(ctx)
@@ -301,7 +301,7 @@ func (w *worker) errorReply(ctx context.Context, op operation, reply *client.Rep
 
 // connectionFailed closes a node's connection and counts its operations from index on as failed.
 func (w *worker) connectionFailed(ctx context.Context, node, index int, err error) {
-	p := &w.parts[node]
+	p := &w.fragments[node]
 	kind := "CONNECTION"
 	var conn *client.ConnError
 	if errors.As(err, &conn) && conn.Timeout() {
@@ -319,9 +319,9 @@ func (w *worker) connectionFailed(ctx context.Context, node, index int, err erro
 }
 
 func (w *worker) drop(node int) {
-	if conn := w.parts[node].conn; conn != nil {
+	if conn := w.fragments[node].conn; conn != nil {
 		_ = conn.Close()
-		w.parts[node].conn = nil
+		w.fragments[node].conn = nil
 	}
 }
 

@@ -47,26 +47,26 @@ func (in *input) unknown() bool { return in.Return == Never }
 
 // groupsOf divides a history into independent groups, sorted by their first keys.
 func groupsOf(h History, initial map[string]string) []*group {
-	var parts []*input
+	var fragments []*input
 	ties := newKeyUnion()
 	for i := range h {
 		h[i].MustBeWellFormed()
 		if !h[i].IsRelevant() {
 			continue
 		}
-		for _, part := range split(&h[i]) {
-			parts = append(parts, part)
-			ties.add(part.Keys)
+		for _, fragment := range split(&h[i]) {
+			fragments = append(fragments, fragment)
+			ties.add(fragment.Keys)
 		}
 	}
 	byRoot := map[string]*group{}
-	for _, part := range parts {
-		root := ties.root(part.Keys[0])
+	for _, fragment := range fragments {
+		root := ties.root(fragment.Keys[0])
 		if byRoot[root] == nil {
 			byRoot[root] = &group{}
 		}
-		part.home = byRoot[root]
-		part.home.inputs = append(part.home.inputs, part)
+		fragment.home = byRoot[root]
+		fragment.home.inputs = append(fragment.home.inputs, fragment)
 	}
 	groups := make([]*group, 0, len(byRoot))
 	for _, g := range byRoot {
@@ -155,53 +155,53 @@ func split(op *Operation) []*input {
 		return []*input{{Operation: *op, replyUnknown: unknown}}
 	}
 	mangled := op.Reply.Kind == Array && len(op.Reply.Array) != len(op.Keys)
-	var parts []*input
+	var fragments []*input
 	byTag := map[string]*input{}
 	for i, key := range op.Keys {
-		part := byTag[hashTag(key)]
-		if part == nil {
-			part = &input{Operation: *op, replyUnknown: unknown}
-			part.Keys, part.Reply.Array = nil, nil
+		fragment := byTag[hashTag(key)]
+		if fragment == nil {
+			fragment = &input{Operation: *op, replyUnknown: unknown}
+			fragment.Keys, fragment.Reply.Array = nil, nil
 			if op.Kind == MSet {
-				part.Values = nil
+				fragment.Values = nil
 			}
 			if mangled {
-				part.Reply = Reply{Kind: ReplyError, Error: "an array of another length"}
+				fragment.Reply = Reply{Kind: ReplyError, Error: "an array of another length"}
 			}
-			byTag[hashTag(key)] = part
-			parts = append(parts, part)
+			byTag[hashTag(key)] = fragment
+			fragments = append(fragments, fragment)
 		}
-		part.Keys = append(part.Keys, key)
+		fragment.Keys = append(fragment.Keys, key)
 		if op.Kind == MSet {
-			part.Values = append(part.Values, op.Values[i])
+			fragment.Values = append(fragment.Values, op.Values[i])
 		}
 		if op.Reply.Kind == Array && !mangled {
-			part.Reply.Array = append(part.Reply.Array, op.Reply.Array[i])
+			fragment.Reply.Array = append(fragment.Reply.Array, op.Reply.Array[i])
 		}
 	}
-	if len(parts) > 1 && (op.Kind == Del || op.Kind == Exists) && op.Reply.Kind == Int {
-		return divideCount(op, parts)
+	if len(fragments) > 1 && (op.Kind == Del || op.Kind == Exists) && op.Reply.Kind == Int {
+		return divideCount(op, fragments)
 	}
-	return parts
+	return fragments
 }
 
 // divideCount gives each fragment of a DEL or EXISTS its share of the count. That is only possible if the count is zero
 // or the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
-func divideCount(op *Operation, parts []*input) []*input {
+func divideCount(op *Operation, fragments []*input) []*input {
 	most := op.mostCounted()
-	for _, part := range parts {
+	for _, fragment := range fragments {
 		switch op.Reply.Int {
 		case 0:
 		case most:
-			part.Reply.Int = part.mostCounted()
+			fragment.Reply.Int = fragment.mostCounted()
 		default:
-			part.replyUnknown = true
+			fragment.replyUnknown = true
 		}
 	}
-	if op.Kind == Exists && parts[0].replyUnknown {
+	if op.Kind == Exists && fragments[0].replyUnknown {
 		return nil
 	}
-	return parts
+	return fragments
 }
 
 // mostCounted returns the reply to a DEL or EXISTS that finds all its keys.

@@ -72,7 +72,7 @@ func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 		}
 		switch {
 		case result.Reply.NoElements():
-			served = appendServed(append(served, result.Parts...), result.Served)
+			served = appendServed(append(served, result.ServedByShard...), result.Served)
 		case result.Reply.WrongType() && blocked && keys > 1: // as in Redis, only a new command fails
 			conclusive = false
 		default:
@@ -81,7 +81,7 @@ func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 			return false
 		}
 	}
-	call.Reply, call.Parts = command.Reply{Kind: command.ReplyNilArray}, served
+	call.Reply, call.ServedByShard = command.Reply{Kind: command.ReplyNilArray}, served
 	return conclusive
 }
 
@@ -133,7 +133,7 @@ func (s *streamRead) attempt(ctx context.Context, _ bool) (conclusive bool) {
 	}
 	call := &s.batch.Calls[0]
 	replies, served := s.execute.each(ctx, s.batch, s.read.Reads())
-	call.Reply, call.Parts = s.read.Join(replies), served
+	call.Reply, call.ServedByShard = s.read.Join(replies), served
 	return call.Operation.Writes() || s.batch.Read.Level == katakv.LevelStrong
 }
 

@@ -168,7 +168,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	}
 	var checked *check
 	if conclusive {
-		checked = &check{arrivals, call.Parts}
+		checked = &check{arrivals, call.ServedByShard}
 	}
 	w.blocked = true
 	h.mu.Lock()
@@ -190,10 +190,10 @@ func (w *waiter) adoptChecks() bool {
 	}
 	call := &w.batch.Calls[0]
 	for _, c := range checks {
-		call.Parts = append(call.Parts, c.served...)
+		call.ServedByShard = append(call.ServedByShard, c.served...)
 	}
 	if session := w.batch.Session; session != nil && len(checks) > 0 {
-		for _, served := range call.Parts {
+		for _, served := range call.ServedByShard {
 			session.See(served)
 		}
 		session.SeeEpoch(w.hub.config.Topology().Map.Epoch)

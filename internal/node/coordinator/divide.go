@@ -14,14 +14,14 @@ var errManyArguments = katakv.Errorf(katakv.CodeTooLarge,
 
 // share is what one shard executes of a transaction.
 type share struct {
-	slot     katakv.Slot // the home of the shard
-	watched  []txn.WatchedIn
-	commands []command.Operation
-	pieces   []piece
+	slot      katakv.Slot // the home of the shard
+	watched   []txn.WatchedIn
+	commands  []command.Operation
+	fragments []fragment
 }
 
 // fragment maps a command of a share back to the command of the transaction, and says which of its keys it has.
-type piece struct {
+type fragment struct {
 	command int
 	keys    []int // nil: all of them
 	at      int   // position in the commands of the share
@@ -47,9 +47,9 @@ func (s *shares) of(at katakv.Slot) *share {
 	return &s.list[i]
 }
 
-func (sh *share) add(p piece, op command.Operation) {
+func (sh *share) add(p fragment, op command.Operation) {
 	p.at = len(sh.commands)
-	sh.commands, sh.pieces = append(sh.commands, op), append(sh.pieces, p)
+	sh.commands, sh.fragments = append(sh.commands, op), append(sh.fragments, p)
 }
 
 // divide divides a transaction by shards. The share of the first key comes first. There is none for a command with keys
@@ -65,17 +65,17 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"'%s' without keys cannot be in a transaction on several slots", op.Spec.FullName())
 		case op.OneSlot():
-			s.of(op.Slot()).add(piece{command: i}, *op)
+			s.of(op.Slot()).add(fragment{command: i}, *op)
 		case op.CheckOptions() != nil: // join has the reply
 		case op.Spec.Join == command.JoinNone:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
 		case t.Once != nil: // each slot remembers the replies for its own keys
-			s.addPieces(i, op, op.KeysBySlot())
+			s.addFragments(i, op, op.KeysBySlot())
 		case len(t.Members) > 0 && op.Spec.Name == "mset":
 			s.addPairs(i, op)
 		default:
-			s.addPieces(i, op, command.GroupKeys(op, homeOf))
+			s.addFragments(i, op, command.GroupKeys(op, homeOf))
 		}
 	}
 	for _, w := range t.Watched {
@@ -91,9 +91,9 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 }
 
 // addFragments divides the i-th command, which has keys in several slots, into one fragment for each group of keys.
-func (s *shares) addPieces(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
+func (s *shares) addFragments(i int, op *command.Operation, groups []command.KeyGroup[katakv.Slot]) {
 	for _, g := range groups {
-		s.of(g.Of).add(piece{command: i, keys: g.Keys}, op.Part(g.Keys))
+		s.of(g.Of).add(fragment{command: i, keys: g.Keys}, op.Fragment(g.Keys))
 	}
 }
 
@@ -105,9 +105,9 @@ func (s *shares) addPairs(i int, op *command.Operation) {
 		sh := s.of(op.KeySlot(k))
 		switch {
 		case !sh.endsWithPairsLike(op):
-			sh.add(piece{command: i, keys: noKeys}, op.Part(nil))
-		case sh.pieces[len(sh.pieces)-1].command != i:
-			sh.pieces = append(sh.pieces, piece{command: i, keys: noKeys, at: len(sh.commands) - 1})
+			sh.add(fragment{command: i, keys: noKeys}, op.Fragment(nil))
+		case sh.fragments[len(sh.fragments)-1].command != i:
+			sh.fragments = append(sh.fragments, fragment{command: i, keys: noKeys, at: len(sh.commands) - 1})
 		}
 		last := &sh.commands[len(sh.commands)-1]
 		last.Args = append(last.Args, op.Args[1+2*k:3+2*k]...)
@@ -117,7 +117,7 @@ func (s *shares) addPairs(i int, op *command.Operation) {
 // endsWithPairsLike reports whether the last command can take the pairs of an MSET. The arguments of an undivided
 // command belong to its client.
 func (sh *share) endsWithPairsLike(op *command.Operation) bool {
-	if len(sh.pieces) == 0 || sh.pieces[len(sh.pieces)-1].keys == nil {
+	if len(sh.fragments) == 0 || sh.fragments[len(sh.fragments)-1].keys == nil {
 		return false
 	}
 	last := &sh.commands[len(sh.commands)-1]
@@ -130,7 +130,7 @@ func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 		first := max(s.homeOf(katakv.Slot(last)), slots.First)
 		op := keyspace.FlushRange(slot.Range{First: first, Last: katakv.Slot(last)}, all)
 		op.DB = database
-		s.of(first).add(piece{command: i}, op)
+		s.of(first).add(fragment{command: i}, op)
 		last = int(first) - 1
 	}
 }
@@ -147,7 +147,7 @@ func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 		}
 	}
 	for i := range t.shares {
-		for _, p := range t.shares[i].pieces {
+		for _, p := range t.shares[i].fragments {
 			if p.keys == nil {
 				joined[p.command] = replies[i][p.at]
 				continue

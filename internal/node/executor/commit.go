@@ -115,7 +115,7 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 			// again. If another client writes one meanwhile, that group fails validation.
 			l.workspace.Committed(repliesOf(calls))
 			l.committedAt, l.reservation.keys = l.host.Monotonic(), others
-			l.succeeded(calls[0].Parts)
+			l.succeeded(calls[0].ServedByShard)
 		}
 	})
 }

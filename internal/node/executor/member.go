@@ -179,10 +179,10 @@ func (m *member) reply(served []katakv.Served, epoch katakv.Epoch) {
 		return
 	}
 	if m.packed {
-		b.Calls[0].Reply, b.Calls[0].Parts = transactionReply(&m.result), served
+		b.Calls[0].Reply, b.Calls[0].ServedByShard = transactionReply(&m.result), served
 	} else if b.Atomic.Changed = m.result.Changed; !m.result.Changed {
 		for i := range b.Calls {
-			b.Calls[i].Reply, b.Calls[i].Parts = m.result.Replies[i], served
+			b.Calls[i].Reply, b.Calls[i].ServedByShard = m.result.Replies[i], served
 		}
 	}
 	m.done()

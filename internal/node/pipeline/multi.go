@@ -65,7 +65,7 @@ func (f *flattened) fold(calls []router.Call, atomic *router.Atomic) {
 	for i, n := range f.counts {
 		if isMulti(&calls[i]) {
 			own := router.Batch{Calls: rest[:n], Atomic: atomic}
-			calls[i].Reply, calls[i].Parts = own.AtomicReply(), rest[0].Parts
+			calls[i].Reply, calls[i].ServedByShard = own.AtomicReply(), rest[0].ServedByShard
 		} else {
 			calls[i] = rest[0]
 		}

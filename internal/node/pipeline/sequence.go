@@ -183,7 +183,7 @@ func (s *Sequence) validate(calls []router.Call) {
 		return !s.unfinished(call) && (!call.Torn || call.Reply.Err != nil)
 	})
 	if valid == len(calls) || !calls[valid].Torn {
-		if s.torn = 0; len(calls[0].Parts) > 0 {
+		if s.torn = 0; len(calls[0].ServedByShard) > 0 {
 			s.batch.TornReads.Note(false)
 		}
 	} else {

@@ -70,7 +70,7 @@ func run(topology *router.Topology, batch router.Batch, spoil fault) string {
 			if shard, _ := topology.ShardAt(call.Operation.Slot()); topology.InOneShard(&call.Operation) {
 				call.Served = katakv.Served{Shard: shard.ID, Index: 1}
 			} else {
-				call.Parts = []katakv.Served{{Shard: shard.ID, Index: 1}}
+				call.ServedByShard = []katakv.Served{{Shard: shard.ID, Index: 1}}
 			}
 		}
 		if spoil != nil {

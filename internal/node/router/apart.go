@@ -31,7 +31,7 @@ func (b *Batch) RunApart(run func(Batch)) bool {
 	run(apart)
 	whole.Reply = apart.AtomicReply()
 	if len(apart.Calls) > 0 {
-		whole.Parts = apart.Calls[0].Parts
+		whole.ServedByShard = apart.Calls[0].ServedByShard
 	}
 	return true
 }

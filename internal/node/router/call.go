@@ -33,8 +33,8 @@ type Call struct {
 	Reply     command.Reply
 	// Served says which replica answered, at which index. For an operation that was split over several shards it is
 	// empty, and ServedByShard has one element for each fragment, or for each participant of a transaction.
-	Served katakv.Served
-	Parts  []katakv.Served
+	Served        katakv.Served
+	ServedByShard []katakv.Served
 	// Repeated is set if the operation was sent again after an attempt of unknown outcome. A write may then have taken
 	// effect at a lower index than Served says.
 	Repeated bool

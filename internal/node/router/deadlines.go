@@ -68,11 +68,11 @@ func (d *deadlines) dropFirst(n int) {
 }
 
 // replace puts the groups into which g was divided in its place. They have its deadline, so the list stays sorted.
-func (d *deadlines) replace(g *group, parts []*group) {
-	d.live += len(parts) - 1
+func (d *deadlines) replace(g *group, groups []*group) {
+	d.live += len(groups) - 1
 	// The list must be a new one: a caller may be iterating over the old one.
 	at := slices.Index(d.active, g)
-	d.active = slices.Concat(d.active[:at], parts, d.active[at+1:])
+	d.active = slices.Concat(d.active[:at], groups, d.active[at+1:])
 }
 
 // expire calls overdue for each group whose deadline has passed and cannot be extended. overdue must answer it.

@@ -11,13 +11,13 @@ import (
 // group is the operations of one batch, or of one forward from a peer, that concern one shard. A leader accepts or
 // refuses a group as a whole.
 type group struct {
-	request replica.Request // Caller is the group itself
-	parts   []part          // parallel to request.Operations; nil for a peer's forward
-	batch   *Batch          // nil for a peer's forward
-	epoch   katakv.Epoch    // of the map by which the operations were assigned to the shard
+	request   replica.Request // Caller is the group itself
+	fragments []fragment      // parallel to request.Operations; nil for a peer's forward
+	batch     *Batch          // nil for a peer's forward
+	epoch     katakv.Epoch    // of the map by which the operations were assigned to the shard
 	// first is memory for a single operation, which most groups have.
 	first struct {
-		part      [1]part
+		fragment  [1]fragment
 		operation [1]command.Operation
 		submit    [1]*replica.Request // for [Effects.Submit]
 	}
@@ -107,7 +107,7 @@ const (
 )
 
 // fragment says to which call an operation of a group belongs, and which of the call's keys it has.
-type part struct {
+type fragment struct {
 	call int
 	keys []int // nil: all of them
 	// settled is, for a dated read, the version that its shard had reached before the call was sent.
@@ -121,6 +121,6 @@ func (r *Router) endGroup(g *group) {
 		delete(r.waiting, origin{g.origin, g.originID})
 	}
 	r.admission.loads.end(g, true)
-	g.batch, g.parts = nil, nil
+	g.batch, g.fragments = nil, nil
 	r.deadlines.live--
 }

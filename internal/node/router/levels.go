@@ -54,12 +54,12 @@ func (g *group) requireLeader() {
 }
 
 // recordServed records in the call of an operation how the group was answered.
-func (g *group) recordServed(p part) {
+func (g *group) recordServed(p fragment) {
 	call := &g.batch.Calls[p.call]
 	call.Repeated = g.doubtful
 	if p.keys == nil {
 		call.Served = g.served
 		return
 	}
-	call.Parts = append(call.Parts, g.served)
+	call.ServedByShard = append(call.ServedByShard, g.served)
 }

@@ -135,9 +135,9 @@ func TestSplitOperationsTellOfEachShard(t *testing.T) {
 	one := []command.Reply{command.IntReply(1)}
 	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 4, Replies: one}})
 	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: fx.Frames[0].Message.(*wire.Forward).ID, Index: 9, Replies: one})
-	parts := b.Calls[0].Parts
-	if len(parts) != 2 || parts[0] != (katakv.Served{Shard: 1, Index: 4, Node: 1}) || parts[1] != (katakv.Served{Shard: 2, Index: 9, Node: 2}) {
-		t.Errorf("got %+v", parts)
+	served := b.Calls[0].ServedByShard
+	if len(served) != 2 || served[0] != (katakv.Served{Shard: 1, Index: 4, Node: 1}) || served[1] != (katakv.Served{Shard: 2, Index: 9, Node: 2}) {
+		t.Errorf("got %+v", served)
 	}
 	if session[1] != 4 || session[2] != 9 {
 		t.Errorf("the session has seen %v", session)

@@ -59,11 +59,11 @@ func (g *group) hideRefusals(replies []command.Reply) {
 // addFragmentsBySlot divides an operation with a request id by the slots of its keys, not only by shard. A shard's
 // stored replies move with its slots, so a retry must have the same fragments even if slots have moved meanwhile. The
 // fragments for one shard travel in one entry, and take effect together.
-func (s *splitter) addPartsBySlot(call int, op *command.Operation) {
+func (s *splitter) addFragmentsBySlot(call int, op *command.Operation) {
 	groups := op.KeysBySlot()
 	for _, g := range groups {
 		shard, _ := s.topology.ShardAt(g.Of)
-		s.addPiece(shard.ID, call, op, g.Keys)
+		s.addFragment(shard.ID, call, op, g.Keys)
 	}
 	s.merge(call, op, len(groups))
 }

@@ -52,13 +52,13 @@ func (t *Topology) serialCalls(calls []Call) []Call {
 func (r *Router) keepSerial(g *group) {
 	ops := g.request.Operations
 	n := r.cluster.topology.inFirstShard(len(ops), func(i int) *command.Operation { return &ops[i] })
-	for _, p := range g.parts[n:] {
+	for _, p := range g.fragments[n:] {
 		call := &g.batch.Calls[p.call]
 		if call.Postpone(); g.doubtful {
 			call.Reply = command.ErrorReply(errDivided)
 		}
 	}
-	g.parts, g.request.Operations = g.parts[:n], ops[:n]
+	g.fragments, g.request.Operations = g.fragments[:n], ops[:n]
 }
 
 // inFirstShard returns how many leading operations belong to the shard of the first one.

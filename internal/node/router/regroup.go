@@ -48,23 +48,23 @@ func (r *Router) regroup(g *group) {
 		r.keepSerial(g)
 	}
 	s := r.newSplitter(g.batch)
-	for i, p := range g.parts {
+	for i, p := range g.fragments {
 		s.addAgain(p, &g.request.Operations[i])
 	}
 	g.requireLeader()
-	parts := []*group{g}
+	groups := []*group{g}
 	for _, found := range s.groups[1:] {
-		part := *g
-		part.take(found)
-		part.request.Caller = &part
-		r.trace.routed(&part)
-		parts = append(parts, &part)
+		next := *g
+		next.take(found)
+		next.request.Caller = &next
+		r.trace.routed(&next)
+		groups = append(groups, &next)
 	}
 	g.take(s.groups[0])
-	g.batch.left += len(parts) - 1
-	r.deadlines.replace(g, parts)
-	for _, part := range parts {
-		r.route(part)
+	g.batch.left += len(groups) - 1
+	r.deadlines.replace(g, groups)
+	for _, next := range groups {
+		r.route(next)
 	}
 }
 
@@ -74,13 +74,13 @@ func (g *group) take(from *group) {
 		Shard: from.request.Shard, Operations: from.request.Operations, Until: g.request.Until,
 		Leg: g.request.Leg, Caller: g.request.Caller,
 	}
-	g.parts, g.writes, g.unrepeatable = from.parts, from.writes, from.unrepeatable
+	g.fragments, g.writes, g.unrepeatable = from.fragments, from.writes, from.unrepeatable
 	g.tried, g.hops = 0, 0
 }
 
 // addAgain assigns an operation to the shards that have its slots now. p says which fragment of its call the operation
 // is.
-func (s *splitter) addAgain(p part, op *command.Operation) {
+func (s *splitter) addAgain(p fragment, op *command.Operation) {
 	t := s.topology
 	p.settled = command.Version{} // it may be that of another shard
 	if shard := t.shardOfKeys(op); shard != nil {
@@ -89,7 +89,7 @@ func (s *splitter) addAgain(p part, op *command.Operation) {
 	}
 	m := s.batch.merges[p.call]
 	if m == nil {
-		s.addParts(p.call, op)
+		s.addFragments(p.call, op)
 		return
 	}
 	shards := t.shardsOf(op)
@@ -98,7 +98,7 @@ func (s *splitter) addAgain(p part, op *command.Operation) {
 		for i, k := range sh.Keys {
 			keys[i] = p.keys[k]
 		}
-		s.add(sh.Of, part{call: p.call, keys: keys}, op.Part(sh.Keys))
+		s.add(sh.Of, fragment{call: p.call, keys: keys}, op.Fragment(sh.Keys))
 	}
 	m.Expect(len(shards) - 1)
 }

@@ -33,7 +33,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if rest.replyBytes > katakv.MaxReplyBytes {
 		return nil
 	}
-	rest.request.Operations, rest.parts = g.request.Operations[done:], g.parts[done:]
+	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
 	rest.writes = rest.request.Writes()
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil

@@ -50,8 +50,8 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestPartsHaveRoomLater has a shard find capacity for its fragment of an MSET only after that of another shard has taken effect.
-func TestPartsHaveRoomLater(t *testing.T) {
+// TestFragmentsHaveCapacityLater has a shard find capacity for its fragment of an MSET only after that of another shard has taken effect.
+func TestFragmentsHaveCapacityLater(t *testing.T) {
 	h := newHarness(t)
 	b := h.start(router.Forward, set(h.key(1, 0)), command.New("mset", h.key(1, 1), []byte("v"), h.key(2, 0), []byte("v")))
 	fx := h.router.Effects()

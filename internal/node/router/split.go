@@ -25,18 +25,18 @@ func (r *Router) split(b *Batch) []*group {
 		b.Calls[i].Torn = false
 		switch {
 		case op.Once != nil && !op.OneSlot():
-			s.addPartsBySlot(i, op)
+			s.addFragmentsBySlot(i, op)
 		case op.NamesShard():
-			s.add(op.Shard(), part{call: i}, *op)
+			s.add(op.Shard(), fragment{call: i}, *op)
 		case b.Meta:
-			s.add(katakv.MetaShard, part{call: i}, *op)
+			s.add(katakv.MetaShard, fragment{call: i}, *op)
 		case b.Dated || r.cluster.topology.NeedsView(op, b.Read):
 			s.addView(i, *op)
 		default:
 			if shard := r.cluster.topology.shardOfKeys(op); shard != nil {
-				s.add(shard.ID, part{call: i}, *op)
+				s.add(shard.ID, fragment{call: i}, *op)
 			} else {
-				s.addParts(i, op)
+				s.addFragments(i, op)
 			}
 		}
 	}
@@ -93,22 +93,22 @@ func (s *splitter) include(g *group) {
 }
 
 // add adds an operation to the group of its shard.
-func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
+func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	g := s.find(shard)
 	if g == nil {
 		g = s.spare.take()
 		g.batch, g.epoch, g.request.Shard = s.batch, s.topology.Map.Epoch, shard
-		g.parts, g.request.Operations = g.first.part[:0], g.first.operation[:0]
+		g.fragments, g.request.Operations = g.first.fragment[:0], g.first.operation[:0]
 		s.include(g)
 	}
-	if len(g.parts) == cap(g.parts) { // reserve capacity for this group's share of the remaining calls
-		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.parts)/(p.call+1)
-		if len(g.parts) < sampledCalls {
-			share = min(share, sampledCalls-len(g.parts))
+	if len(g.fragments) == cap(g.fragments) { // reserve capacity for this group's share of the remaining calls
+		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.fragments)/(p.call+1)
+		if len(g.fragments) < sampledCalls {
+			share = min(share, sampledCalls-len(g.fragments))
 		}
-		g.parts, g.request.Operations = slices.Grow(g.parts, share), slices.Grow(g.request.Operations, share)
+		g.fragments, g.request.Operations = slices.Grow(g.fragments, share), slices.Grow(g.request.Operations, share)
 	}
-	g.parts = append(g.parts, p)
+	g.fragments = append(g.fragments, p)
 	g.request.Operations = append(g.request.Operations, op)
 	g.writes = g.writes || op.Writes()
 	if op.Once == nil {
@@ -117,45 +117,45 @@ func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
 }
 
 // addFragments divides an operation into one fragment for each shard that has some of its keys.
-func (s *splitter) addParts(call int, op *command.Operation) {
+func (s *splitter) addFragments(call int, op *command.Operation) {
 	shares := s.topology.shardsOf(op)
 	for _, sh := range shares {
-		s.addPiece(sh.Of, call, op, sh.Keys)
+		s.addFragment(sh.Of, call, op, sh.Keys)
 	}
 	s.merge(call, op, len(shares))
 }
 
 // addFragment adds the fragment of an operation with the keys at the given positions to the group of a shard.
-func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
-	p := part{call: call, keys: keys}
+func (s *splitter) addFragment(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
+	p := fragment{call: call, keys: keys}
 	if op.Dated {
 		p.settled = s.versions[shard].settled
 	}
-	s.add(shard, p, op.Part(keys))
+	s.add(shard, p, op.Fragment(keys))
 }
 
 // merge prepares to join the replies of a call that was divided into the given number of fragments.
-func (s *splitter) merge(call int, op *command.Operation, parts int) {
+func (s *splitter) merge(call int, op *command.Operation, fragments int) {
 	if s.batch.merges == nil {
 		s.batch.merges = make(map[int]*command.JoinedReply)
 	}
-	s.batch.merges[call] = command.NewJoinedReply(op, parts)
-	s.batch.Calls[call].Parts = nil
+	s.batch.merges[call] = command.NewJoinedReply(op, fragments)
+	s.batch.Calls[call].ServedByShard = nil
 }
 
 // answerCalls gives the replies of a group to its calls, and resends the operations that the leader postponed. After
 // the last group of a batch, the batch is done.
 func (r *Router) answerCalls(g *group, replies []command.Reply) {
-	b, parts, rest := g.batch, g.parts, r.restOf(g, replies)
+	b, fragments, rest := g.batch, g.fragments, r.restOf(g, replies)
 	if rest != nil {
-		parts = parts[:len(parts)-len(rest.parts)]
-		replies = replies[:len(parts)]
+		fragments = fragments[:len(fragments)-len(rest.fragments)]
+		replies = replies[:len(fragments)]
 	}
 	if g.served.Index != 0 && b.Session != nil {
 		b.Session.See(g.served)
 		b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 	}
-	for _, p := range parts {
+	for _, p := range fragments {
 		g.recordServed(p)
 	}
 	if b.request != nil && g.served.Index != 0 {
@@ -165,7 +165,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	if g.doubtful {
 		g.hideRefusals(replies)
 	}
-	for i, p := range parts {
+	for i, p := range fragments {
 		m := b.merges[p.call]
 		dated := g.request.Operations[i].Dated
 		if (dated || b.Dated) && !r.versions.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {

@@ -209,7 +209,7 @@ func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Ba
 			b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 		}
 		for i := range b.Calls {
-			b.Calls[i].Parts = slices.Clip(served)
+			b.Calls[i].ServedByShard = slices.Clip(served)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func TestTransactionOverShards(t *testing.T) {
 		t.Fatalf("got %d submissions, %d frames, %d done", len(fx.Submit), len(fx.Frames), len(fx.Done))
 	}
 	fx = h.reply(&fx, logged)
-	if len(fx.Done) != 1 || fx.Done[0] != b || b.Calls[0].Reply.Kind != command.ReplyOK || len(b.Calls[0].Parts) != 2 {
+	if len(fx.Done) != 1 || fx.Done[0] != b || b.Calls[0].Reply.Kind != command.ReplyOK || len(b.Calls[0].ServedByShard) != 2 {
 		t.Fatalf("once both prepares are logged, got %d done: %+v", len(fx.Done), b.Calls[0])
 	}
 	if index, _ := b.Session.Seen(2); index != 8 {

@@ -72,17 +72,17 @@ func (s *splitter) addView(call int, op command.Operation) {
 	op.Dated = true
 	shard := s.topology.shardOfKeys(&op)
 	if shard == nil {
-		s.addParts(call, &op)
+		s.addFragments(call, &op)
 		return
 	}
 	known := s.versions[shard.ID]
 	op.Dated = known.unchanged < quietReads || op.NumKeys() > 1 // a split may divide it
-	s.add(shard.ID, part{call: call, settled: known.settled}, op)
+	s.add(shard.ID, fragment{call: call, settled: known.settled}, op)
 }
 
 // validate removes the versions from a shard's reply to a read. It reports whether the keys were already as they are
 // when the call was sent.
-func (v shardVersions) validate(g *group, p part, dated bool, reply *command.Reply) (unchanged bool) {
+func (v shardVersions) validate(g *group, p fragment, dated bool, reply *command.Reply) (unchanged bool) {
 	if !dated && g.served.Index <= p.settled.Index {
 		return true
 	}

@@ -189,20 +189,20 @@ func (c *change) of(key Key) *change {
 	if !moves[name] {
 		return c
 	}
-	var part [][]byte
+	var fragment [][]byte
 	switch from := string(args[1]) == key.Name; {
 	case name == "smove" && from:
-		part = [][]byte{[]byte("SREM"), args[1], args[3]}
+		fragment = [][]byte{[]byte("SREM"), args[1], args[3]}
 	case name == "smove":
-		part = [][]byte{[]byte("SADD"), args[2], args[3]}
+		fragment = [][]byte{[]byte("SADD"), args[2], args[3]}
 	case !from: // the command does not say which element it has pushed
 		return nil
 	case name == "lmove" && bytes.EqualFold(args[3], []byte("left")):
-		part = [][]byte{[]byte("LPOP"), args[1]}
+		fragment = [][]byte{[]byte("LPOP"), args[1]}
 	default:
-		part = [][]byte{[]byte("RPOP"), args[1]}
+		fragment = [][]byte{[]byte("RPOP"), args[1]}
 	}
-	return &change{commands: [][][]byte{part}, history: c.history, offset: c.offset}
+	return &change{commands: [][][]byte{fragment}, history: c.history, offset: c.offset}
 }
 
 // executableGroups are the groups of commands that change a value step by step.

@@ -41,27 +41,27 @@ func homeOf(key Key) home {
 
 // transaction collects what a transaction of the source has written, by home.
 type transaction struct {
-	name  string
-	homes []home
-	parts map[home][]written
+	name      string
+	homes     []home
+	fragments map[home][]written
 }
 
 func (t *transaction) add(database int, w written) {
 	at := homeOf(Key{database, w.key})
-	if t.parts == nil {
-		t.parts = map[home][]written{}
+	if t.fragments == nil {
+		t.fragments = map[home][]written{}
 	}
-	if _, known := t.parts[at]; !known {
+	if _, known := t.fragments[at]; !known {
 		t.homes = append(t.homes, at)
 	}
-	t.parts[at] = append(t.parts[at], w)
+	t.fragments[at] = append(t.fragments[at], w)
 }
 
 // queue adds each fragment, the writes with one home, to that home's lane, and resets the transaction.
 func (t *transaction) queue(ctx context.Context, q *queue) error {
 	for _, at := range t.homes {
-		part := t.parts[at]
-		e := entry{key: Key{at.database, part[0].key}, task: taskWrite, written: part}
+		fragment := t.fragments[at]
+		e := entry{key: Key{at.database, fragment[0].key}, task: taskWrite, written: fragment}
 		if err := q.addEntry(ctx, e); err != nil {
 			return err
 		}

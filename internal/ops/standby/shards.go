@@ -52,7 +52,7 @@ type numberedStep struct {
 }
 
 // fragment is what one shard has yet to apply of a batch.
-type share struct {
+type fragment struct {
 	slots slot.Range
 	steps []numberedStep
 }
@@ -86,7 +86,7 @@ func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) 
 }
 
 // divide splits a batch into one fragment for each shard that has steps in it. With toAll, every shard gets one.
-func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
+func (s *shards) divide(steps []byte, toAll bool) ([]fragment, error) {
 	byShard := make([][]numberedStep, len(s.slots))
 	// Steps are numbered within the whole batch, not within a fragment. So a shard's position keeps its meaning when
 	// the shard is split and the batch is divided differently. A step with a range of slots, such as a flush, goes to
@@ -102,25 +102,25 @@ func (s *shards) divide(steps []byte, toAll bool) ([]share, error) {
 		}
 		steps = rest
 	}
-	var shares []share
+	var fragments []fragment
 	for i, steps := range byShard {
 		if toAll || len(steps) > 0 {
-			shares = append(shares, share{s.slots[i], steps})
+			fragments = append(fragments, fragment{s.slots[i], steps})
 		}
 	}
-	return shares, nil
+	return fragments, nil
 }
 
 // round sends each shard the next portion of its fragment, and returns what is left. If a shard has other slots than
 // expected, it forgets the slots of all and returns nothing.
-func (s *shards) round(request internode.StandbyApply, shares []share) (left []share, err error) {
-	operations := make([]command.Operation, len(shares))
-	for i := range shares {
-		operations[i] = shares[i].portion(request)
+func (s *shards) round(request internode.StandbyApply, fragments []fragment) (left []fragment, err error) {
+	operations := make([]command.Operation, len(fragments))
+	for i := range fragments {
+		operations[i] = fragments[i].portion(request)
 	}
 	for i, reply := range s.cluster.Ask(operations) {
 		answer, err := internode.DecodeStandbyApplied(&reply)
-		switch h := shares[i]; {
+		switch h := fragments[i]; {
 		case reply.Err != nil && subcode.Public(reply.Err.Code) == katakv.CodeInvalid:
 			return nil, fmt.Errorf("%w: %w", errDiverged, err)
 		case err != nil:
@@ -141,7 +141,7 @@ func (s *shards) round(request internode.StandbyApply, shares []share) (left []s
 
 // portion returns the request for the fragment's next steps. Those of one entry of the primary stay together, unless
 // they are huge: then even a stale read of one slot sees whole transactions.
-func (h *share) portion(request internode.StandbyApply) command.Operation {
+func (h *fragment) portion(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {
 		next, size := &h.steps[i], len(request.Steps)
@@ -154,7 +154,7 @@ func (h *share) portion(request internode.StandbyApply) command.Operation {
 }
 
 // skip removes the steps up to a shard's position.
-func (h *share) skip(batch uint64, applied internode.StandbyPosition) {
+func (h *fragment) skip(batch uint64, applied internode.StandbyPosition) {
 	for len(h.steps) > 0 && !applied.Before(internode.StandbyPosition{Batch: batch, Step: h.steps[0].number}) {
 		h.steps = h.steps[1:]
 	}

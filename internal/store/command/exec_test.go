@@ -181,7 +181,7 @@ func TestCommandsKeepTheContract(t *testing.T) {
 			wrote[spec] = wrote[spec] || s.Written > 0
 			answered[spec] = answered[spec] || reply.Kind != command.ReplyError
 			if spec.Join != command.JoinNone {
-				checkParts(t, before, s, &op, &reply)
+				checkFragments(t, before, s, &op, &reply)
 			}
 		}
 	}
@@ -209,16 +209,16 @@ func TestCommandsBearRefusals(t *testing.T) {
 	}
 }
 
-// checkParts checks that an operation on each key alone does what the whole one did, as when each lies in a shard of its own.
-func checkParts(t *testing.T, before, after *commandtest.Store, op *command.Operation, whole *command.Reply) {
+// checkFragments checks that an operation on each key alone does what the whole one did, as when each lies in a shard of its own.
+func checkFragments(t *testing.T, before, after *commandtest.Store, op *command.Operation, whole *command.Reply) {
 	t.Helper()
 	if whole.Kind == command.ReplyError {
 		return
 	}
 	joined := command.Reply{Kind: whole.Kind}
 	for i := range op.NumKeys() {
-		part := op.Part([]int{i})
-		reply := before.Run(&part)
+		fragment := op.Fragment([]int{i})
+		reply := before.Run(&fragment)
 		switch op.Spec.Join {
 		case command.JoinSum:
 			joined.Int += reply.Int

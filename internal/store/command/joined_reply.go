@@ -2,7 +2,7 @@ package command
 
 import "github.com/katakv/katakv"
 
-// JoinedReply joins the replies to the fragments of an operation (see [Operation.Part]) into one.
+// JoinedReply joins the replies to the fragments of an operation (see [Operation.Fragment]) into one.
 type JoinedReply struct {
 	reply   Reply
 	writes  bool
@@ -12,8 +12,8 @@ type JoinedReply struct {
 }
 
 // NewJoinedReply returns an empty reply to an operation that was divided into the given number of fragments.
-func NewJoinedReply(op *Operation, parts int) *JoinedReply {
-	j := &JoinedReply{left: parts, writes: op.Writes()}
+func NewJoinedReply(op *Operation, fragments int) *JoinedReply {
+	j := &JoinedReply{left: fragments, writes: op.Writes()}
 	switch op.Spec.Join {
 	case JoinArray:
 		j.reply = Reply{Kind: ReplyArray, Array: make([]Reply, op.NumKeys())}

@@ -149,16 +149,16 @@ func (op *Operation) Key(i int) []byte {
 
 // Fragment returns the same command on a subset of its keys, given by their positions among the keys. Only commands
 // with a [Spec.Join] can be divided.
-func (op *Operation) Part(keys []int) Operation {
-	s, part := op.Spec, *op
-	part.Args = make([][]byte, 0, s.FirstKey+len(keys)*s.Step)
-	part.Args = append(part.Args, op.Args[:s.FirstKey]...)
+func (op *Operation) Fragment(keys []int) Operation {
+	s, fragment := op.Spec, *op
+	fragment.Args = make([][]byte, 0, s.FirstKey+len(keys)*s.Step)
+	fragment.Args = append(fragment.Args, op.Args[:s.FirstKey]...)
 	for _, k := range keys {
 		at := s.FirstKey + k*s.Step
-		part.Args = append(part.Args, op.Args[at:at+s.Step]...)
+		fragment.Args = append(fragment.Args, op.Args[at:at+s.Step]...)
 	}
-	part.Args = append(part.Args, op.Args[min(s.FirstKey+op.NumKeys()*s.Step, len(op.Args)):]...) // JSON.MGET's path
-	return part
+	fragment.Args = append(fragment.Args, op.Args[min(s.FirstKey+op.NumKeys()*s.Step, len(op.Args)):]...) // JSON.MGET's path
+	return fragment
 }
 
 // KeySlot returns the slot of the i-th key.

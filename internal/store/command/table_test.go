@@ -130,7 +130,7 @@ func TestKeysOfOperations(t *testing.T) {
 			if spec.Join == command.JoinNone {
 				continue
 			}
-			if whole := op.Part(all); !commandtest.SameOperation(&whole, &op) {
+			if whole := op.Fragment(all); !commandtest.SameOperation(&whole, &op) {
 				t.Fatalf("%q: got %q from a fragment with all its keys", op.Args, whole.Args)
 			}
 		}

@@ -70,9 +70,9 @@ var Handlers = control.Handlers[Database]{
 const (
 	// shardsAtOnce is how many shards are asked at a time: each counting request keeps a snapshot of the state engine
 	// open.
-	partsAtOnce = 64
+	shardsAtOnce = 64
 	// maxScanShards is how many shards one SCAN asks at most if it finds too few keys.
-	maxScanParts = 16
+	maxScanShards = 16
 	// maxListings bounds how many KEYS commands a process answers at a time: each may take keyspace.MaxListedBytes.
 	maxListings = 4
 )
@@ -93,16 +93,16 @@ func (d Database) slotsOf(pattern []byte) slot.Range {
 }
 
 // shardRanges divides slots by shard. With LocalOnly, led leaves out the shards that this node does not lead.
-func (d Database) shardRanges(slots slot.Range, led bool) (parts []slot.Range) {
+func (d Database) shardRanges(slots slot.Range, led bool) (ranges []slot.Range) {
 	for first := int(slots.First); first <= int(slots.Last); {
 		shard, leader := d.Topology.ShardAt(katakv.Slot(first))
-		part := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
+		fragment := slot.Range{First: katakv.Slot(first), Last: min(shard.Slots.Last, slots.Last)}
 		if !led || !d.LocalOnly || leader == d.Topology.Self {
-			parts = append(parts, part)
+			ranges = append(ranges, fragment)
 		}
-		first = int(part.Last) + 1
+		first = int(fragment.Last) + 1
 	}
-	return parts
+	return ranges
 }
 
 // Forward runs operations on the database. They are sent to the shards' leaders, also on the cluster port.
@@ -138,14 +138,14 @@ func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 // may be split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error,
 // and returns the number of answers.
 func (d Database) forwardAll(
-	parts []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
+	ranges []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
 ) (answers int, failed *katakv.Error) {
-	for len(parts) > 0 && failed == nil {
-		now := parts[:min(len(parts), atOnce)]
-		parts = parts[len(now):]
+	for len(ranges) > 0 && failed == nil {
+		now := ranges[:min(len(ranges), atOnce)]
+		ranges = ranges[len(now):]
 		operations := make([]command.Operation, len(now))
-		for i, part := range now {
-			operations[i] = operationFor(part)
+		for i, fragment := range now {
+			operations[i] = operationFor(fragment)
 		}
 		for i, call := range d.Forward(operations...) {
 			page, err := pageOf(&call.Reply)
@@ -156,7 +156,7 @@ func (d Database) forwardAll(
 			answers++
 			take(page)
 			if page.Next <= uint64(now[i].Last) {
-				parts = append(parts, slot.Range{First: katakv.Slot(page.Next), Last: now[i].Last})
+				ranges = append(ranges, slot.Range{First: katakv.Slot(page.Next), Last: now[i].Last})
 			}
 		}
 	}
@@ -165,7 +165,7 @@ func (d Database) forwardAll(
 
 func (d Database) dbSize(r *control.Request) {
 	total := int64(0)
-	_, err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), partsAtOnce, keyspace.CountRange,
+	_, err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), shardsAtOnce, keyspace.CountRange,
 		func(p keyspace.KeyPage) { total += p.Count })
 	if !r.Failed(err) {
 		r.W.Int(total)
@@ -182,8 +182,8 @@ func (d Database) keys(r *control.Request) {
 	}
 	var lists []keyspace.KeyList
 	total, left := int64(0), keyspace.MaxListedBytes
-	operationFor := func(part slot.Range) command.Operation {
-		return keyspace.ListRange(part, r.Args[1], left, math.MaxInt)
+	operationFor := func(fragment slot.Range) command.Operation {
+		return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
 	}
 	_, err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
@@ -231,22 +231,22 @@ func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 	slots, wanted := d.slotsOf(o.Pattern), o.Count
 	o.Cursor = max(o.Cursor, keyspace.ScanCursor(int(slots.First), 0))
 	end := keyspace.ScanCursor(int(slots.Last)+1, 0)
-	for asked := 0; o.Cursor < end && asked < maxScanParts &&
+	for asked := 0; o.Cursor < end && asked < maxScanShards &&
 		int(page.Count) < wanted && len(page.Keys) < control.FlushBytes; asked++ {
-		parts := d.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
-		if len(parts) == 0 {
+		ranges := d.shardRanges(slot.Range{First: keyspace.ScanSlot(o.Cursor), Last: slots.Last}, true)
+		if len(ranges) == 0 {
 			o.Cursor = end
 			break
 		}
-		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(parts[0].First), 0)), wanted-int(page.Count)
-		part, err := d.forwardPage(o.ScanRange(parts[0].Last, true))
-		if err == nil && part.Next == o.Cursor {
-			part, err = d.forwardPage(o.ScanRange(parts[0].Last, false))
+		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(ranges[0].First), 0)), wanted-int(page.Count)
+		found, err := d.forwardPage(o.ScanRange(ranges[0].Last, true))
+		if err == nil && found.Next == o.Cursor {
+			found, err = d.forwardPage(o.ScanRange(ranges[0].Last, false))
 		}
 		if err != nil {
 			return page, err
 		}
-		page.Keys, page.Count, o.Cursor = append(page.Keys, part.Keys...), page.Count+part.Count, part.Next
+		page.Keys, page.Count, o.Cursor = append(page.Keys, found.Keys...), page.Count+found.Count, found.Next
 	}
 	if page.Next = o.Cursor; page.Next >= end {
 		page.Next = keyspace.ScanEnd
@@ -287,9 +287,9 @@ func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	if r.Failed(keyspace.CheckFlush(r.Args)) {
 		return
 	}
-	operationFor := func(part slot.Range) command.Operation { return keyspace.FlushRange(part, all) }
+	operationFor := func(fragment slot.Range) command.Operation { return keyspace.FlushRange(fragment, all) }
 	// A flush ignores LocalOnly: a leader could move between the commands that a cluster client sends to each node.
-	answers, err := d.forwardAll(d.shardRanges(slots, false), partsAtOnce, operationFor, func(keyspace.KeyPage) {})
+	answers, err := d.forwardAll(d.shardRanges(slots, false), shardsAtOnce, operationFor, func(keyspace.KeyPage) {})
 	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"only some shards have deleted their keys (%s): retry the command", err.Message)

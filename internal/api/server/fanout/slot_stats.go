@@ -30,14 +30,14 @@ func (d Database) SlotStats(r *control.Request) {
 		r.Fail(refusal)
 		return
 	}
-	parts, keys := d.shardRanges(q.slots, true), map[katakv.Slot]int64{}
+	ranges, keys := d.shardRanges(q.slots, true), map[katakv.Slot]int64{}
 	var slots []katakv.Slot
-	for _, part := range parts {
-		for s := part.First; s <= part.Last; s++ {
+	for _, fragment := range ranges {
+		for s := fragment.First; s <= fragment.Last; s++ {
 			slots = append(slots, s)
 		}
 	}
-	_, err := d.forwardAll(parts, partsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
+	_, err := d.forwardAll(ranges, shardsAtOnce, keyspace.CountSlots, func(p keyspace.KeyPage) {
 		maps.Insert(keys, p.SlotCounts())
 	})
 	if r.Failed(err) {

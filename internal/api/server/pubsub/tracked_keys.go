@@ -163,9 +163,9 @@ func (k *trackedKeys) locate(call *router.Call, name []byte) (key shardKey, serv
 	before, _ := k.before.ShardAt(at)
 	after, _ := k.after.ShardAt(at)
 	served = math.MaxUint64
-	for _, part := range append(slices.Clip(call.Parts), call.Served) {
-		if part.Shard == before.ID && part.Index != 0 {
-			served, known = min(served, part.Index), before.ID == after.ID
+	for _, fragment := range append(slices.Clip(call.ServedByShard), call.Served) {
+		if fragment.Shard == before.ID && fragment.Index != 0 {
+			served, known = min(served, fragment.Index), before.ID == after.ID
 		}
 	}
 	return shardKey{before.ID, string(name)}, served, known

@@ -33,7 +33,7 @@ func Execute(store Shards, b router.Batch) {
 	served := drive(store, t)
 	b.SetResult(t)
 	for i := range b.Calls {
-		b.Calls[i].Parts = served
+		b.Calls[i].ServedByShard = served
 	}
 	if b.Session == nil {
 		return

@@ -39,11 +39,11 @@ var _ = Commands.AddInternal(&command.Spec{
 }, &command.Spec{
 	Name: "scankeys", Arity: 7, Flags: command.SpecReadOnly, Target: command.TargetSlot,
 	Options: checkNumbers(1, 2, 3, 4),
-	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return scanPart(tx, args, true) },
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return scanShardPage(tx, args, true) },
 }, &command.Spec{
 	Name: "scanslot", Arity: 7, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
 	Options: checkNumbers(1, 2, 3, 4),
-	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return scanPart(tx, args, false) },
+	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return scanShardPage(tx, args, false) },
 })
 
 // checkNumbers returns a check that the arguments at the positions are numbers of at least zero. Those at positions 1

@@ -105,8 +105,8 @@ func (o *ScanOptions) ScanRange(last katakv.Slot, brief bool) command.Operation 
 		syntax.Number(uint64(o.Count)), pattern, o.Type)
 }
 
-// scanPart executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards.
-func scanPart(tx command.Tx, args [][]byte, brief bool) command.Reply {
+// scanShardPage executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards.
+func scanShardPage(tx command.Tx, args [][]byte, brief bool) command.Reply {
 	w := walkOf(args)
 	hash, _ := syntax.ParseInt(args[3])
 	count, _ := syntax.ParseInt(args[4])

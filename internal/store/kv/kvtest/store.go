@@ -63,18 +63,18 @@ func (s *Store) Execute(op *command.Operation) (command.Reply, katakv.ShardID, k
 	if op.OneSlot() {
 		reply = s.executeAt(m, op)
 	} else {
-		reply = s.executeParts(op)
+		reply = s.executeFragments(op)
 	}
 	return reply, m.Shard(), m.Meta().Applied
 }
 
 // executeFragments executes an operation for each of its keys, and joins the replies as a router does.
-func (s *Store) executeParts(op *command.Operation) command.Reply {
+func (s *Store) executeFragments(op *command.Operation) command.Reply {
 	var replies []command.Reply
 	sum := int64(0)
 	for key := range op.NumKeys() {
-		part := op.Part([]int{key})
-		reply := s.executeAt(s.machine(part.Slot()), &part)
+		fragment := op.Fragment([]int{key})
+		reply := s.executeAt(s.machine(fragment.Slot()), &fragment)
 		if reply.Kind == command.ReplyError {
 			return reply
 		}

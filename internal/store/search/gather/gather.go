@@ -59,7 +59,7 @@ type Gather struct {
 
 	message []byte
 	// Invariant: within a round, each slot of the database is in exactly one fragment of these three lists.
-	missing, asked, done []part
+	missing, asked, done []fragment
 	bytes                int // of the answers in done
 	retries              int
 	building             bool   // a shard of the last step is building the index
@@ -67,7 +67,7 @@ type Gather struct {
 }
 
 // fragment is one shard's share of a request: a range of slots. It is sent to the shard that owns the first of them.
-type part struct {
+type fragment struct {
 	slot.Range
 	// behind, if not nil, has the times that the shard must log before it is asked again. Then clocked is set.
 	behind  []int64
@@ -76,7 +76,7 @@ type part struct {
 	answer  []byte
 }
 
-func isBehind(p part) bool { return p.behind != nil }
+func isBehind(p fragment) bool { return p.behind != nil }
 
 // Ranges divides the slots of a database by shard.
 func Ranges(m *placement.Map, database uint8) (ranges []slot.Range) {
@@ -116,7 +116,7 @@ func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operat
 	barriers := slices.ContainsFunc(g.missing, isBehind)
 	operations := make([]command.Operation, 0, min(len(g.missing), shardsAtOnce))
 	g.asked = slices.Grow(g.asked[:0], cap(operations))
-	g.missing = slices.DeleteFunc(g.missing, func(p part) bool {
+	g.missing = slices.DeleteFunc(g.missing, func(p fragment) bool {
 		switch {
 		case len(operations) == shardsAtOnce || isBehind(p) != barriers:
 			return false
@@ -140,7 +140,7 @@ func (g *Gather) beginRound(m *placement.Map) (more bool) {
 	ranges := Ranges(m, uint8(g.Index.Database))
 	g.missing, g.done, g.bytes = slices.Grow(g.missing, len(ranges)), slices.Grow(g.done[:0], len(ranges)), 0
 	for _, slots := range ranges {
-		g.missing = append(g.missing, part{Range: slots})
+		g.missing = append(g.missing, fragment{Range: slots})
 	}
 	return true
 }
@@ -175,12 +175,12 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 }
 
 // take handles the reply for a fragment, and reports whether its shard needs time.
-func (g *Gather) take(p part, reply *command.Reply) (wait bool, err error) {
+func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
 	if isBehind(p) {
 		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // that one means a split
 			return false, reply.Err
 		}
-		g.missing = append(g.missing, part{Range: p.Range, clocked: reply.Err == nil})
+		g.missing = append(g.missing, fragment{Range: p.Range, clocked: reply.Err == nil})
 		return false, nil
 	}
 	o, err := outcomeOf(reply)
@@ -202,8 +202,8 @@ func (g *Gather) take(p part, reply *command.Reply) (wait bool, err error) {
 		if g.bytes += len(o.answer); g.bytes > maxRoundBytes {
 			return false, errLargeRound
 		}
-		if g.done = append(g.done, part{Range: covered, answer: o.answer}); covered.Last < p.Last {
-			g.missing = append(g.missing, part{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})
+		if g.done = append(g.done, fragment{Range: covered, answer: o.answer}); covered.Last < p.Last {
+			g.missing = append(g.missing, fragment{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})
 		}
 		return false, nil
 	}
@@ -212,7 +212,7 @@ func (g *Gather) take(p part, reply *command.Reply) (wait bool, err error) {
 }
 
 func (g *Gather) endRound() error {
-	slices.SortFunc(g.done, func(a, b part) int { return int(a.First) - int(b.First) })
+	slices.SortFunc(g.done, func(a, b fragment) int { return int(a.First) - int(b.First) })
 	answers := make([][]byte, len(g.done))
 	for i := range g.done {
 		answers[i] = g.done[i].answer

@@ -8,14 +8,14 @@ import (
 )
 
 // fragment is one slot's share of a multi-key command.
-type part struct {
+type fragment struct {
 	call      *call
 	positions []int // of its keys among all keys of the command
 }
 
 // divide makes one call for each slot, since cluster ports accept only keys of one slot. A plain port accepts all keys
 // in one call and divides them itself.
-func (c Commands) divide(keys []string, build func(key []byte, keys [][]byte) *call) []part {
+func (c Commands) divide(keys []string, build func(key []byte, keys [][]byte) *call) []fragment {
 	if c.client.routes.Load() == nil {
 		return divide(keys, func(string) katakv.Slot { return 0 }, build)
 	}
@@ -23,39 +23,39 @@ func (c Commands) divide(keys []string, build func(key []byte, keys [][]byte) *c
 }
 
 // divideBySlot makes one call for each slot, whatever the kind of port.
-func (c Commands) divideBySlot(keys []string, build func(key []byte, keys [][]byte) *call) []part {
+func (c Commands) divideBySlot(keys []string, build func(key []byte, keys [][]byte) *call) []fragment {
 	return divide(keys, func(key string) katakv.Slot { return slot.In(uint8(c.set.database), []byte(key)) }, build)
 }
 
 // divide groups keys by slotOf, and calls build for each group with its first key and all its keys.
-func divide(keys []string, slotOf func(key string) katakv.Slot, build func(key []byte, keys [][]byte) *call) []part {
+func divide(keys []string, slotOf func(key string) katakv.Slot, build func(key []byte, keys [][]byte) *call) []fragment {
 	index := map[katakv.Slot]int{}
-	var parts []part
+	var fragments []fragment
 	var list [][][]byte
 	for at, key := range keys {
 		s := slotOf(key)
 		i, known := index[s]
 		if !known {
-			i = len(parts)
+			i = len(fragments)
 			index[s] = i
-			parts, list = append(parts, part{}), append(list, nil)
+			fragments, list = append(fragments, fragment{}), append(list, nil)
 		}
-		parts[i].positions, list[i] = append(parts[i].positions, at), append(list[i], []byte(key))
+		fragments[i].positions, list[i] = append(fragments[i].positions, at), append(list[i], []byte(key))
 	}
-	for i := range parts {
-		parts[i].call = build(list[i][0], list[i])
+	for i := range fragments {
+		fragments[i].call = build(list[i][0], list[i])
 	}
-	return parts
+	return fragments
 }
 
 // runFragments executes the fragments of one command and returns one error for all.
-func (c Commands) runParts(ctx context.Context, parts []part) error {
-	if len(parts) == 0 {
+func (c Commands) runFragments(ctx context.Context, fragments []fragment) error {
+	if len(fragments) == 0 {
 		return nil
 	}
-	calls := make([]*call, len(parts))
-	for i := range parts {
-		calls[i] = parts[i].call
+	calls := make([]*call, len(fragments))
+	for i := range fragments {
+		calls[i] = fragments[i].call
 	}
 	c.runAll(ctx, calls)
 	return outcomeOfAll(calls)
@@ -63,14 +63,14 @@ func (c Commands) runParts(ctx context.Context, parts []part) error {
 
 // count executes a multi-key command that returns a number, and adds up the replies to its fragments.
 func (c Commands) count(ctx context.Context, writes bool, name string, keys []string) (int64, error) {
-	parts := c.divide(keys, func(key []byte, keys [][]byte) *call {
+	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		return newCall(writes, key, append(text(name), keys...)...)
 	})
-	if err := c.runParts(ctx, parts); err != nil {
+	if err := c.runFragments(ctx, fragments); err != nil {
 		return 0, err
 	}
 	sum := int64(0)
-	for _, p := range parts {
+	for _, p := range fragments {
 		o := operation[int64]{p.call, asInt}
 		n, err := o.result()
 		if err != nil {
