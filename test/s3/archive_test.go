@@ -29,7 +29,7 @@ func put(ctx context.Context, a *archive.Archive, first, last katakv.Index) erro
 	for i := first; i <= last; i++ {
 		w.Add(i, fmt.Appendf(nil, "change %d", i))
 	}
-	return a.WriteChanges(ctx, &archive.Piece{Shard: 1, First: first, Last: last}, &w)
+	return a.WriteChanges(ctx, &archive.ChangeObject{Shard: 1, First: first, Last: last}, &w)
 }
 
 // check reads the changes of shard 1.
@@ -53,12 +53,12 @@ func TestArchive(t *testing.T) {
 	ctx := context.Background()
 	store := open(t, nil)
 	a := archive.New(store, 7, nil)
-	const pieces = 1100
-	for i := katakv.Index(0); i < pieces; i++ {
+	const objects = 1100
+	for i := katakv.Index(0); i < objects; i++ {
 		must(t, put(ctx, a, 1+10*i, 10+10*i))
 	}
-	must(t, check(ctx, a, 5, 10*pieces-5))
-	must(t, check(ctx, a, 10*pieces, 10*pieces))
+	must(t, check(ctx, a, 5, 10*objects-5))
+	must(t, check(ctx, a, 10*objects, 10*objects))
 
 	chunk := make([]byte, archive.CopyChunkBytes)
 	rand.NewChaCha8([32]byte{}).Read(chunk) // does not compress

@@ -54,7 +54,7 @@ func put(t testing.TB, a *archive.Archive, first, last, step katakv.Index) {
 			w.Add(i, fmt.Appendf(nil, "change %d", i))
 		}
 	}
-	must(t, a.WriteChanges(context.Background(), &archive.Piece{Shard: 5, First: first, Last: last}, &w))
+	must(t, a.WriteChanges(context.Background(), &archive.ChangeObject{Shard: 5, First: first, Last: last}, &w))
 }
 
 // read returns the indexes of the changes from from to to.
@@ -114,7 +114,7 @@ func TestChanges(t *testing.T) {
 }
 
 // A large object that was written in place of small ones is found, though some of the small ones are left.
-func TestChangesOfLargePieceBesideSmallOnes(t *testing.T) {
+func TestChangesOfLargeObjectBesideSmallOnes(t *testing.T) {
 	a := archive.New(archivetest.New(), cluster, nil)
 	put(t, a, 1_000, 90_000, 100)
 	put(t, a, 80_000, 80_100, 100)

@@ -36,13 +36,13 @@ func (a *Archive) Changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
 	visit func(index katakv.Index, payload []byte) error,
 ) error {
-	return a.changes(ctx, shard, from, to, visit, func(*Piece) {})
+	return a.changes(ctx, shard, from, to, visit, func(*ChangeObject) {})
 }
 
 // changes is [Archive.Changes], and calls done after each object.
 func (a *Archive) changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
-	visit func(index katakv.Index, payload []byte) error, done func(*Piece),
+	visit func(index katakv.Index, payload []byte) error, done func(*ChangeObject),
 ) error {
 	chain, err := a.Chain(ctx, shard, from, to)
 	replans := 0
@@ -70,7 +70,7 @@ func (a *Archive) changes(
 
 // Chain returns change objects that together cover the indexes from..to of a shard. Each touches or overlaps its
 // predecessor, and ends later. If an index is not covered, the error wraps a [*GapError].
-func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to katakv.Index) ([]Piece, error) {
+func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to katakv.Index) ([]ChangeObject, error) {
 	if from > to {
 		return nil, nil
 	}
@@ -89,14 +89,14 @@ func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to kata
 // any object.
 func (a *Archive) Follow(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index,
-) (chain []Piece, next katakv.Index, err error) {
+) (chain []ChangeObject, next katakv.Index, err error) {
 	f, err := a.find(ctx, shard, from, math.MaxUint64-1, func(f *found) bool { return f.listed > 0 })
 	return f.chain, f.next, err
 }
 
 // found is the result of a search for a chain of change objects.
 type found struct {
-	chain []Piece
+	chain []ChangeObject
 	next  katakv.Index // the first index that is missing
 	after katakv.Index // the First of the next object after the gap, or zero
 	// listed is how many objects there were to choose from.
@@ -111,17 +111,17 @@ func (a *Archive) find(
 ) (found, error) {
 	for step := katakv.Index(1 << 10); ; step *= 16 {
 		start := from - min(from, step)
-		var pieces []Piece
-		err := a.Pieces(ctx, shard, start, func(p Piece) bool {
+		var objects []ChangeObject
+		err := a.ChangeObjects(ctx, shard, start, func(p ChangeObject) bool {
 			if p.First <= to {
-				pieces = append(pieces, p)
+				objects = append(objects, p)
 			}
 			return p.First <= to
 		})
 		if err != nil {
 			return found{next: from}, err
 		}
-		f := follow(pieces, from, to)
+		f := follow(objects, from, to)
 		if start == 0 || enough(&f) {
 			return f, nil
 		}
@@ -129,25 +129,25 @@ func (a *Archive) find(
 }
 
 // follow chooses the fewest objects that cover from..to, and stops at the first gap. objects must be sorted by First.
-func follow(pieces []Piece, from, to katakv.Index) found {
-	f := found{next: from, listed: len(pieces)}
+func follow(objects []ChangeObject, from, to katakv.Index) found {
+	f := found{next: from, listed: len(objects)}
 	for f.next <= to {
 		// Invariant: the chain covers from..f.next-1. Of the objects that contain f.next, take the one that ends last.
 		best, at := -1, 0
-		for ; at < len(pieces) && pieces[at].First <= f.next; at++ {
-			if pieces[at].Last >= f.next && (best < 0 || pieces[at].Last > pieces[best].Last) {
+		for ; at < len(objects) && objects[at].First <= f.next; at++ {
+			if objects[at].Last >= f.next && (best < 0 || objects[at].Last > objects[best].Last) {
 				best = at
 			}
 		}
 		if best < 0 {
-			if at < len(pieces) {
-				f.after = pieces[at].First
+			if at < len(objects) {
+				f.after = objects[at].First
 			}
 			break
 		}
-		f.chain = append(f.chain, pieces[best])
-		f.next = pieces[best].Last + 1
-		pieces = pieces[best+1:] // those before it end no later
+		f.chain = append(f.chain, objects[best])
+		f.next = objects[best].Last + 1
+		objects = objects[best+1:] // those before it end no later
 	}
 	return f
 }

@@ -11,7 +11,7 @@ import (
 
 // ChangeObject names a stored object that holds all changes of a shard from First to Last. Some indexes, even all, may
 // have no change.
-type Piece struct {
+type ChangeObject struct {
 	Shard       katakv.ShardID
 	First, Last katakv.Index
 	Timeline    katakv.TimelineID
@@ -22,12 +22,12 @@ type Piece struct {
 }
 
 // Shared reports whether the object also has changes that another view needs, such as those of an abandoned timeline.
-func (p *Piece) Shared() bool { return p.beyond > 0 }
+func (p *ChangeObject) Shared() bool { return p.beyond > 0 }
 
 // Supersedes reports whether p covers all indexes of another object of the shard, and at least one more. Once p is
 // stored, the other object can be deleted. The order is strict, so concurrent writers never delete each other's
 // replacements without a larger one, and no object replaces itself.
-func (p *Piece) Supersedes(other *Piece) bool {
+func (p *ChangeObject) Supersedes(other *ChangeObject) bool {
 	last := other.Last + other.beyond
 	return p.Timeline == other.Timeline && p.First <= other.First && last <= p.Last &&
 		(p.First < other.First || last < p.Last)
@@ -37,15 +37,15 @@ func changesFolder(shard katakv.ShardID) string {
 	return fmt.Sprintf("shard-%d/changes/", uint64(shard))
 }
 
-func (p *Piece) name() string {
+func (p *ChangeObject) name() string {
 	return changesFolder(p.Shard) + withTimeline(formatIndex(p.First)+"-"+formatIndex(p.Last+p.beyond), p.Timeline)
 }
 
 // parseChangeObject parses the name of a change object without its folder.
-func parsePiece(shard katakv.ShardID, name string, size int64) (p Piece, ok bool) {
+func parseChangeObject(shard katakv.ShardID, name string, size int64) (p ChangeObject, ok bool) {
 	name, timeline, ok := cutTimeline(name)
 	first, last, _ := strings.Cut(name, "-")
-	p = Piece{Shard: shard, Timeline: timeline, Size: size}
+	p = ChangeObject{Shard: shard, Timeline: timeline, Size: size}
 	var ok1, ok2 bool
 	p.First, ok1 = parseIndex(first)
 	p.Last, ok2 = parseIndex(last)
@@ -55,11 +55,11 @@ func parsePiece(shard katakv.ShardID, name string, size int64) (p Piece, ok bool
 // ChangeObjects calls visit for each change object whose First is at least from, by ascending First and then Last,
 // until visit returns false. It skips objects on other timelines. If the view's timelines branch off inside an object,
 // Last is lowered to the last index before the branch.
-func (a *Archive) Pieces(
-	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
+func (a *Archive) ChangeObjects(
+	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(ChangeObject) bool,
 ) error {
 	timelines := a.timelinesOf(shard)
-	return a.allPieces(ctx, shard, from, func(p Piece) bool {
+	return a.allChangeObjects(ctx, shard, from, func(p ChangeObject) bool {
 		id, last, ok := timelines.At(p.First)
 		if !ok || id != p.Timeline {
 			return true
@@ -72,15 +72,15 @@ func (a *Archive) Pieces(
 }
 
 // allChangeObjects is [Archive.ChangeObjects] for all timelines. Objects with other names are skipped.
-func (a *Archive) allPieces(
-	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(Piece) bool,
+func (a *Archive) allChangeObjects(
+	ctx context.Context, shard katakv.ShardID, from katakv.Index, visit func(ChangeObject) bool,
 ) error {
 	after := ""
 	if from > 0 {
 		after = formatIndex(from) // less than all names that begin with it
 	}
 	return a.list(ctx, changesFolder(shard), after, func(name string, size int64) bool {
-		p, ok := parsePiece(shard, name, size)
+		p, ok := parseChangeObject(shard, name, size)
 		return !ok || visit(p)
 	})
 }
@@ -104,16 +104,16 @@ func (w *ChangesWriter) Bytes() int { return len(w.body) }
 
 // WriteChanges stores the changes in w as the object p, and sets p.Size. w must hold all changes from p.First to
 // p.Last.
-func (a *Archive) WriteChanges(ctx context.Context, p *Piece, w *ChangesWriter) error {
+func (a *Archive) WriteChanges(ctx context.Context, p *ChangeObject, w *ChangesWriter) error {
 	size, err := a.put(ctx, p.name(), w.body)
 	p.Size = int64(size)
 	return err
 }
 
 // RemoveChangeObjects deletes objects in order, and stops at the first failure.
-func (a *Archive) RemovePieces(ctx context.Context, pieces []Piece) error {
-	for i := range pieces {
-		if err := a.remove(ctx, pieces[i].name()); err != nil {
+func (a *Archive) RemoveChangeObjects(ctx context.Context, objects []ChangeObject) error {
+	for i := range objects {
+		if err := a.remove(ctx, objects[i].name()); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (a *Archive) RemovePieces(ctx context.Context, pieces []Piece) error {
 // ReadChanges calls visit with each change of an object, by ascending index, until one fails. The payloads are valid as
 // long as the caller keeps them.
 func (a *Archive) ReadChanges(
-	ctx context.Context, p Piece, visit func(index katakv.Index, payload []byte) error,
+	ctx context.Context, p ChangeObject, visit func(index katakv.Index, payload []byte) error,
 ) error {
 	body, err := a.get(ctx, p.name())
 	if err != nil {
@@ -134,7 +134,7 @@ func (a *Archive) ReadChanges(
 
 // decodeChanges calls visit with each change in the body of the object p, up to p.Last. A change is encoded as uvarint
 // index delta (the first one from zero), uvarint length, payload.
-func decodeChanges(body []byte, p Piece, visit func(index katakv.Index, payload []byte) error) error {
+func decodeChanges(body []byte, p ChangeObject, visit func(index katakv.Index, payload []byte) error) error {
 	malformed := func() error { return fmt.Errorf("%s: corrupt change object: invalid index or length", p.name()) }
 	last := katakv.Index(0)
 	for len(body) > 0 {

@@ -19,7 +19,7 @@ func FuzzChanges(f *testing.F) {
 	f.Add([]byte{1, 0})
 	f.Add([]byte("\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		p := Piece{Shard: 1, First: 10, Last: 1000}
+		p := ChangeObject{Shard: 1, First: 10, Last: 1000}
 		again, last := ChangesWriter{}, p.First-1
 		err := decodeChanges(body, p, func(index katakv.Index, payload []byte) error {
 			if index <= last || index > p.Last {

@@ -286,7 +286,7 @@ func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
 // is missing, because a shard has committed an entry of its own before it takes part in a cut.
 func (a *Archive) firstAfterSplit(ctx context.Context, shard katakv.ShardID, end katakv.Index) (katakv.Index, error) {
 	first := end
-	err := a.Pieces(ctx, shard, 0, func(piece Piece) bool { first = piece.First; return false })
+	err := a.ChangeObjects(ctx, shard, 0, func(object ChangeObject) bool { first = object.First; return false })
 	if timelines := a.timelinesOf(shard).List; len(timelines) > 1 {
 		first = min(first, timelines[1].Start)
 	}

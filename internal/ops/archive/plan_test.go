@@ -41,7 +41,7 @@ func TestPlanNeedsTheChangesOfEveryAncestor(t *testing.T) {
 func TestPlanNeedsTheFirstChangesAfterASplit(t *testing.T) {
 	f := newForked(t)
 	f.copy(1, 10, 1)
-	f.piece(1, 11, 80)
+	f.putChanges(1, 11, 80)
 	child := f.Along(6, history.Timelines{List: []history.Timeline{{}, {ID: 7, Start: 70}}})
 	must(t, child.WriteTimeline(t.Context(), 6, 7))
 	cut := &archive.Cut{Time: f.now, Shards: []archive.Position{
@@ -53,8 +53,8 @@ func TestPlanNeedsTheFirstChangesAfterASplit(t *testing.T) {
 		if gap, ok := errors.AsType[*archive.GapError](err); !ok || gap.Shard != 6 || gap.From != 70 {
 			t.Errorf("before the object at %d is stored: got %v, want a gap of s6 at 70", first, err)
 		}
-		piece := archive.Piece{Shard: 6, First: first, Last: first + 2, Timeline: 7}
-		must(t, child.WriteChanges(t.Context(), &piece, &archive.ChangesWriter{}))
+		object := archive.ChangeObject{Shard: 6, First: first, Last: first + 2, Timeline: 7}
+		must(t, child.WriteChanges(t.Context(), &object, &archive.ChangesWriter{}))
 	}
 	_, err := f.Plan(t.Context(), cut, &archive.Surroundings{})
 	must(t, err)

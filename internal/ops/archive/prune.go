@@ -40,8 +40,8 @@ func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Ti
 	if err := a.removeCopiesBefore(ctx, shard, base); err != nil {
 		return err
 	}
-	var old []Piece
-	err = a.allPieces(ctx, shard, 0, func(p Piece) bool {
+	var old []ChangeObject
+	err = a.allChangeObjects(ctx, shard, 0, func(p ChangeObject) bool {
 		if p.Last <= base {
 			old = append(old, p)
 		}
@@ -50,7 +50,7 @@ func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Ti
 	if err != nil {
 		return err
 	}
-	if err := a.RemovePieces(ctx, old); err != nil {
+	if err := a.RemoveChangeObjects(ctx, old); err != nil {
 		return err
 	}
 	return a.removeTimelinesBefore(ctx, shard, base)

@@ -215,7 +215,7 @@ func (r *rebuilding) changes(
 	ctx context.Context, shard katakv.ShardID, to katakv.Index, apply func(katakv.Index, []byte) error,
 ) error {
 	err := r.archive.changes(ctx, shard, r.replay.Meta(shard).Applied+1, to, apply,
-		func(p *Piece) { r.progressed(p.Size) })
+		func(p *ChangeObject) { r.progressed(p.Size) })
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func TestPeriodsExcludeGaps(t *testing.T) {
 				f.copy(timeline, index, 0)
 			}
 			if rng.IntN(8) != 0 {
-				f.piece(timeline, index, index)
+				f.putChanges(timeline, index, index)
 			}
 			f.cut(timeline, index, 0)
 			points, f.now = append(points, f.now), f.now.Add(20*time.Second)

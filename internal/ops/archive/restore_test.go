@@ -42,9 +42,9 @@ type archived struct {
 }
 
 type archivedShard struct {
-	state *kv.ShardState
-	first katakv.Index // of the next change object
-	piece archive.ChangesWriter
+	state   *kv.ShardState
+	first   katakv.Index // of the next change object
+	changes archive.ChangesWriter
 }
 
 // moment is a cut with the digests that the shards had.
@@ -78,7 +78,7 @@ func (c *archived) apply(s *archivedShard, data []byte) {
 	c.t.Helper()
 	index := s.state.Meta().Applied + 1
 	if len(data) > 0 {
-		s.piece.Add(index, data)
+		s.changes.Add(index, data)
 	}
 	effective, err := c.writer.Apply(s.state, index, 1, data)
 	if must(c.t, errors.Join(err, c.writer.Commit())); !effective {
@@ -139,8 +139,8 @@ func (c *archived) flush(s *archivedShard) {
 	if last < s.first {
 		return
 	}
-	must(c.t, c.archive.WriteChanges(context.Background(), &archive.Piece{Shard: s.state.Shard(), First: s.first, Last: last}, &s.piece))
-	s.first, s.piece = last+1, archive.ChangesWriter{}
+	must(c.t, c.archive.WriteChanges(context.Background(), &archive.ChangeObject{Shard: s.state.Shard(), First: s.first, Last: last}, &s.changes))
+	s.first, s.changes = last+1, archive.ChangesWriter{}
 }
 
 func (c *archived) copy(s *archivedShard) {

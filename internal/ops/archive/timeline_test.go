@@ -35,8 +35,8 @@ func (f *forked) copy(timeline katakv.TimelineID, index katakv.Index, days int) 
 	must(f.t, errors.Join(f.WriteCopyChunk(f.t.Context(), &c, nil), f.FinishCopy(f.t.Context(), &c)))
 }
 
-func (f *forked) piece(timeline katakv.TimelineID, first, last katakv.Index) {
-	p := archive.Piece{Shard: 5, First: first, Last: last, Timeline: timeline}
+func (f *forked) putChanges(timeline katakv.TimelineID, first, last katakv.Index) {
+	p := archive.ChangeObject{Shard: 5, First: first, Last: last, Timeline: timeline}
 	must(f.t, f.WriteChanges(f.t.Context(), &p, &archive.ChangesWriter{}))
 }
 
@@ -49,7 +49,7 @@ func (f *forked) cut(timeline katakv.TimelineID, index katakv.Index, days int) {
 func TestPlansKeepToTheirTimeline(t *testing.T) {
 	f := newForked(t)
 	f.copy(1, 10, 9)
-	f.piece(1, 11, 150)
+	f.putChanges(1, 11, 150)
 	f.copy(1, 120, 8)
 	f.cut(1, 150, 7)
 	f.cut(1, 160, 6)
@@ -59,7 +59,7 @@ func TestPlansKeepToTheirTimeline(t *testing.T) {
 		missing archive.GapError
 	}{
 		{func() {}, archive.GapError{Shard: 5, From: 101}},
-		{func() { f.piece(2, 101, 110) }, archive.GapError{Shard: 5, From: 111}},
+		{func() { f.putChanges(2, 101, 110) }, archive.GapError{Shard: 5, From: 111}},
 	} {
 		step.write()
 		_, earlier, err := f.PlanAt(t.Context(), f.now)
@@ -68,7 +68,7 @@ func TestPlansKeepToTheirTimeline(t *testing.T) {
 			t.Errorf("got %v and the earlier plan %+v, want %v", err, earlier, &step.missing)
 		}
 	}
-	f.piece(2, 111, 200)
+	f.putChanges(2, 111, 200)
 	if _, _, err := f.PlanAt(t.Context(), f.now); err != nil {
 		t.Error(err)
 	}
@@ -81,7 +81,7 @@ func TestPruneKeepsAnAbandonedTimelineForItsTime(t *testing.T) {
 	f := newForked(t)
 	f.copy(2, 200, 20)
 	f.copy(1, 110, 5) // the cluster ran from the old snapshot for a while
-	f.piece(1, 111, 120)
+	f.putChanges(1, 111, 120)
 	f.cut(1, 120, 5)
 	must(t, f.Prune(t.Context(), 5, f.ago(10)))
 	if _, _, err := f.PlanAt(t.Context(), f.ago(5)); err != nil {

@@ -164,7 +164,7 @@ func (a *Archiver) dispatch(ctx context.Context) {
 		case s.writing:
 		case s.wantsCheck(now):
 			s.writing = a.begin(a.writers, func() { a.check(ctx, s) })
-		case s.wantsPiece(s.applied, looked):
+		case s.wantsWrite(s.applied, looked):
 			s.writing = a.begin(a.writers, func() { a.write(ctx, s, looked) })
 		}
 		switch {

@@ -213,7 +213,7 @@ func (l *leader) check(a *archive.Archive) {
 // warm makes what the archive keeps for ever outside of a test's bubble.
 func warm(t testing.TB) {
 	a := archive.New(archivetest.New(), 1, nil)
-	p, w := archive.Piece{Shard: 1, First: 1, Last: 1}, archive.ChangesWriter{}
+	p, w := archive.ChangeObject{Shard: 1, First: 1, Last: 1}, archive.ChangesWriter{}
 	w.Add(1, []byte("change"))
 	must(t, a.WriteChanges(context.Background(), &p, &w))
 	must(t, a.ReadChanges(context.Background(), p, func(katakv.Index, []byte) error { return nil }))
@@ -237,8 +237,8 @@ func TestArchiver(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		stop()
 		l.check(a)
-		if pieces := len(store.Names()) - 2; pieces > seconds/60+60 { // without the copy's
-			t.Errorf("%d objects for %d seconds", pieces, seconds)
+		if objects := len(store.Names()) - 2; objects > seconds/60+60 { // without the copy's
+			t.Errorf("%d objects for %d seconds", objects, seconds)
 		}
 		if kept := l.shard.Meta().Applied - l.shard.Meta().History.From; kept > 5*90 {
 			t.Errorf("the history still has %d changes", kept)

@@ -13,7 +13,7 @@ const (
 	lookInterval = time.Second
 
 	// maxSmallObjects is how many small change objects are written before they are merged into one.
-	maxSmallPieces = 60
+	maxSmallObjects = 60
 	// finalBytes is the total size at which small objects are left unmerged, however many they are. Until then the
 	// shard keeps their changes for the merge: with 4 MiB, a dozen busy shards would fill a memtable and force a flush.
 	finalBytes = 1 << 20
@@ -36,7 +36,7 @@ type state struct {
 	next, since katakv.Index
 	// small are the newest change objects, which will be merged into one. Those before index final are not merged
 	// again.
-	small []archive.Piece
+	small []archive.ChangeObject
 	final katakv.Index
 	// written is the size of all objects that count for the decision to make a copy.
 	written int64
@@ -62,7 +62,7 @@ type copied struct {
 
 // wantsWrite reports whether a writer should start now for a shard that has applied an index: because it has new
 // entries, or because the state must still be loaded from the store.
-func (s *state) wantsPiece(applied katakv.Index, now time.Duration) bool {
+func (s *state) wantsWrite(applied katakv.Index, now time.Duration) bool {
 	return now >= s.resume && (!s.asked || applied >= s.next)
 }
 
@@ -71,7 +71,7 @@ func (s *state) wantsCheck(now time.Duration) bool { return s.asked && s.connect
 
 // from returns the first index of the next change object. It is before next if that object merges the small ones.
 func (s *state) from() katakv.Index {
-	if len(s.small) >= maxSmallPieces {
+	if len(s.small) >= maxSmallObjects {
 		return s.final
 	}
 	return s.next
@@ -79,9 +79,9 @@ func (s *state) from() katakv.Index {
 
 // found records what the store has: a copy, and the change objects that continue it up to next. Without a copy they
 // begin at since. kept is the first index of the shard's history: only objects from there on can still be merged.
-func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv.Index) {
+func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
 	*s = state{asked: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
-	for _, p := range pieces {
+	for _, p := range objects {
 		s.written += p.Size
 		if p.First >= s.final {
 			s.addSmall(p)
@@ -94,7 +94,7 @@ func (s *state) found(c copied, pieces []archive.Piece, since, next, kept katakv
 }
 
 // wrote records that p is stored. It returns the objects that p replaces, which may be deleted.
-func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
+func (s *state) wrote(p archive.ChangeObject) (replaced []archive.ChangeObject) {
 	if p.First < s.next {
 		return s.merged(p)
 	}
@@ -108,7 +108,7 @@ func (s *state) wrote(p archive.Piece) (replaced []archive.Piece) {
 // merged records that p, a merge of the small objects, is stored, and returns those that may be deleted. p can end
 // before the last of them, because objectBytes limits its uncompressed size. The objects after p wait for the next
 // merge.
-func (s *state) merged(p archive.Piece) (replaced []archive.Piece) {
+func (s *state) merged(p archive.ChangeObject) (replaced []archive.ChangeObject) {
 	small := s.small
 	s.small, s.final, s.next = nil, p.Last+1, max(s.next, p.Last+1)
 	for _, old := range small {
@@ -126,12 +126,12 @@ func (s *state) merged(p archive.Piece) (replaced []archive.Piece) {
 
 // addSmall adds an object to those that wait for a merge. A merge never spans timelines, and never replaces an object
 // that another timeline needs.
-func (s *state) addSmall(p archive.Piece) {
+func (s *state) addSmall(p archive.ChangeObject) {
 	switch {
 	case p.Shared():
 		s.small, s.final = nil, p.Last+1
 	case len(s.small) > 0 && s.small[0].Timeline != p.Timeline:
-		s.small, s.final = []archive.Piece{p}, p.First
+		s.small, s.final = []archive.ChangeObject{p}, p.First
 	default:
 		s.small = append(s.small, p)
 	}

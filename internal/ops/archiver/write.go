@@ -14,7 +14,7 @@ import (
 
 const (
 	// objectBytes is the uncompressed size at which a change object is full.
-	pieceBytes = 4 << 20
+	objectBytes = 4 << 20
 	// storeTimeout is how long one request to the store may take, even if it is a large one over a slow line.
 	storeTimeout = 5 * time.Minute
 	// maxInRow is how many objects of one shard a writer stores before it yields to other shards.
@@ -28,7 +28,7 @@ var errStopping = errors.New("the node is stopping")
 func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	more, err := true, error(nil)
 	for n := 0; more && err == nil && n < maxInRow; n++ {
-		more, err = a.writePiece(ctx, s)
+		more, err = a.writeObject(ctx, s)
 	}
 	a.mu.Lock()
 	failures := s.failures
@@ -47,7 +47,7 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 
 // writeObject stores the next change object of a shard, which may be a merge of earlier ones. The first call only loads
 // the state from the store. more reports whether another call should follow at once.
-func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err error) {
+func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	a.mu.Lock()
@@ -65,7 +65,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if err != nil {
 		return false, err
 	}
-	timeline, next, err := history.ReadTimeline(r, s.id, t, first, pieceBytes, func(i katakv.Index, data []byte) bool {
+	timeline, next, err := history.ReadTimeline(r, s.id, t, first, objectBytes, func(i katakv.Index, data []byte) bool {
 		changes.Add(i, data)
 		return true
 	})
@@ -82,7 +82,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if err != nil || next <= first {
 		return false, err
 	}
-	p := archive.Piece{Shard: s.id, First: first, Last: next - 1, Timeline: timeline}
+	p := archive.ChangeObject{Shard: s.id, First: first, Last: next - 1, Timeline: timeline}
 	if err := a.recordTimeline(ctx, s, t, timeline); err != nil {
 		return false, err
 	}
@@ -100,7 +100,7 @@ func (a *Archiver) writePiece(ctx context.Context, s *shard) (more bool, err err
 	if trimmed > final {
 		a.cfg.Source.Stored(s.id, trimmed)
 	}
-	if err := a.cfg.Archive.RemovePieces(ctx, replaced); err != nil {
+	if err := a.cfg.Archive.RemoveChangeObjects(ctx, replaced); err != nil {
 		// They do no harm, and go with all that is older than is kept.
 		a.cfg.Logger.Debug("cannot compact small objects in the archive", "shard", uint64(s.id), "error", err)
 	}
@@ -149,7 +149,7 @@ func (a *Archiver) ask(ctx context.Context, s *shard) error {
 	if newest.index != 0 {
 		since = newest.index + 1
 	}
-	pieces, next, err := view.Follow(ctx, s.id, since)
+	objects, next, err := view.Follow(ctx, s.id, since)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (a *Archiver) ask(ctx context.Context, s *shard) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.found(newest, pieces, since, next, kept)
+	s.found(newest, objects, since, next, kept)
 	s.timeline, s.checked = timeline, began
 	// The first check is an audit: the former leader may still have been deleting objects during the listing.
 	s.probe, s.audit = a.now()+ProbeInterval, 0
