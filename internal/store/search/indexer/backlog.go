@@ -119,7 +119,7 @@ func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 // advanced publishes the result of an update's step, which has done some of the backlog.
 func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
 	x.mu.Lock()
-	if p.staleLocked() || sizeOf(s.pieces) != sizeOf(p.state.pieces) {
+	if p.staleLocked() || sizeOf(s.segments) != sizeOf(p.state.segments) {
 		x.checkpointWithinLocked(checkpointDelay)
 	}
 	if p.state.building() {

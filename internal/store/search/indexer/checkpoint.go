@@ -62,20 +62,20 @@ type diskState struct {
 }
 
 // pin keeps the files of segments mapped until unpin. The caller holds Indexer.mu.
-func pin(pieces []piece) []piece {
-	addPins(pieces, 1)
-	return pieces
+func pin(segments []segmentRef) []segmentRef {
+	addPins(segments, 1)
+	return segments
 }
 
-func (x *Indexer) unpin(pieces []piece) {
+func (x *Indexer) unpin(segments []segmentRef) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	addPins(pieces, -1)
+	addPins(segments, -1)
 }
 
-func addPins(pieces []piece, n int) {
-	for i := range pieces {
-		if f := pieces[i].file; f != nil {
+func addPins(segments []segmentRef, n int) {
+	for i := range segments {
+		if f := segments[i].file; f != nil {
 			f.pins += n
 		}
 	}
@@ -134,7 +134,7 @@ type saved struct {
 // checkpoint writes at most one segment file and the manifest, however many partitions have changed.
 func (x *Indexer) checkpoint() {
 	var all []saved
-	var pinned []piece
+	var pinned []segmentRef
 	err := x.listReplicas() // new shards must be in the manifest before their parents' dirty keys are trimmed
 	x.mu.Lock()
 	// Each state is captured whole, so its segments and deletions match its position. Updates continue meanwhile; the
@@ -142,8 +142,8 @@ func (x *Indexer) checkpoint() {
 	definitions := x.definitions
 	for p := range x.partitionsLocked() {
 		s := p.currentLocked()
-		s.pieces = slices.Clone(s.pieces)
-		all, pinned = append(all, saved{p, s}), append(pinned, pin(s.pieces)...)
+		s.segments = slices.Clone(s.segments)
+		all, pinned = append(all, saved{p, s}), append(pinned, pin(s.segments)...)
 	}
 	x.disk.dueAt = Never
 	x.mu.Unlock()
@@ -170,24 +170,24 @@ func (x *Indexer) checkpoint() {
 }
 
 // pack moves segments to a new file: those in memory, and those in files that are mostly unused.
-func (x *Indexer) pack(all []saved, pieces []piece) error {
+func (x *Indexer) pack(all []saved, segments []segmentRef) error {
 	used := make(map[*file]int)
-	for _, c := range pieces {
+	for _, c := range segments {
 		used[c.file] += c.bytes + alignment
 	}
-	moves := func(c piece) bool { return c.file == nil || c.Segment != nil && used[c.file] < len(c.file.data)/2 }
-	if !slices.ContainsFunc(pieces, moves) {
+	moves := func(c segmentRef) bool { return c.file == nil || c.Segment != nil && used[c.file] < len(c.file.data)/2 }
+	if !slices.ContainsFunc(segments, moves) {
 		return nil
 	}
 	offset := 0
 	f, err := x.createFile(func(w io.Writer) error {
 		for _, s := range all {
-			for i, c := range s.state.pieces {
+			for i, c := range s.state.segments {
 				if !moves(c) {
 					continue
 				}
 				padding := -c.bytes & (alignment - 1)
-				s.state.pieces[i].offset, offset = offset, offset+c.bytes+padding
+				s.state.segments[i].offset, offset = offset, offset+c.bytes+padding
 				if err := x.guard(s.partition, func() error { return c.copyTo(w, padding) }); err != nil {
 					return err
 				}
@@ -199,10 +199,10 @@ func (x *Indexer) pack(all []saved, pieces []piece) error {
 	if err != nil {
 		return err
 	}
-	defer x.unpin([]piece{{file: f}})
+	defer x.unpin([]segmentRef{{file: f}})
 	for _, s := range all {
-		for i := range s.state.pieces {
-			if c := &s.state.pieces[i]; moves(*c) {
+		for i := range s.state.segments {
+			if c := &s.state.segments[i]; moves(*c) {
 				c.file = f
 				err = errors.Join(err, x.guard(s.partition, func() error { return x.adopt(s.partition, c) }))
 			}
@@ -212,21 +212,21 @@ func (x *Indexer) pack(all []saved, pieces []piece) error {
 }
 
 // copyTo writes the segment through a copy, so that a damaged mapping faults here and not in a system call.
-func (c *piece) copyTo(w io.Writer, padding int) error {
+func (c *segmentRef) copyTo(w io.Writer, padding int) error {
 	_, err := w.Write(slices.Concat(c.Data(), make([]byte, padding)))
 	return err
 }
 
 // adopt makes a partition use the new copy of a segment, if it still has the segment.
-func (x *Indexer) adopt(p *partition, moved *piece) error {
+func (x *Indexer) adopt(p *partition, moved *segmentRef) error {
 	if err := moved.open(p.index, x.cfg.Files); err != nil {
 		return err
 	}
 	x.edit(p, func(s *state) {
 		// Only the location changes. The current state may have more deletions than the one in the checkpoint, and
 		// taking over the older bitmap would revive replaced entries.
-		if at := indexOf(s.pieces, moved.id); at >= 0 {
-			c := &s.pieces[at]
+		if at := indexOf(s.segments, moved.id); at >= 0 {
+			c := &s.segments[at]
 			c.Segment, c.file, c.offset, c.stamp = moved.Segment, moved.file, moved.offset, moved.stamp
 		}
 	})
@@ -253,12 +253,12 @@ func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 		if at, seen := lowest[r]; !seen || s.state.position.Index < at {
 			lowest[r], r.durable = s.state.position.Index, s.state.position.Index
 		}
-		for _, c := range s.state.pieces {
+		for _, c := range s.state.segments {
 			inManifest[c.file] = true
 		}
 	}
 	for p := range x.partitionsLocked() {
-		for _, c := range p.state.pieces {
+		for _, c := range p.state.segments {
 			inUse[c.file] = true
 		}
 	}

@@ -72,9 +72,9 @@ type Indexer struct {
 	stepWork  int
 	heapLimit int // for segments that are only in memory
 
-	filter     atomic.Pointer[notes.Filter]
-	lastPiece  atomic.Uint64
-	backlogged atomic.Int32 // number of replicas
+	filter        atomic.Pointer[notes.Filter]
+	lastSegmentID atomic.Uint64
+	backlogged    atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
 	changes, listed atomic.Uint64
 	outdated        atomic.Bool // see [Indexer.SetOutdated]
@@ -304,7 +304,7 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 		return
 	}
 	// A running merge whose input disappears here treats all its entries as deleted: see [state.replace].
-	s.pieces = slices.DeleteFunc(slices.Clone(s.pieces), func(c piece) bool { return c.live() == 0 })
+	s.segments = slices.DeleteFunc(slices.Clone(s.segments), func(c segmentRef) bool { return c.live() == 0 })
 	old := p.state
 	p.state, p.tracked = *s, p.tracked && !s.building()
 	if old.behindPeers() {
@@ -320,10 +320,10 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	}
 	if old.building() && !s.building() {
 		x.checkpointWithinLocked(0)
-	} else if slices.EqualFunc(old.pieces, s.pieces, func(a, b piece) bool { return a.Live == b.Live }) {
+	} else if slices.EqualFunc(old.segments, s.segments, func(a, b segmentRef) bool { return a.Live == b.Live }) {
 		return
 	}
-	if x.heapBytes += sizeOf(s.pieces).heapBytes - sizeOf(old.pieces).heapBytes; x.heapBytes >= x.heapLimit/2 {
+	if x.heapBytes += sizeOf(s.segments).heapBytes - sizeOf(old.segments).heapBytes; x.heapBytes >= x.heapLimit/2 {
 		x.cfg.Wake(Checkpoint)
 	}
 	x.enqueueLocked(p, ShortMerge)
@@ -335,7 +335,7 @@ func (x *Indexer) edit(p *partition, modify func(*state)) {
 	p.turn.Acquire(func() bool { return true })
 	defer p.turn.Release()
 	s := x.stateOf(p)
-	s.pieces = slices.Clone(s.pieces)
+	s.segments = slices.Clone(s.segments)
 	modify(&s)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -448,11 +448,11 @@ func (x *Indexer) Status() (rows []Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for p := range x.partitionsLocked() {
-		s, sum := &p.state, sizeOf(p.state.pieces)
+		s, sum := &p.state, sizeOf(p.state.segments)
 		rows = append(rows, Status{
 			Shard: p.replica.shard, Index: p.index.ID, Name: p.index.Name,
 			Building: s.building(), Progress: s.progress(p.index),
-			Documents: sum.entries, Segments: len(s.pieces), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
+			Documents: sum.entries, Segments: len(s.segments), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
 		})
 	}
 	return rows

@@ -42,7 +42,7 @@ type laneState struct {
 	queued, running bool
 	failures        int // of the last jobs in a row
 	retryAt         time.Duration
-	merging         []piece // the inputs of a running merge
+	merging         []segmentRef // the inputs of a running merge
 }
 
 // end records the result of a job.

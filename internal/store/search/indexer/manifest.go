@@ -50,8 +50,8 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 func appendState(b []byte, s *state) []byte {
 	b = layout.AppendUvarints(b, uint64(s.slots.First), uint64(s.slots.Last))
 	b = layout.AppendUvarints(b, uint64(s.position.Index), uint64(s.horizon))
-	b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.pieces)))
-	for _, c := range s.pieces {
+	b = layout.AppendUvarints(command.AppendBytes(b, s.cursor), uint64(len(s.segments)))
+	for _, c := range s.segments {
 		var number uint64 // only a transfer has segments without a file
 		if c.file != nil {
 			number = c.file.number
@@ -161,14 +161,14 @@ func (x *Indexer) decodeState(d *manifestDecoder, fileOf func(number uint64) *fi
 	// used until the Raft log is replayed that far.
 	s.position.Index, s.horizon, s.cursor = katakv.Index(d.Uint64()), katakv.Index(d.Uint64()), d.Bytes()
 	for range d.count() {
-		c := piece{id: x.lastPiece.Add(1), file: fileOf(d.Uint64())}
+		c := segmentRef{id: x.lastSegmentID.Add(1), file: fileOf(d.Uint64())}
 		c.offset, c.bytes, c.entries = int(d.Uint64()), int(d.Uint64()), int(d.Uint64())
 		c.graph, c.recheck = d.Uint64() != 0, d.Uint64() != 0
 		if deleted := d.Bytes(); len(deleted) > 0 {
 			c.Deleted = roaring.New()
 			d.Failed = c.Deleted.UnmarshalBinary(deleted) != nil || d.Failed
 		}
-		s.pieces = append(s.pieces, c)
+		s.segments = append(s.segments, c)
 	}
 	return s
 }

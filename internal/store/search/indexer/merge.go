@@ -18,14 +18,14 @@ const idleDelay = time.Second
 
 // merge is a plan to replace some segments by one.
 type merge struct {
-	inputs []piece
+	inputs []segmentRef
 	graph  bool
 }
 
 // pickMergeLocked chooses among the segments that are not being merged.
 func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
-	var plain, graphs []piece
-	for _, c := range p.state.pieces {
+	var plain, graphs []segmentRef
+	for _, c := range p.state.segments {
 		switch {
 		case c.Segment == nil: // not verified since the restart
 			return merge{}
@@ -55,7 +55,7 @@ func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
 		return merge{inputs, inputs[0].live() >= vector.MinGraphRows}
 	}
 	if !idle { // small segments will be merged anyway
-		plain = slices.DeleteFunc(plain, func(c piece) bool { return c.bytes <= x.stepWork })
+		plain = slices.DeleteFunc(plain, func(c segmentRef) bool { return c.bytes <= x.stepWork })
 	}
 	return merge{inputs: pickSparse(plain)}
 }
@@ -108,7 +108,7 @@ func (x *Indexer) pending(p *partition) bool {
 // merge writes the live entries of some segments into a new one, and publishes that in their place. It changes no
 // document, so the state's position and horizon stay.
 func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) (err error) {
-	out := piece{id: x.lastPiece.Add(1), graph: m.graph}
+	out := segmentRef{id: x.lastSegmentID.Add(1), graph: m.graph}
 	var sources []segment.Live
 	for _, c := range m.inputs {
 		sources = append(sources, c.Live)
@@ -123,7 +123,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	if inMemory {
 		err = out.build(p.index, sizeOf(m.inputs).bytes, write)
 	} else if out.file, err = x.createFile(write); err == nil {
-		defer x.unpin([]piece{out})
+		defer x.unpin([]segmentRef{out})
 		out.bytes = len(out.file.data)
 		err = out.open(p.index, x.cfg.Files)
 	}
@@ -134,7 +134,7 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 }
 
 // build writes a segment to memory, and makes c refer to it.
-func (c *piece) build(ix *definition, expectedBytes int, write func(io.Writer) error) error {
+func (c *segmentRef) build(ix *definition, expectedBytes int, write func(io.Writer) error) error {
 	buffer := bytes.NewBuffer(make([]byte, 0, expectedBytes))
 	if err := write(buffer); err != nil {
 		return err
@@ -148,29 +148,29 @@ func (c *piece) build(ix *definition, expectedBytes int, write func(io.Writer) e
 
 // replace puts the result of a merge in place of its inputs, and carries over the deletions made during the merge. An
 // input that has left the state was deleted entirely.
-func (s *state) replace(inputs []piece, moved [][]uint32, out piece) {
+func (s *state) replace(inputs []segmentRef, moved [][]uint32, out segmentRef) {
 	deleted := roaring.New()
 	for i, input := range inputs {
-		at := indexOf(s.pieces, input.id)
+		at := indexOf(s.segments, input.id)
 		if at < 0 {
 			// Its keys were deleted, or have newer entries elsewhere. Leaving the copies live would break invariant 1.
 			deleted.AddMany(moved[i])
 			continue
 		}
 		// Bitmaps are copied on write, so the same pointer means that nothing was deleted during the merge.
-		if now := s.pieces[at].Deleted; now != input.Deleted {
+		if now := s.segments[at].Deleted; now != input.Deleted {
 			for entry := range roaring.Values(now) {
 				deleted.Add(moved[i][entry])
 			}
 		}
-		out.recheck = out.recheck || s.pieces[at].recheck
-		s.pieces = slices.Delete(s.pieces, at, at+1)
+		out.recheck = out.recheck || s.segments[at].recheck
+		s.segments = slices.Delete(s.segments, at, at+1)
 	}
 	deleted.Remove(segment.None) // stands for the entries that were deleted before the merge, and not copied
 	out.delete(deleted)
-	s.pieces = append(s.pieces, out)
+	s.segments = append(s.segments, out)
 }
 
-func indexOf(pieces []piece, id uint64) int {
-	return slices.IndexFunc(pieces, func(c piece) bool { return c.id == id })
+func indexOf(segments []segmentRef, id uint64) int {
+	return slices.IndexFunc(segments, func(c segmentRef) bool { return c.id == id })
 }

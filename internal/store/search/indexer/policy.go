@@ -32,27 +32,27 @@ const (
 type limits struct{ bytes, entries int }
 
 // fitting returns the longest prefix of segments that may be merged.
-func (l limits) fitting(pieces []piece) []piece {
-	for i := range pieces {
-		c := &pieces[i]
+func (l limits) fitting(segments []segmentRef) []segmentRef {
+	for i := range segments {
+		c := &segments[i]
 		l.bytes, l.entries = l.bytes-c.bytes/c.entries*c.live(), l.entries-c.live()
 		if l.bytes < 0 || l.entries < 0 || i == maxMergeWidth {
-			return pieces[:i]
+			return segments[:i]
 		}
 	}
-	return pieces
+	return segments
 }
 
-func bySize(a, b piece) int { return cmp.Compare(a.live(), b.live()) }
+func bySize(a, b segmentRef) int { return cmp.Compare(a.live(), b.live()) }
 
 // pickTier returns segments whose merge is several times larger than each, so that a document is copied a logarithmic
 // number of times. Like all pick functions, it takes segments sorted by size.
-func (l limits) pickTier(pieces []piece, idle bool) (picked []piece) {
-	smaller, fitting := 0, l.fitting(pieces)
+func (l limits) pickTier(segments []segmentRef, idle bool) (picked []segmentRef) {
+	smaller, fitting := 0, l.fitting(segments)
 	for i := range fitting {
-		entries := max(pieces[i].live(), tinyEntries)
+		entries := max(segments[i].live(), tinyEntries)
 		if i+1 >= mergeWidth && smaller >= entries*(mergeWidth/2) || idle && smaller*idleShare >= entries {
-			picked = pieces[:i+1]
+			picked = segments[:i+1]
 		}
 		smaller += entries
 	}
@@ -60,10 +60,10 @@ func (l limits) pickTier(pieces []piece, idle bool) (picked []piece) {
 }
 
 // pickSparse returns a segment with many deleted entries.
-func pickSparse(pieces []piece) []piece {
-	for i := range pieces {
-		if c := &pieces[i]; (c.entries-c.live())*deletedShare >= c.entries {
-			return pieces[i : i+1]
+func pickSparse(segments []segmentRef) []segmentRef {
+	for i := range segments {
+		if c := &segments[i]; (c.entries-c.live())*deletedShare >= c.entries {
+			return segments[i : i+1]
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func pickSparse(pieces []piece) []piece {
 
 // pickGraph returns the smallest graph segment with the plain segments to add to it, or the segments for a new graph if
 // it is full. Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
-func (l limits) pickGraph(plain, graphs []piece, idle bool) []piece {
+func (l limits) pickGraph(plain, graphs []segmentRef, idle bool) []segmentRef {
 	half := limits{l.bytes / 2, l.entries / 2}
 	if small := half.fitting(graphs); len(small) > 1 {
 		return small

@@ -6,9 +6,9 @@ import (
 )
 
 func TestPickGraph(t *testing.T) {
-	pieces := func(sizes []int) (all []piece) {
+	segments := func(sizes []int) (all []segmentRef) {
 		for _, n := range sizes {
-			all = append(all, piece{entries: n, bytes: n})
+			all = append(all, segmentRef{entries: n, bytes: n})
 		}
 		return all
 	}
@@ -26,8 +26,8 @@ func TestPickGraph(t *testing.T) {
 		{"full graph", []int{900}, []int{9500}, []int{900}, true},
 		{"only the largest fits", []int{100, 9950}, nil, []int{9950}, true},
 	} {
-		got := limits{maxSegmentBytes, 10_000}.pickGraph(pieces(c.plain), pieces(c.graphs), c.idle)
-		if !slices.Equal(got, pieces(c.want)) {
+		got := limits{maxSegmentBytes, 10_000}.pickGraph(segments(c.plain), segments(c.graphs), c.idle)
+		if !slices.Equal(got, segments(c.want)) {
 			t.Errorf("%s: got %+v, want %v", c.name, got, c.want)
 		}
 	}

@@ -85,8 +85,8 @@ type state struct {
 	position notes.Position
 	horizon  katakv.Index
 	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
-	cursor []byte
-	pieces []piece
+	cursor   []byte
+	segments []segmentRef
 	// rebuild is set during a backfill that other replicas do not need. stepped is set after the first step of any
 	// backfill, which reads no keys in a rebuild: see [state.awaitsTransfer].
 	rebuild, stepped bool
@@ -116,12 +116,12 @@ func (s *state) progress(ix *definition) float64 {
 }
 
 func (s *state) buildingError(ix *definition) error {
-	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.pieces).entries}
+	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.segments).entries}
 }
 
 // segmentRef is a state's reference to an immutable segment: where it is stored, and which entries are deleted in that
 // state.
-type piece struct {
+type segmentRef struct {
 	segment.Live // without a Segment until the first use after a restart
 	// id stays the same when the segment moves to another file.
 	id      uint64
@@ -139,12 +139,12 @@ type piece struct {
 	nextExpiry int64
 }
 
-func (c *piece) set(s *segment.Segment) {
+func (c *segmentRef) set(s *segment.Segment) {
 	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
 }
 
 // open verifies the segment in its file, and makes it readable.
-func (c *piece) open(ix *definition, files Files) error {
+func (c *segmentRef) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
@@ -161,10 +161,10 @@ func (c *piece) open(ix *definition, files Files) error {
 	return nil
 }
 
-func (c *piece) live() int { return c.entries - c.Deletions() }
+func (c *segmentRef) live() int { return c.entries - c.Deletions() }
 
 // delete marks entries, which may be nil, in a copy of the bitmap: earlier states share the old one.
-func (c *piece) delete(entries *roaring.Bitmap) {
+func (c *segmentRef) delete(entries *roaring.Bitmap) {
 	switch {
 	case entries == nil || entries.IsEmpty():
 	case c.Deleted == nil:
@@ -183,9 +183,9 @@ type size struct {
 // segmentOverhead is the approximate heap use of an open segment.
 const segmentOverhead = 2 << 10
 
-func sizeOf(pieces []piece) (sum size) {
-	for i := range pieces {
-		c := &pieces[i]
+func sizeOf(segments []segmentRef) (sum size) {
+	for i := range segments {
+		c := &segments[i]
 		sum.entries += c.live()
 		if sum.bytes += c.bytes; c.file == nil {
 			sum.heapBytes += c.bytes + segmentOverhead

@@ -122,8 +122,8 @@ func (x *Indexer) copyFrom(node katakv.NodeID, p *partition, goOn func() bool) e
 		return err
 	}
 	x.edit(p, func(s *state) { s.rebuild = true }) // another replica has the index, and so should lead
-	defer x.unpin(copied.pieces)
-	if err := x.readSegments(stream, p.index, copied.pieces); err != nil {
+	defer x.unpin(copied.segments)
+	if err := x.readSegments(stream, p.index, copied.segments); err != nil {
 		return err
 	}
 	// The copy replaces the state in one step, after all its segments are verified. It may be ahead of this replica,
@@ -162,13 +162,13 @@ func (x *Indexer) readHeader(stream *download) (state, error) {
 
 // readSegments receives, stores and verifies the segments that the header has listed. It pins their files, also if it
 // fails later.
-func (x *Indexer) readSegments(stream io.Reader, ix *definition, pieces []piece) (err error) {
+func (x *Indexer) readSegments(stream io.Reader, ix *definition, segments []segmentRef) (err error) {
 	heap := x.stepWork // small segments stay in memory until a checkpoint, which syncs many at once
 	if x.heapExhausted() {
 		heap = 0
 	}
-	for i := 0; i < len(pieces) && err == nil; i++ {
-		c := &pieces[i]
+	for i := 0; i < len(segments) && err == nil; i++ {
+		c := &segments[i]
 		write := func(w io.Writer) error {
 			_, err := io.CopyN(w, stream, int64(c.bytes))
 			return err

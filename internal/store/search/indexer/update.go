@@ -37,8 +37,8 @@ type update struct {
 	goOn   func() bool
 	state  state
 	span   engine.Span // of the records that the partition may hold
-	pinned []piece
-	opened []piece // the pinned segments, after all of them were opened
+	pinned []segmentRef
+	opened []segmentRef // the pinned segments, after all of them were opened
 	// backlog is what remains of the work that was reported before the snapshot.
 	backlog int
 	// complete means that the state matches the snapshot.
@@ -90,7 +90,7 @@ func (u *update) begin() (err error) {
 	x.cfg.Files.RenewEpoch()
 	x.mu.Lock()
 	u.state, u.backlog = p.currentLocked(), p.backlog
-	u.pinned = pin(u.state.pieces)
+	u.pinned = pin(u.state.segments)
 	x.mu.Unlock()
 	if err := u.takeSnapshot(); err != nil {
 		return err
@@ -98,9 +98,9 @@ func (u *update) begin() (err error) {
 	if !u.state.started() {
 		u.restart(u.state.rebuild)
 	}
-	u.state.pieces = slices.Clone(u.state.pieces)
-	for i := range u.state.pieces {
-		if c := &u.state.pieces[i]; c.Segment == nil {
+	u.state.segments = slices.Clone(u.state.segments)
+	for i := range u.state.segments {
+		if c := &u.state.segments[i]; c.Segment == nil {
 			if c.bytes > maxVerifiedByQuery && !u.goOn() {
 				return segment.ErrStopped
 			}
@@ -109,7 +109,7 @@ func (u *update) begin() (err error) {
 			}
 		}
 	}
-	if u.opened = u.state.pieces; u.state.slots != *u.meta.Slots {
+	if u.opened = u.state.segments; u.state.slots != *u.meta.Slots {
 		err = u.narrow()
 	}
 	return errors.Join(err, u.index.invalid)
@@ -152,12 +152,12 @@ func (u *update) narrow() error {
 	}
 	s := &u.state
 	if s.slots = *u.meta.Slots; u.span.Start == nil {
-		s.pieces = nil
+		s.segments = nil
 	}
 	// A database other than 0 lies in one slot, so a split leaves it whole or takes it away whole.
 	if u.index.Database == 0 {
-		for i := range s.pieces {
-			s.pieces[i].delete(s.pieces[i].OutsideSlots(s.slots))
+		for i := range s.segments {
+			s.segments[i].delete(s.segments[i].OutsideSlots(s.slots))
 			u.x.cfg.Files.Poll()
 		}
 	}
@@ -178,7 +178,7 @@ func (u *update) step() error {
 	}
 	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
 	// with its value in the snapshot, not with the value that it had when it was logged.
-	u.batch, s.pieces, s.horizon = batch{}, slices.Clone(s.pieces), u.meta.Applied
+	u.batch, s.segments, s.horizon = batch{}, slices.Clone(s.segments), u.meta.Applied
 	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.takeNote)
 	u.mustFit = false
 	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
@@ -207,16 +207,16 @@ func (u *update) step() error {
 		return u.err
 	}
 	for i, entries := range u.replaced {
-		s.pieces[i].delete(entries)
+		s.segments[i].delete(entries)
 	}
 	if u.builder != nil {
 		built, err := u.builder.Segment()
 		if err != nil {
 			return err
 		}
-		c := piece{id: u.x.lastPiece.Add(1), recheck: u.recheck}
+		c := segmentRef{id: u.x.lastSegmentID.Add(1), recheck: u.recheck}
 		c.set(built)
-		s.pieces = append(s.pieces, c)
+		s.segments = append(s.segments, c)
 	}
 	u.rememberLarge()
 	u.complete, u.backlog, u.batch = !u.full, u.backlog-done, batch{}
@@ -290,11 +290,11 @@ func (u *update) takeFlush(start, end []byte) bool {
 	switch {
 	case bytes.Compare(end, u.span.Start) <= 0 || bytes.Compare(start, u.span.End) >= 0:
 	case bytes.Compare(start, u.span.Start) <= 0 && bytes.Compare(end, u.span.End) >= 0:
-		u.state.pieces, u.state.cursor, u.replaced = nil, nil, nil // the batch was read from the snapshot, and stays
+		u.state.segments, u.state.cursor, u.replaced = nil, nil, nil // the batch was read from the snapshot, and stays
 	default: // a standby flushes the slots of the primary's shards, which may differ from its own
 		flushed := engine.Span{Start: start, End: end}
-		for i := range u.state.pieces {
-			c, entries := &u.state.pieces[i], roaring.New()
+		for i := range u.state.segments {
+			c, entries := &u.state.segments[i], roaring.New()
 			for entry := range uint32(c.entries) {
 				if flushed.Contains(u.index.recordKey(c.Key(entry))) {
 					entries.Add(entry)
@@ -339,15 +339,15 @@ func (u *update) reindex(key []byte) bool {
 
 // location is the place of a key's live entry, if found is set.
 type location struct {
-	found bool
-	piece int
-	entry uint32
+	found   bool
+	segment int
+	entry   uint32
 }
 
 func (u *update) find(name []byte) location {
-	pieces := u.state.pieces
-	for i := len(pieces) - 1; i >= 0; i-- {
-		if entry, found := pieces[i].Find(name); found && !pieces[i].IsDeleted(entry) {
+	segments := u.state.segments
+	for i := len(segments) - 1; i >= 0; i-- {
+		if entry, found := segments[i].Find(name); found && !segments[i].IsDeleted(entry) {
 			return location{true, i, entry}
 		}
 	}
@@ -359,12 +359,12 @@ func (u *update) remove(old location) {
 		return
 	}
 	if u.replaced == nil {
-		u.replaced = make([]*roaring.Bitmap, len(u.state.pieces))
+		u.replaced = make([]*roaring.Bitmap, len(u.state.segments))
 	}
-	if u.replaced[old.piece] == nil {
-		u.replaced[old.piece] = roaring.New()
+	if u.replaced[old.segment] == nil {
+		u.replaced[old.segment] = roaring.New()
 	}
-	u.replaced[old.piece].Add(old.entry)
+	u.replaced[old.segment].Add(old.entry)
 }
 
 // add adds a record to the batch if it is a document. It returns true instead if the old entry can stay.
@@ -423,7 +423,7 @@ func (u *update) keep(old location, fingerprint uint64, expireAt int64) bool {
 	if !old.found || fingerprint == 0 {
 		return false
 	}
-	c := &u.state.pieces[old.piece]
+	c := &u.state.segments[old.segment]
 	indexed, until := c.Source(old.entry)
 	if indexed != fingerprint || earliest(until, expireAt) != until || until != 0 && until <= u.meta.Time {
 		return false
@@ -445,8 +445,8 @@ func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64
 // expire handles the keys and hash fields that have expired by the shard's time. They do not become dirty until the
 // leader deletes them.
 func (u *update) expire() {
-	for i := range u.state.pieces {
-		c := &u.state.pieces[i]
+	for i := range u.state.segments {
+		c := &u.state.segments[i]
 		if c.nextExpiry == 0 || c.nextExpiry > u.meta.Time {
 			continue
 		}

@@ -23,7 +23,7 @@ const (
 type upload struct {
 	partition *partition
 	header    []byte
-	pieces    []piece // pinned
+	segments  []segmentRef // pinned
 	bytes     uint64
 	expiresAt time.Duration
 }
@@ -41,7 +41,7 @@ func (x *Indexer) Serve(request []byte, goOn func() bool) (response []byte) {
 	if u == nil {
 		return []byte{statusUnavailable}
 	}
-	defer x.unpin(u.pieces)
+	defer x.unpin(u.segments)
 	response = binary.AppendUvarint([]byte{statusData}, r.transfer)
 	read := func() error { response = u.appendChunk(response, r.offset, x.chunkBytes()); return nil }
 	if x.guard(u.partition, read) != nil {
@@ -59,7 +59,7 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 		header := withChecksum(appendState(layout.AppendUvarints(nil, uint64(r.shard), r.index), &latest.state))
 		u := &upload{partition: latest.p, header: binary.BigEndian.AppendUint32(nil, uint32(len(header)))}
 		u.header = append(u.header, header...)
-		u.bytes = uint64(len(u.header) + sizeOf(latest.state.pieces).bytes)
+		u.bytes = uint64(len(u.header) + sizeOf(latest.state.segments).bytes)
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		// The target may have no dirty keys from before its applied index, for example after a snapshot. It could not
@@ -68,7 +68,7 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 			return errUnavailable
 		}
 		x.lastUpload++
-		id, u.pieces, u.expiresAt = x.lastUpload, pin(latest.state.pieces), x.cfg.Now()+uploadTimeout
+		id, u.segments, u.expiresAt = x.lastUpload, pin(latest.state.segments), x.cfg.Now()+uploadTimeout
 		x.uploads[id] = u
 		x.cfg.Wake(Transfer) // for the timeout
 		return nil
@@ -88,7 +88,7 @@ func (x *Indexer) continueUpload(r *transferRequest) *upload {
 	if u.expiresAt = x.cfg.Now() + uploadTimeout; r.offset+x.chunkBytes() >= u.bytes {
 		delete(x.uploads, r.transfer) // the caller takes over the pins
 	} else {
-		pin(u.pieces)
+		pin(u.segments)
 	}
 	return u
 }
@@ -101,8 +101,8 @@ func (u *upload) appendChunk(dst []byte, offset, size uint64) []byte {
 		dst, offset, size = append(dst, data...), offset-skipped, size-uint64(len(data))
 	}
 	add(u.header)
-	for i := range u.pieces {
-		add(u.pieces[i].Data())
+	for i := range u.segments {
+		add(u.segments[i].Data())
 	}
 	return dst
 }
@@ -114,7 +114,7 @@ func (x *Indexer) expireUploadsLocked(now time.Duration) (next time.Duration) {
 		if u := x.uploads[id]; now < u.expiresAt {
 			next = min(next, u.expiresAt)
 		} else {
-			addPins(u.pieces, -1)
+			addPins(u.segments, -1)
 			delete(x.uploads, id)
 		}
 	}

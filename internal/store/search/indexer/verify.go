@@ -35,17 +35,17 @@ func (x *Indexer) Verify(shard katakv.ShardID, goOn func(bytes int) bool) (damag
 // verify pins one segment at a time, so that a slow pass does not keep merged ones on the disk. It skips those that are
 // merged meanwhile, because a merge verifies its inputs.
 func (x *Indexer) verify(p *partition, goOn func(bytes int) bool) error {
-	for _, c := range x.stateOf(p).pieces {
-		if err := x.verifyPiece(p, c.id, goOn); err != nil {
+	for _, c := range x.stateOf(p).segments {
+		if err := x.verifySegment(p, c.id, goOn); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (x *Indexer) verifyPiece(p *partition, id uint64, goOn func(bytes int) bool) error {
+func (x *Indexer) verifySegment(p *partition, id uint64, goOn func(bytes int) bool) error {
 	x.mu.Lock()
-	pinned := pin(slices.DeleteFunc(slices.Clone(p.state.pieces), func(c piece) bool { return c.id != id }))
+	pinned := pin(slices.DeleteFunc(slices.Clone(p.state.segments), func(c segmentRef) bool { return c.id != id }))
 	x.mu.Unlock()
 	defer x.unpin(pinned)
 	if len(pinned) == 0 || pinned[0].Segment == nil { // the first use verifies it
@@ -62,9 +62,9 @@ func (x *Indexer) verifyPiece(p *partition, id uint64, goOn func(bytes int) bool
 
 // verifyModified verifies those of some open, pinned segments whose files have been modified. Call it after reading
 // them: a write to a file changes its mapping at once, also in blocks that count as verified.
-func (x *Indexer) verifyModified(pieces []piece, goOn func() bool) error {
-	for i := range pieces {
-		c := &pieces[i]
+func (x *Indexer) verifyModified(segments []segmentRef, goOn func() bool) error {
+	for i := range segments {
+		c := &segments[i]
 		if c.file == nil {
 			continue
 		}

@@ -98,7 +98,7 @@ func (u *update) runForQuery() error {
 	switch s := u.x.stateOf(u.p); {
 	case s.building() && s.stepped:
 		return s.buildingError(u.p.index)
-	case sizeOf(s.pieces).unverifiedBytes > maxVerifiedByQuery:
+	case sizeOf(s.segments).unverifiedBytes > maxVerifiedByQuery:
 		return errVerifying
 	case !u.p.turn.Acquire(u.goOn):
 		return errStopped
@@ -120,8 +120,8 @@ func (u *update) runForQuery() error {
 
 func (u *update) view() *View {
 	v := &View{Slots: u.state.slots, update: u}
-	v.Segments = make([]segment.Live, len(u.state.pieces))
-	for i, c := range u.state.pieces {
+	v.Segments = make([]segment.Live, len(u.state.segments))
+	for i, c := range u.state.segments {
 		v.Segments[i], v.NextExpiry = c.Live, earliest(v.NextExpiry, c.nextExpiry)
 	}
 	return v
