@@ -93,7 +93,7 @@ func (r *run) changedWhole(ctx context.Context, databases []int) error {
 			if err := r.changedFollowed(ctx, n); err != nil {
 				return err
 			}
-			r.queue.noteWhole(n)
+			r.queue.markDatabaseDirty(n)
 			jobs = append(jobs, job{Task: taskDelete, Database: n})
 			for _, m := range r.masters.all {
 				jobs = append(jobs, job{Task: taskCopy, Database: n, Master: m.Addr})
@@ -207,7 +207,7 @@ func (r *run) advance(from job, left *job) bool {
 	}
 	r.mu.jobs = slices.Delete(r.mu.jobs, at, at+1)
 	if from.copies() {
-		r.queue.noteWhole(from.Database)
+		r.queue.markDatabaseDirty(from.Database)
 	}
 	return true
 }

@@ -18,7 +18,7 @@ const (
 	// maxChangeBytes bounds the commands that wait in each lane.
 	maxChangeBytes = 8 << 20
 	// maxDirtyKeys bounds the dirty keys of all lanes together: those that have changed and must be compared again.
-	maxNoted = 1 << 20
+	maxDirtyKeys = 1 << 20
 )
 
 // task says what to do with a key. The higher ones include the lower ones.
@@ -63,7 +63,7 @@ type queue struct {
 		last uint64 // the number of the latest entry, also of keys that waited already
 		// dirty has the keys that changed since rotateDirty, each with the number of its latest change. It is nil until
 		// the first rotateDirty.
-		noted    map[Key]uint64
+		dirty    map[Key]uint64
 		overflow bool // some changed keys did not fit into dirty
 		// before is the previous dirty set. Differences that were found in its time may not be judged yet.
 		before map[Key]uint64
@@ -150,9 +150,9 @@ func (q *queue) number(key Key, t task) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++
-	if t >= taskChanged && q.mu.noted != nil {
-		if _, noted := q.mu.noted[key]; noted || len(q.mu.noted) < maxNoted {
-			q.mu.noted[key] = q.mu.last
+	if t >= taskChanged && q.mu.dirty != nil {
+		if _, dirty := q.mu.dirty[key]; dirty || len(q.mu.dirty) < maxDirtyKeys {
+			q.mu.dirty[key] = q.mu.last
 		} else {
 			q.mu.overflow = true
 		}
@@ -185,39 +185,39 @@ func (q *queue) finished() uint64 {
 
 // rotateDirty starts a new, empty set of dirty keys. It returns the previous set, and whether that has all keys that
 // changed in its time.
-func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
+func (q *queue) rotateDirty() (changed map[Key]uint64, complete bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	changed, complete = q.mu.noted, !q.mu.overflow
-	q.mu.before, q.mu.noted, q.mu.overflow = q.mu.noted, map[Key]uint64{}, false
+	changed, complete = q.mu.dirty, !q.mu.overflow
+	q.mu.before, q.mu.dirty, q.mu.overflow = q.mu.dirty, map[Key]uint64{}, false
 	return changed, complete
 }
 
 // markDirty marks a key whose comparison was postponed, so that the next recheck includes it.
-func (q *queue) noteAgain(key Key) {
+func (q *queue) markDirty(key Key) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch _, noted := q.mu.noted[key]; {
-	case noted, q.mu.noted == nil:
-	case len(q.mu.noted) >= maxNoted:
+	switch _, dirty := q.mu.dirty[key]; {
+	case dirty, q.mu.dirty == nil:
+	case len(q.mu.dirty) >= maxDirtyKeys:
 		q.mu.overflow = true
 	default:
-		q.mu.noted[key] = 0 // it has not changed since
+		q.mu.dirty[key] = 0 // it has not changed since
 	}
 }
 
 // dirtyHalfFull reports whether it is time to compare the dirty keys, before their set overflows.
-func (q *queue) notesHalfFull() bool {
+func (q *queue) dirtyHalfFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.mu.noted) >= maxNoted/2
+	return len(q.mu.dirty) >= maxDirtyKeys/2
 }
 
 // changedSince reports whether a key has changed, or may have, after the entry with this number.
 func (q *queue) changedSince(key Key, number uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return max(q.mu.noted[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
+	return max(q.mu.dirty[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
 }
 
 // followed returns the keys of a database whose changes are executed.
@@ -236,7 +236,7 @@ func (q *queue) followed(database int) []Key {
 }
 
 // markDatabaseDirty records that any key of a database may have changed until now.
-func (q *queue) noteWhole(database int) {
+func (q *queue) markDatabaseDirty(database int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++

@@ -82,7 +82,7 @@ func TestQueueHoldsBackPassesOnly(t *testing.T) {
 
 func TestQueueKnowsWhatChanged(t *testing.T) {
 	q := newQueue(2)
-	q.startNoting()
+	q.rotateDirty()
 	key, other := Key{0, "a"}, Key{1, "a"}
 	seen := q.last()
 	if q.changedSince(key, seen) {
@@ -94,10 +94,10 @@ func TestQueueKnowsWhatChanged(t *testing.T) {
 	if !q.changedSince(key, seen) || q.changedSince(key, q.last()) || q.changedSince(other, seen) {
 		t.Error("a change counts for its key, from its number on")
 	}
-	if q.noteWhole(1); !q.changedSince(other, seen) {
+	if q.markDatabaseDirty(1); !q.changedSince(other, seen) {
 		t.Error("a database that was emptied has changed in all keys")
 	}
-	if changed, complete := q.startNoting(); len(changed) != 1 || !complete {
+	if changed, complete := q.rotateDirty(); len(changed) != 1 || !complete {
 		t.Errorf("got %v, %v, want one key and all", changed, complete)
 	}
 	if !q.changedSince(key, seen) {
@@ -229,14 +229,14 @@ func TestKeysAreDeletedAfterEarlierWrites(t *testing.T) {
 	})
 }
 
-func TestNotesAreKeptForKeysThatAreNotComparedYet(t *testing.T) {
+func TestKeysStayDirtyUntilCompared(t *testing.T) {
 	q := newQueue(1)
-	q.startNoting()
+	q.rotateDirty()
 	key := Key{0, "large"}
-	if q.noteAgain(key); q.changedSince(key, 0) {
+	if q.markDirty(key); q.changedSince(key, 0) {
 		t.Error("the key counts as changed")
 	}
-	if changed, _ := q.startNoting(); len(changed) != 1 {
+	if changed, _ := q.rotateDirty(); len(changed) != 1 {
 		t.Errorf("got %v, want the key", changed)
 	}
 }

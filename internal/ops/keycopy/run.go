@@ -214,7 +214,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
 	}
 	r.queue.together = config.Method == MethodFeed
-	r.queue.startNoting()
+	r.queue.rotateDirty()
 	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}
 	r.mu.lastSuccess, r.mu.settledAt = clock.Wall(), clock.Wall()
 	if !config.State.Until.IsZero() {

@@ -168,8 +168,8 @@ func (r *run) finish(ctx context.Context) error {
 // waitForJobs waits until no pass over all keys is left.
 func (r *run) waitForJobs(ctx context.Context) error {
 	for r.progress().Phase != PhaseFollowing {
-		if r.queue.notesHalfFull() {
-			if _, _, err := r.recheckNoted(ctx); err != nil {
+		if r.queue.dirtyHalfFull() {
+			if _, _, err := r.recheckDirty(ctx); err != nil {
 				return err
 			}
 			for range 2 { // as checkChanged does
@@ -188,7 +188,7 @@ func (r *run) waitForJobs(ctx context.Context) error {
 // checkChanged compares the keys that have changed since the last call, or since the passes began. It returns their
 // number, and whether all of them are known.
 func (r *run) checkChanged(ctx context.Context) (checked int, complete bool, err error) {
-	if checked, complete, err = r.recheckNoted(ctx); err != nil {
+	if checked, complete, err = r.recheckDirty(ctx); err != nil {
 		return 0, false, err
 	}
 	if err := r.settle(ctx); err != nil { // everything is compared
@@ -199,9 +199,9 @@ func (r *run) checkChanged(ctx context.Context) (checked int, complete bool, err
 
 // recheckDirty has the keys compared that have changed since the last call, and starts a new set of dirty keys. If the
 // previous set has overflowed, all keys are compared.
-func (r *run) recheckNoted(ctx context.Context) (checked int, complete bool, err error) {
+func (r *run) recheckDirty(ctx context.Context) (checked int, complete bool, err error) {
 	r.settling.Lock()
-	changed, complete := r.queue.startNoting()
+	changed, complete := r.queue.rotateDirty()
 	r.settling.Unlock()
 	if !complete {
 		r.config.OnNote("too many keys have changed to track: all keys are compared again")

@@ -114,9 +114,9 @@ func TestManyChangesAreComparedDuringAPass(t *testing.T) {
 		masters: &masters{all: []*master{{changes: noChanges{}}}},
 	}
 	r.mu.jobs = []job{{Task: taskCheck}}
-	r.queue.startNoting()
-	for i := range maxNoted / 2 {
-		r.queue.mu.noted[Key{Database: i}] = 1
+	r.queue.rotateDirty()
+	for i := range maxDirtyKeys / 2 {
+		r.queue.mu.dirty[Key{Database: i}] = 1
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var worker sync.WaitGroup
@@ -137,7 +137,7 @@ func TestManyChangesAreComparedDuringAPass(t *testing.T) {
 	if err := r.waitForJobs(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if r.queue.notesHalfFull() {
+	if r.queue.dirtyHalfFull() {
 		t.Error("the dirty keys fill up during a pass")
 	}
 }

@@ -144,7 +144,7 @@ func TestComparisonWaitsForTransactions(t *testing.T) {
 		}
 	}
 	r.queue.together, r.mu.suspects = true, map[Key]suspect{}
-	r.queue.startNoting()
+	r.queue.rotateDirty()
 	changed, lost := Key{0, "changed"}, Key{0, "lost"}
 	for _, key := range []Key{changed, lost} {
 		if err := r.queue.add(t.Context(), key, taskCheck); err != nil {

@@ -106,7 +106,7 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 		case !w.lane.follows(e.key):
 			left = append(left, e)
 		case e.task == taskRecheck && !w.run.closed.Load():
-			w.run.queue.noteAgain(e.key) // for the comparison while nobody can write
+			w.run.queue.markDirty(e.key) // for the comparison while nobody can write
 		case e.task <= taskExtra, e.task == taskCopy && w.lane.state(e.key).history != "":
 			// its changes tell what becomes of it
 		case e.task == taskChanged && e.latest <= w.lane.state(e.key).read && w.lane.state(e.key).history != "":

@@ -50,7 +50,7 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 			return errNoModuleEvents
 		}
 		if r.changesSilently(v.value) { // compared again before the switch
-			r.queue.noteAgain(v.entry.key)
+			r.queue.markDirty(v.entry.key)
 		}
 	}
 	values, err := r.withoutEqual(ctx, into, values)

@@ -11,10 +11,10 @@ import (
 
 type laggingIndexes struct{ backlogged bool }
 
-func (*laggingIndexes) Filter() *notes.Filter            { return nil }
-func (*laggingIndexes) Noted(*notes.Report) katakv.Index { return 0 }
-func (*laggingIndexes) ReplicasChanged()                 {}
-func (x *laggingIndexes) Backlogged(katakv.ShardID) bool { return x.backlogged }
+func (*laggingIndexes) Filter() *notes.Filter               { return nil }
+func (*laggingIndexes) Recorded(*notes.Report) katakv.Index { return 0 }
+func (*laggingIndexes) ReplicasChanged()                    {}
+func (x *laggingIndexes) Backlogged(katakv.ShardID) bool    { return x.backlogged }
 
 func TestIndexBacklogDelaysOnlyWrites(t *testing.T) {
 	indexes := &laggingIndexes{backlogged: true}

@@ -20,7 +20,7 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 	}
 	meta := &m.meta
 	m.recent.forgotten, m.censuses = index, nil
-	m.notes.Interrupt()
+	m.dirtyKeys.Interrupt()
 	s := commandlog.Shard{
 		Slots: meta.Slots, Clock: meta.Clock,
 		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,

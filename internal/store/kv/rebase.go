@@ -107,7 +107,7 @@ func (m *ShardState) applyClockStep(e *layout.Entry) (err error) {
 		return err
 	}
 	if e.Stamp.Time < m.meta.Time && m.meta.Step.Shift == 0 {
-		m.notes.Interrupt() // a standby shows keys again that its search indexes have dropped as expired
+		m.dirtyKeys.Interrupt() // a standby shows keys again that its search indexes have dropped as expired
 	}
 	m.meta.Time, m.censuses = e.Stamp.Time, nil
 	return nil

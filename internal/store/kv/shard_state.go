@@ -30,8 +30,8 @@ type ShardState struct {
 	recent Recent
 
 	// history is the end of the history of changes, which the Writer continues.
-	history history.Log
-	notes   notes.Log // for search indexes
+	history   history.Log
+	dirtyKeys notes.Log // for search indexes
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -65,7 +65,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
-	m.notes.Shard, m.notes.Meta = shard, &m.meta
+	m.dirtyKeys.Shard, m.dirtyKeys.Meta = shard, &m.meta
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {

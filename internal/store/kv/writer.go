@@ -22,10 +22,10 @@ import (
 // entries that older releases wrote. Before such an entry it commits the batch, which is allowed between any two
 // entries.
 type Writer struct {
-	engine  engine.Engine
-	batch   engine.Batch
-	history history.Writer
-	notes   notes.Writer
+	engine    engine.Engine
+	batch     engine.Batch
+	history   history.Writer
+	dirtyKeys notes.Writer
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -50,7 +50,7 @@ func NewWriter(e engine.Engine) *Writer {
 
 // Observe makes the writer record the changed keys that o asks for. Call it before the first entry.
 func (w *Writer) Observe(o notes.Observer) {
-	w.notes = notes.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
+	w.dirtyKeys = notes.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
 }
 
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.
@@ -108,7 +108,7 @@ func (w *Writer) Commit() error {
 	// in another batch could skip entries, or apply them twice.
 	for _, m := range w.touched {
 		w.history.Flush(&m.history)
-		w.notes.Flush(&m.notes)
+		w.dirtyKeys.Flush(&m.dirtyKeys)
 		w.writeMeta(m)
 	}
 	if err := w.engine.Commit(w.batch); err != nil {
@@ -118,7 +118,7 @@ func (w *Writer) Commit() error {
 	// Others learn of changes only from here on, when they can read them in the engine.
 	for i, m := range w.touched {
 		m.touched = false
-		w.notes.Committed(&m.notes)
+		w.dirtyKeys.Committed(&m.dirtyKeys)
 		w.touched[i] = nil
 	}
 	w.touched = w.touched[:0]
@@ -158,7 +158,7 @@ func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term)
 	if ended {
 		w.touch(m) // the entry may need to commit the batch before it is applied
 	}
-	return errors.Join(err, w.notes.Begin(&m.notes))
+	return errors.Join(err, w.dirtyKeys.Begin(&m.dirtyKeys))
 }
 
 // advance records that m has applied the entry at index.
@@ -244,7 +244,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 			return err
 		}
 		m.censuses.note(kind, key)
-		m.notes.Add(kind, key, value)
+		m.dirtyKeys.Add(kind, key, value)
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)
@@ -319,7 +319,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node
 		layout.DeleteSlots(w.batch, slots)
-		return w.notes.Split(&m.notes, s.Child, nil)
+		return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, nil)
 	}
 	sequences, err := layout.CopySequences(w.engine, w.batch, meta.Slots.First, slots.First)
 	if err != nil {
@@ -334,7 +334,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	}
 	layout.WriteMeta(w.batch, s.Child, child)
 	w.openSplits = append(w.openSplits, s.Child)
-	return w.notes.Split(&m.notes, s.Child, child)
+	return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, child)
 }
 
 // splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.

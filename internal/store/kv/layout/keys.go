@@ -42,7 +42,7 @@ const (
 	PrefixHistory     = 'h'
 	PrefixRecord      = 'k'
 	PrefixMeta        = 'm'
-	PrefixNote        = 'n'
+	PrefixDirtyKey    = 'n'
 	PrefixTransaction = 't'
 	PrefixExpiry      = 'x'
 
@@ -250,8 +250,8 @@ func HistorySpan(shard katakv.ShardID) engine.Span {
 }
 
 // DirtyKeySpan returns the span of a shard's dirty keys. They differ between replicas, so [ShardSpans] leaves them out.
-func NoteSpan(shard katakv.ShardID) engine.Span {
-	start := binary.BigEndian.AppendUint64([]byte{PrefixNote}, uint64(shard))
+func DirtyKeySpan(shard katakv.ShardID) engine.Span {
+	start := binary.BigEndian.AppendUint64([]byte{PrefixDirtyKey}, uint64(shard))
 	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}
 }
 
@@ -283,7 +283,7 @@ func SlotSpans(slots slot.Range) []engine.Span {
 // DeleteShard adds to b the deletion of everything that a replica of shard stores, including its Meta. slots is nil for
 // the meta shard.
 func DeleteShard(b engine.Batch, shard katakv.ShardID, slots *slot.Range) {
-	for _, span := range append(ShardSpans(shard, slots), NoteSpan(shard)) {
+	for _, span := range append(ShardSpans(shard, slots), DirtyKeySpan(shard)) {
 		b.DeleteRange(span)
 	}
 }

@@ -21,7 +21,7 @@ const (
 )
 
 func keyOf[N ~uint64 | int](shard katakv.ShardID, kind byte, number N) []byte {
-	key := binary.BigEndian.AppendUint64(append(make([]byte, 0, 18), layout.PrefixNote), uint64(shard))
+	key := binary.BigEndian.AppendUint64(append(make([]byte, 0, 18), layout.PrefixDirtyKey), uint64(shard))
 	return binary.BigEndian.AppendUint64(append(key, kind), uint64(number))
 }
 

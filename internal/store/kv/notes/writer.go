@@ -28,7 +28,7 @@ type Observer interface {
 	Filter() *Filter
 	// Recorded is called after each commit of a replica, and must not keep r. It returns the index up to which the
 	// replica's dirty keys are no longer needed, even after a crash.
-	Noted(r *Report) (obsolete katakv.Index)
+	Recorded(r *Report) (obsolete katakv.Index)
 }
 
 // Report describes one commit of a replica.
@@ -98,7 +98,7 @@ func (w *Writer) Begin(l *Log) error {
 		}
 	}
 	if l.interrupted || filter == nil && len(l.since) > 0 {
-		w.Batch.DeleteRange(layout.NoteSpan(l.Shard))
+		w.Batch.DeleteRange(layout.DirtyKeySpan(l.Shard))
 		clear(l.since)
 		l.Filter, l.block, l.interrupted = nil, nil, false
 	}
@@ -171,7 +171,7 @@ func (w *Writer) Flush(l *Log) {
 // Committed must be called after the batch is committed.
 func (w *Writer) Committed(l *Log) {
 	if l.since != nil && (l.Filter != nil || w.Observer.Filter() != nil) {
-		l.obsolete = w.Observer.Noted(&l.Report)
+		l.obsolete = w.Observer.Recorded(&l.Report)
 		clear(l.Keys)
 	}
 	l.Records, l.Bytes, l.Everything, l.open = 0, 0, false, false

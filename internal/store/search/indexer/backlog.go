@@ -16,7 +16,7 @@ const backlogSteps = 2
 func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
 
 // Recorded implements [notes.Observer].
-func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
+func (x *Indexer) Recorded(report *notes.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r, applied := x.replicas[report.Shard], report.Meta.Applied
@@ -28,12 +28,12 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 	// has missed.
 	if report.Everything || report.Filter != x.Filter() {
 		for _, d := range x.definitions {
-			x.noteLocked(r.partitions[d.ID], applied, 0)
+			x.markDirtyLocked(r.partitions[d.ID], applied, 0)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
 		if p := r.partitions[id]; p != nil {
-			x.noteLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.noteWork.Load())))
+			x.markDirtyLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.workPerKey.Load())))
 		}
 	}
 	// Set last, because markDirtyLocked needs the previous commit: the last one known not to concern a partition.
@@ -45,16 +45,16 @@ func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
 
 // markDirtyLocked records that the commit at an index has changed keys of a partition, and schedules an update. work is
 // the estimated cost of indexing them.
-func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
+func (x *Indexer) markDirtyLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
 	}
 	// The partition was clean up to the previous commit. That mark stays while it is stale: it must never pass a commit
 	// whose dirty keys are unread.
 	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
-		p.quiet, p.updateAt = p.replica.reported, p.changedAt+updateDelay
+		p.cleanThrough, p.updateAt = p.replica.reported, p.changedAt+updateDelay
 	}
-	p.noted = max(p.noted, at)
+	p.lastDirty = max(p.lastDirty, at)
 	wasUrgent := x.urgentLocked(p)
 	// Work counts toward backpressure only while updates can reduce it. Otherwise writes would be delayed indefinitely.
 	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
@@ -66,17 +66,17 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 }
 
 // staleLocked reports whether the partition needs an update.
-func (p *partition) staleLocked() bool { return !p.tracked || p.noted > p.state.position.Index }
+func (p *partition) staleLocked() bool { return !p.tracked || p.lastDirty > p.state.position.Index }
 
 // currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
 // indexes that they do not touch, and those indexes do not keep the dirty-key log from being trimmed.
 func (p *partition) currentLocked() state {
 	if !p.staleLocked() {
-		p.quiet = p.replica.reported
+		p.cleanThrough = p.replica.reported
 	}
 	s := p.state
-	if s.started() && p.quiet > s.position.Index {
-		s.position, s.horizon = notes.Position{Index: p.quiet}, max(s.horizon, p.quiet)
+	if s.started() && p.cleanThrough > s.position.Index {
+		s.position, s.horizon = notes.Position{Index: p.cleanThrough}, max(s.horizon, p.cleanThrough)
 	}
 	return s
 }

@@ -110,11 +110,11 @@ type replica struct {
 
 // partition is one index in one replica.
 type partition struct {
-	index    *definition
-	replica  *replica
-	turn     Turn
-	dropped  atomic.Bool
-	noteWork atomic.Int64 // the recent mean work for one dirty key
+	index      *definition
+	replica    *replica
+	turn       Turn
+	dropped    atomic.Bool
+	workPerKey atomic.Int64 // the recent mean work for one dirty key
 	// readAt has the applied index at which large documents were last indexed, by engine key. stateLock guards it.
 	readAt map[string]katakv.Index
 
@@ -122,9 +122,9 @@ type partition struct {
 	state state
 	// tracked is set once an update has completed. From then on, lastDirty is the last commit that concerned the
 	// partition, and no commit after the state's position and up to cleanThrough did.
-	tracked      bool
-	noted, quiet katakv.Index
-	backlog      int // estimated work of the unread dirty keys
+	tracked                 bool
+	lastDirty, cleanThrough katakv.Index
+	backlog                 int // estimated work of the unread dirty keys
 	// updateAt is when the unread dirty keys are due to be indexed, and changedAt when the last ones arrived.
 	updateAt, changedAt time.Duration
 	lanes               [Lanes]laneState
@@ -246,7 +246,7 @@ func (x *Indexer) listReplicas() error {
 		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
-				x.noteLocked(p, m.Applied, 0)
+				x.markDirtyLocked(p, m.Applied, 0)
 				p.updateAt, p.lanes[Update].retryAt = 0, 0 // so that a gap is found without delay
 				x.enqueueLocked(p, Update)
 			}

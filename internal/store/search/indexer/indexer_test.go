@@ -25,8 +25,8 @@ const (
 	little, plenty = 1 << 20, 128 << 20
 )
 
-func (n *node) noteBytes() (size int) {
-	n.must(n.engine.Scan(engine.Span{Start: []byte{layout.PrefixNote}, End: []byte{layout.PrefixNote + 1}}, func(key, value []byte) bool {
+func (n *node) dirtyKeyBytes() (size int) {
+	n.must(n.engine.Scan(engine.Span{Start: []byte{layout.PrefixDirtyKey}, End: []byte{layout.PrefixDirtyKey + 1}}, func(key, value []byte) bool {
 		size += len(key) + len(value)
 		return true
 	}))
@@ -47,12 +47,12 @@ func TestNothingIsWrittenWithoutIndexes(t *testing.T) {
 	n.Define(nil)
 	n.fill(0, 10)
 	n.settle()
-	if n.Flush(); n.noteBytes()+n.disk.syncs > 0 {
-		t.Errorf("got %d bytes of dirty keys and %d syncs", n.noteBytes(), n.disk.syncs)
+	if n.Flush(); n.dirtyKeyBytes()+n.disk.syncs > 0 {
+		t.Errorf("got %d bytes of dirty keys and %d syncs", n.dirtyKeyBytes(), n.disk.syncs)
 	}
 }
 
-func TestNotesDoNotChangeTheChecksum(t *testing.T) {
+func TestDirtyKeysDoNotChangeTheChecksum(t *testing.T) {
 	var sums [2]uint64
 	for i := range sums {
 		n := newNode(t, 1, little)
@@ -69,7 +69,7 @@ func TestNotesDoNotChangeTheChecksum(t *testing.T) {
 	}
 }
 
-func TestNotesAreTrimmed(t *testing.T) {
+func TestDirtyKeysAreTrimmed(t *testing.T) {
 	n := newNode(t, 1, plenty)
 	ix, untouched := n.create(0, numbers), n.create(0, "PREFIX 1 b: SCHEMA n NUMERIC")
 	n.do(0, "HSET a:first n 1")
@@ -84,7 +84,7 @@ func TestNotesAreTrimmed(t *testing.T) {
 			n.settle()
 		}
 	}
-	if size := n.noteBytes(); size > 500<<10 {
+	if size := n.dirtyKeyBytes(); size > 500<<10 {
 		t.Errorf("got %d bytes of dirty keys after 3 MB", size)
 	}
 	n.wantCount(untouched, 0)
@@ -96,8 +96,8 @@ func TestNotesAreTrimmed(t *testing.T) {
 	n.wantCount(ix, 601)
 
 	n.Define(nil)
-	if n.fill(0, 1); n.noteBytes() > 0 {
-		t.Errorf("got %d bytes of dirty keys without indexes", n.noteBytes())
+	if n.fill(0, 1); n.dirtyKeyBytes() > 0 {
+		t.Errorf("got %d bytes of dirty keys without indexes", n.dirtyKeyBytes())
 	}
 }
 
@@ -109,8 +109,8 @@ func TestRemovedReplicaLeavesNothing(t *testing.T) {
 	n.must(kv.Destroy(n.engine, n.shards[1]))
 	n.ReplicasChanged()
 	n.settle()
-	if _, err := n.search(ix); err == nil || n.noteBytes()+len(n.disk.files) > 0 {
-		t.Errorf("got %v, %d bytes of dirty keys and %d files", err, n.noteBytes(), len(n.disk.files))
+	if _, err := n.search(ix); err == nil || n.dirtyKeyBytes()+len(n.disk.files) > 0 {
+		t.Errorf("got %v, %d bytes of dirty keys and %d files", err, n.dirtyKeyBytes(), len(n.disk.files))
 	}
 }
 
@@ -293,7 +293,7 @@ func TestCrashAfterOnlyTheParentHasSeenItsSplit(t *testing.T) {
 	n.wantCount(ix, 500)
 }
 
-func TestLargeDocumentIsReadOnceForManyNotes(t *testing.T) {
+func TestLargeDocumentIsReadOnceForManyWrites(t *testing.T) {
 	n := newNode(t, 1, little)
 	ix := n.create(0, numbers)
 	for i := range 10 { // each fills a step
@@ -365,7 +365,7 @@ func TestBackpressureCountsDocumentSizes(t *testing.T) {
 }
 
 // A parent that replays its log must keep the dirty keys that its child will inherit again.
-func TestReplayedSplitKeepsNotes(t *testing.T) {
+func TestReplayedSplitKeepsDirtyKeys(t *testing.T) {
 	n := newNode(t, 1, little)
 	ix := n.create(0, numbers)
 	n.fill(0, 500)
@@ -377,7 +377,7 @@ func TestReplayedSplitKeepsNotes(t *testing.T) {
 	n.Flush()
 	n.crash()
 	n.work()
-	if obsolete := n.Noted(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
+	if obsolete := n.Recorded(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
 		t.Errorf("dirty keys up to %d count as obsolete, but the child has not read them", obsolete)
 	}
 }

@@ -179,7 +179,7 @@ func (u *update) step() error {
 	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
 	// with its value in the snapshot, not with the value that it had when it was logged.
 	u.batch, s.segments, s.horizon = batch{}, slices.Clone(s.segments), u.meta.Applied
-	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.takeNote)
+	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.applyDirtyKey)
 	u.mustFit = false
 	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, notes.ErrGap) {
@@ -229,7 +229,7 @@ func (u *update) step() error {
 // The size of a write says little about that cost: it may change one field of a large document.
 func (u *update) measureKeys() {
 	if u.keys > 0 {
-		u.p.noteWork.Store(int64((u.work - u.skipped) / u.keys))
+		u.p.workPerKey.Store(int64((u.work - u.skipped) / u.keys))
 	}
 }
 
@@ -260,14 +260,14 @@ func (u *update) spend(work int) bool {
 
 // applyDirtyKey handles one record of the dirty-key log: a changed key or, if end is set, a flushed range. block is an
 // index at or after the change. It returns false if the batch is full; the next step then begins with this record.
-func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
+func (u *update) applyDirtyKey(key, end []byte, block katakv.Index) bool {
 	if len(end) > 0 {
 		for _, key := range u.kept { // the flush may drop existing entries, so later dirty keys must not be skipped
 			delete(u.seen, key)
 		}
 		u.p.readAt, u.large, u.kept = nil, nil, nil
 		u.flushBlock = block
-		return u.takeFlush(key, end)
+		return u.applyFlush(key, end)
 	}
 	u.mustFit = block == u.flushBlock
 	// The dirty-key log is shared by all indexes, and after a split has keys of the other shard. A key at or after the
@@ -286,7 +286,7 @@ func (u *update) takeNote(key, end []byte, block katakv.Index) bool {
 
 // applyFlush deletes the entries in a flushed range of engine keys. Any key that exists there now was written after the
 // flush, and so follows in the dirty-key log.
-func (u *update) takeFlush(start, end []byte) bool {
+func (u *update) applyFlush(start, end []byte) bool {
 	switch {
 	case bytes.Compare(end, u.span.Start) <= 0 || bytes.Compare(start, u.span.End) >= 0:
 	case bytes.Compare(start, u.span.Start) <= 0 && bytes.Compare(end, u.span.End) >= 0:
