@@ -151,7 +151,7 @@ func (f *scripted) answer(i int, command string) string {
 	f.mu.Unlock()
 	if script != nil {
 		if answer := script(i, command); answer != "" {
-			f.note(i, command)
+			f.record(i, command)
 			return answer
 		}
 	}
@@ -167,11 +167,11 @@ func (f *scripted) answer(i int, command string) string {
 	case "PING":
 		return "+PONG\r\n"
 	}
-	f.note(i, command)
+	f.record(i, command)
 	return "+OK\r\n"
 }
 
-func (f *scripted) note(i int, command string) {
+func (f *scripted) record(i int, command string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !strings.HasPrefix(command, "CLUSTER") && command != "KATA SESSION" {

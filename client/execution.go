@@ -259,7 +259,7 @@ func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 	switch {
 	case v == stepDone:
 		e.set.session.observe(k.served, k.epoch)
-		e.client.noteEpoch(k.epoch)
+		e.client.recordEpoch(k.epoch)
 	case v == stepOlderForm:
 	case v != stepRedirect:
 		b.outdated = true
@@ -267,7 +267,7 @@ func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 		slot, addr, ok := reply.Moved()
 		if ok {
 			k.redirect = addr
-			e.client.noteLeader(slot, addr)
+			e.client.recordLeader(slot, addr)
 		}
 		// A redirected read of a follower means that the node lost its replica; a redirected write only that the leader
 		// changed.

@@ -139,7 +139,7 @@ func (c *Client) refresh(ctx context.Context, known *routes, gap time.Duration) 
 }
 
 // recordEpoch records the epoch of a node's map.
-func (c *Client) noteEpoch(epoch katakv.Epoch) {
+func (c *Client) recordEpoch(epoch katakv.Epoch) {
 	for newest := c.newestEpoch.Load(); uint64(epoch) > newest; newest = c.newestEpoch.Load() {
 		c.newestEpoch.CompareAndSwap(newest, uint64(epoch))
 	}
@@ -189,7 +189,7 @@ func (c *Client) mapSources() []*node {
 }
 
 // recordLeader applies a MOVED redirect to the routes.
-func (c *Client) noteLeader(slot katakv.Slot, addr string) {
+func (c *Client) recordLeader(slot katakv.Slot, addr string) {
 	c.mu.Lock()
 	known := c.routes.Load()
 	if known != nil {

@@ -61,7 +61,7 @@ func (f *copyFlags) runE(run func(context.Context, string, keycopy.Config) error
 		f.command, f.display = cmd.Name(), newImportDisplay(f.stderr)
 		c := keycopy.Config{
 			Rate: rate, Overwrite: f.overwrite, GiveUpAfter: f.giveUpAfter,
-			OnProgress: f.display.show, OnNote: f.display.note, Save: func(keycopy.State) error { return nil },
+			OnProgress: f.display.show, OnNote: f.display.showNote, Save: func(keycopy.State) error { return nil },
 		}
 		if f.switchOver {
 			c.Switch = &keycopy.Switch{WritersStopped: f.writersStopped, WithoutRefused: f.withoutRefused}

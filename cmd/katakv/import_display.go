@@ -28,7 +28,7 @@ func newImportDisplay(out io.Writer) *importDisplay {
 	return &importDisplay{lines: newCopyDisplay(out, 0, false), began: time.Now()}
 }
 
-func (d *importDisplay) note(text string) {
+func (d *importDisplay) showNote(text string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lines.say("%s", strings.ToUpper(text[:1])+text[1:]+".")

@@ -155,7 +155,7 @@ func (n *Node) buildCore(
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
 	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
-	cfg.Busy, cfg.Indexes = l.noteBusy, m.indexes
+	cfg.Busy, cfg.Indexes = l.markBusy, m.indexes
 	l.core = core.New(cfg)
 	l.core.SetTime(host{n}.Time())
 	m.loops, m.cores = append(m.loops, l), append(m.cores, l)

@@ -23,7 +23,7 @@ type limited struct {
 type DatabaseSize struct{ Bytes, Keys int64 }
 
 // record stores the sizes that leaders report, and adds up their evictions.
-func (l *limited) note(reports []replica.DatabaseSizes) {
+func (l *limited) record(reports []replica.DatabaseSizes) {
 	for i := range reports {
 		l.evicted.Add(reports[i].Evicted)
 		l.sizes.of(reports[i].Shard).Store(&reports[i])

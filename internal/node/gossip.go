@@ -75,7 +75,7 @@ const fullMemory = time.Minute
 type fullDatabases [slot.Single]atomic.Int64
 
 // record marks the databases as full that have rejected one of the calls with OOM.
-func (f *fullDatabases) note(calls []router.Call) {
+func (f *fullDatabases) record(calls []router.Call) {
 	for i := range calls {
 		if err := calls[i].Reply.Err; err != nil && err.Code == katakv.CodeFull {
 			f[calls[i].Operation.DB%slot.Single].Store(int64(clock.Monotonic() + fullMemory))

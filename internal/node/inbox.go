@@ -90,7 +90,7 @@ func (b *inbox) putRequests(requests []*replica.Request) bool {
 }
 
 // recordWritten must be called before a batch is handed to the log, which later puts an event with its number.
-func (b *inbox) noteWritten(seq uint64) {
+func (b *inbox) recordWritten(seq uint64) {
 	now := clock.BootByNow()
 	b.mu.Lock()
 	defer b.mu.Unlock()

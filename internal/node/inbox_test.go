@@ -19,7 +19,7 @@ func TestWritesWaitForTheirCommitGroup(t *testing.T) {
 	delivering := false
 	write := func() { b.putRequests(request("incr", key)) }
 	sync := func() {
-		b.noteWritten(1)
+		b.recordWritten(1)
 		b.mu.group.writtenAt += 1000 * maxGroupDelay // the sync stays young, however slow the test is
 	}
 	synced := func() {

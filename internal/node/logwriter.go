@@ -193,7 +193,7 @@ func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 	}
 	w.began.Store(0)
 	took := clock.Monotonic() - began
-	w.writes.note(1, took)
+	w.writes.record(1, took)
 	if bytes := w.log.WrittenBytes() - before; bytes > 0 {
 		w.mu.Lock()
 		w.mu.recent.Add(took, bytes)

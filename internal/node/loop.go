@@ -49,7 +49,7 @@ type coreLoop struct {
 }
 
 // markBusy is [core.Config.Busy]. It starts a grace period in which a slow pass does not count as a hung core.
-func (l *coreLoop) noteBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
+func (l *coreLoop) markBusy() { l.busyUntil.Store(int64(clock.BootByNow() + replica.BusyGrace)) }
 
 // Busy reports whether the core has recently reported large work.
 func (l *coreLoop) Busy() bool { return clock.BootByNow() < time.Duration(l.busyUntil.Load()) }
@@ -89,14 +89,14 @@ func (l *coreLoop) pass() (running bool) {
 	l.spare, since = l.take(l.spare)
 	began := clock.BootByNow()
 	if len(l.spare) > 0 {
-		l.queued.note(1, began-since)
+		l.queued.record(1, began-since)
 	}
 	if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
 		l.stopped, l.failure = true, err
 		return false
 	}
 	ended := clock.BootByNow()
-	l.passes.note(1, ended-began)
+	l.passes.record(1, ended-began)
 	// The commit group has no timer. This pass may have handled the sync that the group waited for: without this check,
 	// its writes would wait for the next tick.
 	l.releaseDue(ended)
@@ -131,7 +131,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.publishKeyEvents(fx.Events)
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.Invalidations.Send(fx.Written)
-	l.node.limited.note(fx.Sizes)
+	l.node.limited.record(fx.Sizes)
 	l.node.histories.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
 	l.inline.beforeAnswers()
@@ -139,7 +139,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 
 // Write gives a batch to the log writer.
 func (l *coreLoop) Write(batch *raftlog.Batch, seq uint64) {
-	l.noteWritten(seq)
+	l.recordWritten(seq)
 	l.logs.put(l.index, batch, seq)
 }
 

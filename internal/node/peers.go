@@ -39,7 +39,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 			n.transport.Refresh(from) // it connected just before this node had the map without it
 			return
 		}
-		n.Directory.NoteAddress(from, m.Peer) // the map may have an old address until there is a majority
+		n.Directory.RecordAddress(from, m.Peer) // the map may have an old address until there is a majority
 		n.Search.Hear(m.Indexes)
 		if m.Clients.SentinelUsed {
 			n.Steering.MarkSentinelUsed()
@@ -89,7 +89,7 @@ func (h host) Adopt(encoded []byte) {
 // adopt makes a newer cluster map durable, and then passes it to the cores, the router and the components. It ignores
 // older maps and those of other clusters, and stops the node if the map says that it must not go on.
 func (n *Node) adopt(clusterMap *placement.Map) {
-	n.Steering.NoteFailover(clusterMap) // before the lock, whose holder may hang on the disk
+	n.Steering.RecordFailover(clusterMap) // before the lock, whose holder may hang on the disk
 	n.dirMu.Lock()
 	defer n.dirMu.Unlock()
 	before := n.Topology()

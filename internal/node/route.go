@@ -80,7 +80,7 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Waits() {
 		return // waiting does not count as latency
 	}
-	n.traffic.note(batch.Mode, batch.Calls, clock.Monotonic()-begun)
+	n.traffic.record(batch.Mode, batch.Calls, clock.Monotonic()-begun)
 }
 
 // afterReplies carries out what the replies to a client's calls mean for this node. scripted is set if the calls have
@@ -90,7 +90,7 @@ func (n *Node) afterReplies(calls []router.Call, scripted bool) {
 		n.publishScripts(calls)
 	}
 	n.scripts.Observe(calls)
-	n.fullDatabases.note(calls)
+	n.fullDatabases.record(calls)
 }
 
 // Ask executes operations of the node itself, which do not count as client traffic. Reads are strong.
@@ -147,7 +147,7 @@ func (n *Node) TryRead(batch router.Batch) bool {
 	waiters.Put(w)
 	if answered {
 		n.scripts.Observe(batch.Calls)
-		n.traffic.note(batch.Mode, batch.Calls, clock.Wall().Sub(begun))
+		n.traffic.record(batch.Mode, batch.Calls, clock.Wall().Sub(begun))
 	}
 	return answered
 }

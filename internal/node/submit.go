@@ -105,7 +105,7 @@ func (s *submission) deliver(now time.Duration) {
 	defer s.release()
 	defer panics.Recover("pipeline", s.fail)
 	s.node.afterReplies(s.stage.Calls, s.scripted)
-	s.node.traffic.note(s.stage.Mode, s.stage.Calls, now-s.begun)
+	s.node.traffic.record(s.stage.Mode, s.stage.Calls, now-s.begun)
 }
 
 func (s *submission) release() {

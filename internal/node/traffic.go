@@ -40,7 +40,7 @@ type latencies struct {
 }
 
 // record adds the operations of a batch. Each counts with the time of the whole batch.
-func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration) {
+func (t *traffic) record(mode router.Mode, calls []router.Call, took time.Duration) {
 	if mode == router.Redirect {
 		t.redirected.Add(uint64(len(calls)))
 	}
@@ -50,11 +50,11 @@ func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration
 			writes++
 		}
 	}
-	t.reads.note(len(calls)-writes, took)
-	t.writes.note(writes, took)
+	t.reads.record(len(calls)-writes, took)
+	t.writes.record(writes, took)
 }
 
-func (l *latencies) note(operations int, took time.Duration) {
+func (l *latencies) record(operations int, took time.Duration) {
 	if operations == 0 {
 		return
 	}

@@ -15,7 +15,7 @@ func TestTrafficIsCountedByKind(t *testing.T) {
 		calls = append(calls, router.Call{Operation: command.New(name, []byte("key"))})
 	}
 	const took = 3 * time.Millisecond
-	seen.note(router.Forward, calls, took)
+	seen.record(router.Forward, calls, took)
 	for name, test := range map[string]struct {
 		got  Latencies
 		want uint64
@@ -47,7 +47,7 @@ func TestLatencyClasses(t *testing.T) {
 		{time.Hour, latencyClasses},
 	} {
 		var l latencies
-		l.note(1, test.took)
+		l.record(1, test.took)
 		if l.report().Counts[test.class] != 1 {
 			t.Errorf("%v is not in class %d", test.took, test.class)
 		}

@@ -70,14 +70,14 @@ func newTab(t *testing.T, browser context.Context) *tab {
 		switch e := e.(type) {
 		case *runtime.EventExceptionThrown:
 			details := e.ExceptionDetails
-			page.note(fmt.Sprintf("%s:%d: %s", details.URL, details.LineNumber+1, details.Text))
+			page.recordError(fmt.Sprintf("%s:%d: %s", details.URL, details.LineNumber+1, details.Text))
 		case *runtime.EventConsoleAPICalled:
 			if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
-				page.note(fmt.Sprintf("the page wrote %v", e.Args))
+				page.recordError(fmt.Sprintf("the page wrote %v", e.Args))
 			}
 		case *log.EventEntryAdded:
 			if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
-				page.note(e.Entry.Text + " " + e.Entry.URL)
+				page.recordError(e.Entry.Text + " " + e.Entry.URL)
 			}
 		}
 	})
@@ -90,7 +90,7 @@ func newTab(t *testing.T, browser context.Context) *tab {
 	return page
 }
 
-func (p *tab) note(text string) {
+func (p *tab) recordError(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.errors = append(p.errors, text)

@@ -23,7 +23,7 @@ func TestConsole(t *testing.T) {
 
 	page := newTab(t, browser)
 	page.do("open the console", chromedp.EmulateViewport(1280, 1000), chromedp.Navigate("http://"+c.nodes[0].HTTP+"/"))
-	page.do("note problems", chromedp.Evaluate[chromedp.Void](noteProblems))
+	page.do("note problems", chromedp.Evaluate[chromedp.Void](recordProblems))
 	page.wait("the cluster is well", `document.getElementById('state').textContent === 'Healthy'`)
 	page.wait("every shard has a leader in the map", `document.querySelectorAll('#shards rect.leader').length === 48`)
 	page.wait("every node has rates", `[...document.querySelectorAll('.node .number')].filter((d) => d.firstChild.textContent.endsWith('/s')).length === 6`)
@@ -84,8 +84,8 @@ func TestConsole(t *testing.T) {
 	page.picture("no-quorum")
 }
 
-// noteProblems records whether a problem appears, as it may on an overloaded machine. That rightly moves the page.
-const noteProblems = `{
+// recordProblems records whether a problem appears, as it may on an overloaded machine. That rightly moves the page.
+const recordProblems = `{
 	const note = () => { window.hadProblem ||= Boolean(document.querySelector('[data-kind], #notice:not([hidden])')) };
 	new MutationObserver(note).observe(document.body, {childList: true, subtree: true});
 	note();

@@ -97,7 +97,7 @@ func (c *trafficClient) run(stop <-chan struct{}) {
 		if err == nil {
 			err = c.request(ctx, conn)
 		}
-		c.note(time.Since(began), err)
+		c.recordResult(time.Since(began), err)
 		if conn != nil && conn.Err() != nil {
 			conn = nil
 		}
@@ -122,7 +122,7 @@ func (c *trafficClient) request(ctx context.Context, conn *client.Conn) error {
 	return err
 }
 
-func (c *trafficClient) note(took time.Duration, err error) {
+func (c *trafficClient) recordResult(took time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {

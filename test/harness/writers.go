@@ -150,15 +150,15 @@ func (a *attempts) Write(context.Context) error {
 	}
 	a.History = append(a.History, op)
 	if err != nil {
-		a.note(err)
+		a.countFailure(err)
 		return err
 	}
 	a.Acked.Add(1)
 	return nil
 }
 
-// note counts a failure by its kind.
-func (w *writer) note(err error) {
+// countFailure counts a failure by its kind.
+func (w *writer) countFailure(err error) {
 	kind := "connection"
 	if reply := (*client.ReplyError)(nil); errors.As(err, &reply) {
 		kind = reply.Prefix

@@ -62,9 +62,9 @@ func (n *fakeNode) Topology() *router.Topology { return n.topology }
 
 func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 	calls := batch.Calls
-	n.noteRead(batch.Read)
+	n.recordRead(batch.Read)
 	for i := range n.steps {
-		batch.Journey.Note(n.steps[i].At, n.steps[i])
+		batch.Journey.Record(n.steps[i].At, n.steps[i])
 	}
 	if batch.Atomic != nil {
 		routertest.Execute(n.store, batch)
@@ -93,7 +93,7 @@ func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 	}
 }
 
-func (n *fakeNode) noteRead(read katakv.Consistency) {
+func (n *fakeNode) recordRead(read katakv.Consistency) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.read = read

@@ -154,7 +154,7 @@ func (r *request) runSpread(
 	if len(batch.Calls) > 0 {
 		call.ServedByShard = batch.Calls[0].ServedByShard
 	}
-	r.reads.noteServed(&call)
+	r.reads.recordServed(&call)
 	if batch.Atomic.Err != nil {
 		return call, batch.Atomic.Err
 	}

@@ -37,7 +37,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		withError = r.awaitElements(calls, e)
 		r.replies.unwritten = replyMemory(calls)
 	}
-	r.reads.noteServed(&calls[0])
+	r.reads.recordServed(&calls[0])
 	// A dismissed client gets no reply: it reconnects and waits at another node. For a client that has gone, the
 	// commands behind this one must not run as if the wait had ended.
 	if tookNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {

@@ -123,7 +123,7 @@ func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 		}
 		c.backlog.add(n)
 		c.server.recorder.CountReceived(n)
-		c.noteInput()
+		c.recordInput()
 		_ = c.net.SetWriteDeadline(deadline(c.server.config.WriteTimeout)) // a client that sends is alive
 	}
 }

@@ -293,11 +293,11 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 // run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if !c.replies.awaitRoom(calls) {
-		c.noteFailures(calls, topology)
+		c.recordFailures(calls, topology)
 		return
 	}
 	if c.server.clustered() {
-		defer c.redirected.note(calls, callOptions, topology)
+		defer c.redirected.record(calls, callOptions, topology)
 	}
 	for len(calls) > 0 {
 		batch := c.nextBatch(calls, callOptions, topology)

@@ -174,7 +174,7 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 		r.run(calls, []*withOptions{nil}, r.Topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
 	}
-	r.reads.noteServed(&calls[0])
+	r.reads.recordServed(&calls[0])
 	return calls[0], nil
 }
 

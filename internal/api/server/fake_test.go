@@ -179,8 +179,8 @@ func (b *fakeBackend) runStage(ctx context.Context, batch router.Batch) {
 		batch.Session.See(call.Served)
 	}
 	b.asked.Store(&batch.Read)
-	batch.Journey.Note(0, journey.Step{Kind: journey.Received, Node: b.Topology().Self})
-	batch.Journey.Note(7*time.Microsecond, journey.Step{
+	batch.Journey.Record(0, journey.Step{Kind: journey.Received, Node: b.Topology().Self})
+	batch.Journey.Record(7*time.Microsecond, journey.Step{
 		Kind: journey.Durable, Role: journey.Leader, Margin: 1100 * time.Nanosecond, Node: 2, Shard: 4, Peer: 3, Term: 5, Index: 6,
 	})
 }

@@ -36,7 +36,7 @@ func (c *conn) hasLargeBuffer() bool {
 // tryFastPath answers or submits the commands that have arrived. It returns false if answer must go on: then
 // pendingBatch holds what was parsed.
 func (c *conn) tryFastPath() bool {
-	c.noteInput()
+	c.recordInput()
 	topology := c.server.config.Backend.Topology()
 	if c.pendingBatch != nil || c.closing || c.push.Active() || c.replyMode != (replyMode{}) ||
 		!c.identity.current(topology) || c.dismissed() {

@@ -188,7 +188,7 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 	}
 	if m.other == nil {
 		if m.other, err = m.connect(); err != nil {
-			return nil, m.note(err)
+			return nil, m.recordError(err)
 		}
 	}
 	copies := make([]migrate.Copy, len(keys))
@@ -201,7 +201,7 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 		if outcome == nil {
 			taken = append(taken, keys[i])
 		}
-		err = cmp.Or(err, m.note(outcome))
+		err = cmp.Or(err, m.recordError(outcome))
 	}
 	if m.Copy || len(taken) == 0 {
 		return nil, err
@@ -223,7 +223,7 @@ func (m *migration) connect() (*migrate.Conn, error) {
 
 // recordError returns err if the connection has failed. An error reply from the other server does not stop the
 // migration: the first one is recorded, and the result is nil.
-func (m *migration) note(err error) error {
+func (m *migration) recordError(err error) error {
 	var refusal *client.ReplyError
 	if !errors.As(err, &refusal) {
 		return err

@@ -36,12 +36,12 @@ func (c *conn) runInOrder(batch router.Batch, topology *router.Topology) {
 		return
 	}
 	c.runBatch(batch, topology)
-	c.noteFailures(batch.Calls, topology)
+	c.recordFailures(batch.Calls, topology)
 }
 
 // recordFailures interrupts the pipeline if one of the calls is a failed write: the connection then refuses further
 // writes, which would otherwise take effect without the one before them.
-func (c *conn) noteFailures(calls []router.Call, topology *router.Topology) {
+func (c *conn) recordFailures(calls []router.Call, topology *router.Topology) {
 	if pipeline.Interrupted(calls) && c.order(topology).AcrossShards() {
 		c.interruptedUntil = c.server.config.Now().Add(maxInterruption)
 	}

@@ -21,7 +21,7 @@ type readState struct {
 }
 
 // recordServed records how a call was answered, for KATA LAST.
-func (r *readState) noteServed(call *router.Call) {
+func (r *readState) recordServed(call *router.Call) {
 	r.lastServed = append(r.lastServed[:0], call.ServedByShard...)
 	if call.Served.Index != 0 {
 		r.lastServed = append(r.lastServed, call.Served)
@@ -69,7 +69,7 @@ func (r *redirectedReads) readsFollower(shard katakv.ShardID, topology *router.T
 
 // record remembers the redirected reads for readsFollower. Calls with KATA WITH are left out: they specify themselves
 // which replicas may answer.
-func (r *redirectedReads) note(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
+func (r *redirectedReads) record(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	for i := range calls {
 		reply := &calls[i].Reply
 		if reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeMoved ||

@@ -175,7 +175,7 @@ func (c *conn) estimateFrequencies(calls []router.Call) {
 }
 
 // recordInput records that bytes came from the client.
-func (c *conn) noteInput() {
+func (c *conn) recordInput() {
 	c.lapStart = c.server.config.Now()
 	c.status.lastActive.Store(c.lapStart.UnixNano())
 }
@@ -192,11 +192,11 @@ func (c *conn) lap() (now time.Time, took time.Duration) {
 // countBatch records a batch that the shards have answered.
 func (c *conn) countBatch(w *workspace) {
 	last := &w.calls[len(w.calls)-1]
-	c.reads.noteServed(last)
+	c.reads.recordServed(last)
 	now, took := c.lap()
 	c.server.recorder.CountBatch(w.calls, now, took)
 	c.status.lastCommand.Store(monitoring.ClientSpec(last))
-	c.noteSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
+	c.logIfSlow(&w.calls[0].Operation, w.firstArgs, len(w.calls)-1, took)
 	c.recordPicked(&w.picked, w.calls, now, took)
 }
 
@@ -205,7 +205,7 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 	op := r.withoutPrefixes(r.Spec, args)
 	now, took := r.lap()
 	r.server.recorder.CountControl(r.Spec, reply, now, took)
-	r.noteSlow(&op, args, 0, took)
+	r.logIfSlow(&op, args, 0, took)
 	r.server.recorder.LogSizes(&r.status, args, r.flushed+len(reply))
 	if queued := r.transaction.open && waitsForExec(r.Spec); !queued && !r.recorded {
 		r.recordAlone(&op, args, r.flushed+len(reply), took)
@@ -213,7 +213,7 @@ func (r *request) countControl(args [][]byte, reply []byte) {
 }
 
 // logIfSlow logs a command if its batch took too long. others is the number of further commands in the batch.
-func (c *conn) noteSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
+func (c *conn) logIfSlow(op *command.Operation, args [][]byte, others int, took time.Duration) {
 	logged := c.server.recorder.Log(monitoring.SlowLog, &c.status, took.Microseconds(), args, others)
 	if logged != nil {
 		c.server.config.Activity.RecordSlow(c.lapStart, c.asClient(), op, logged, took)

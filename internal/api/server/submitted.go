@@ -69,9 +69,9 @@ func (c *conn) replySubmitted() {
 	w := s.batch
 	c.writing.Store(false)
 	if c.server.clustered() {
-		c.redirected.note(w.calls, w.callOptions, w.topology)
+		c.redirected.record(w.calls, w.callOptions, w.topology)
 	}
-	c.noteFailures(w.calls, w.topology)
+	c.recordFailures(w.calls, w.topology)
 	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
 	c.countBatch(w)
 	w.executed = true

@@ -43,7 +43,7 @@ func (r *request) runUnbatched() {
 		calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
 		r.runTraced(calls, e.trace)
 		r.estimateFrequencies(calls)
-		r.reads.noteServed(&calls[0])
+		r.reads.recordServed(&calls[0])
 		e.write(r, &calls[0])
 	default:
 		r.closing = true
@@ -64,7 +64,7 @@ func (e envelope) write(r *request, call *router.Call) {
 // runTraced executes one call and records its steps.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	if !r.replies.awaitRoom(calls) {
-		r.noteFailures(calls, r.Topology)
+		r.recordFailures(calls, r.Topology)
 		return
 	}
 	if len(r.permittedCalls(calls)) == 0 {

@@ -38,7 +38,7 @@ func (j *Journey) Begin(now time.Duration) {
 }
 
 // Record adds a step that happened now.
-func (j *Journey) Note(now time.Duration, s Step) {
+func (j *Journey) Record(now time.Duration, s Step) {
 	if j != nil {
 		s.At = max(now-j.start, 0)
 		j.add(s)
@@ -46,16 +46,16 @@ func (j *Journey) Note(now time.Duration, s Step) {
 }
 
 // RecordBeginning adds a step that happened when the journey began.
-func (j *Journey) NoteBeginning(s Step) {
+func (j *Journey) RecordBeginning(s Step) {
 	if j != nil {
-		j.Note(j.start, s)
+		j.Record(j.start, s)
 	}
 }
 
 // End adds the last step. Nothing changes the journey after that, whoever still works for the request.
 func (j *Journey) End(now time.Duration, s Step) {
 	if j != nil {
-		j.Note(now, s)
+		j.Record(now, s)
 		j.ended = true
 	}
 }

@@ -28,18 +28,18 @@ func TestLegOfACore(t *testing.T) {
 	j := journey.New()
 	j.Begin(1000)
 	j.Begin(1500) // too late
-	j.NoteBeginning(journey.Step{Kind: journey.Received})
-	j.Note(1010, journey.Step{Kind: journey.Queued})
+	j.RecordBeginning(journey.Step{Kind: journey.Received})
+	j.Record(1010, journey.Step{Kind: journey.Queued})
 	leg := j.Leg(1010)
 	leg.Begin(77_000)
-	leg.Note(journey.Step{Kind: journey.Taken})
+	leg.Record(journey.Step{Kind: journey.Taken})
 	leg.Stamp(77_005)
-	leg.Note(journey.Step{Kind: journey.Durable, Replica: 8})
-	leg.Note(journey.Step{Kind: journey.Quorum})
+	leg.Record(journey.Step{Kind: journey.Durable, Replica: 8})
+	leg.Record(journey.Step{Kind: journey.Quorum})
 	leg.Stamp(77_030)
-	leg.Note(journey.Step{Kind: journey.Applied}) // never stamped
+	leg.Record(journey.Step{Kind: journey.Applied}) // never stamped
 	leg.Join(1050, func(s *journey.Step) { s.Node, s.Peer = 3, katakv.NodeID(s.Replica)+1 })
-	j.Note(1051, journey.Step{Kind: journey.Answered})
+	j.Record(1051, journey.Step{Kind: journey.Answered})
 	r := j.Report()
 	wantReport(t, r,
 		[]journey.Kind{journey.Received, journey.Queued, journey.Taken, journey.Durable, journey.Quorum, journey.Applied, journey.Answered},
@@ -54,9 +54,9 @@ func TestLegEndsWhenItIsJoined(t *testing.T) {
 	j := journey.New()
 	j.Begin(100)
 	leg := j.Leg(110)
-	leg.Note(journey.Step{Kind: journey.Taken})
+	leg.Record(journey.Step{Kind: journey.Taken})
 	leg.Stamp(5000) // where it begins, unless somebody said so
-	leg.Note(journey.Step{Kind: journey.Read})
+	leg.Record(journey.Step{Kind: journey.Read})
 	leg.Stamp(9000)
 	leg.Join(130, func(*journey.Step) {})
 	wantReport(t, j.Report(), []journey.Kind{journey.Taken, journey.Read}, []time.Duration{10, 30})
@@ -90,16 +90,16 @@ func TestReportOfAnotherNodeIsPlacedInTheMiddle(t *testing.T) {
 func TestJourneyIsBounded(t *testing.T) {
 	j := journey.New()
 	for range 2 * journey.MaxSteps {
-		j.Note(1, journey.Step{Kind: journey.Waiting})
+		j.Record(1, journey.Step{Kind: journey.Waiting})
 	}
 	leg := j.Leg(2)
 	for range 2 * journey.MaxSteps {
-		leg.Note(journey.Step{Kind: journey.Taken})
+		leg.Record(journey.Step{Kind: journey.Taken})
 	}
 	leg.Stamp(3)
 	leg.Join(4, func(*journey.Step) {})
-	j.Note(5, journey.Step{Kind: journey.Committed})
-	j.Note(5, journey.Step{Kind: journey.Answered})
+	j.Record(5, journey.Step{Kind: journey.Committed})
+	j.Record(5, journey.Step{Kind: journey.Answered})
 	r := j.Report()
 	if n := len(r.Steps); n != journey.MaxSteps || r.Steps[n-1].Kind != journey.Answered || r.Dropped != 3*journey.MaxSteps+2 {
 		t.Errorf("got %d steps and %d dropped", n, r.Dropped)
@@ -110,11 +110,11 @@ func TestJourneyIsBounded(t *testing.T) {
 func TestNothingFollowsTheEnd(t *testing.T) {
 	j := journey.New()
 	leg, other := j.Leg(1), j.Leg(1)
-	leg.Note(journey.Step{Kind: journey.Taken})
+	leg.Record(journey.Step{Kind: journey.Taken})
 	j.End(2, journey.Step{Kind: journey.Answered})
 	leg.Join(3, func(*journey.Step) {})
 	other.JoinReport(3, journey.Report{Steps: make([]journey.Step, 1), Dropped: 7})
-	j.Note(4, journey.Step{Kind: journey.Waiting})
+	j.Record(4, journey.Step{Kind: journey.Waiting})
 	if last := j.Last(); last.Kind != 0 {
 		t.Errorf("the last step is %v", last.Kind)
 	}
@@ -132,13 +132,13 @@ func TestNobodyAsked(t *testing.T) {
 	var j *journey.Journey
 	leg := j.Leg(1)
 	leg.Begin(1)
-	leg.Note(journey.Step{Kind: journey.Taken})
+	leg.Record(journey.Step{Kind: journey.Taken})
 	leg.Stamp(2)
 	leg.Join(3, nil)
 	leg.JoinReport(3, journey.Report{Steps: make([]journey.Step, 1)})
 	j.Begin(1)
-	j.Note(2, journey.Step{})
-	j.NoteBeginning(journey.Step{})
+	j.Record(2, journey.Step{})
+	j.RecordBeginning(journey.Step{})
 	if leg != nil || leg.Journey() != nil || leg.Has(journey.Taken, 0) || leg.Last().Kind != 0 || j.Last().Kind != 0 || j.Report().Steps != nil {
 		t.Error("something came of nothing")
 	}

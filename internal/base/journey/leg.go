@@ -46,7 +46,7 @@ func (l *Leg) Begin(now time.Duration) {
 }
 
 // Record adds a step. The next Stamp sets its time, since a core only learns the time after the work is done.
-func (l *Leg) Note(s Step) {
+func (l *Leg) Record(s Step) {
 	switch {
 	case l == nil:
 	case len(l.steps) >= maxLegSteps:

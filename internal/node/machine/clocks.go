@@ -81,7 +81,7 @@ func (s recentStep) at(now time.Duration) time.Duration {
 }
 
 // recordShardStep records a step of the time of a local replica.
-func (m *Machine) noteShardStep(step *layout.ClockStep) {
+func (m *Machine) recordShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	now := m.host.Boot()

@@ -236,7 +236,7 @@ func nameShards(shards []katakv.ShardID) string {
 }
 
 // recordTroubles records the troubles of the shards that a core leads.
-func (m *Machine) noteTroubles(troubles []core.Trouble) {
+func (m *Machine) recordTroubles(troubles []core.Trouble) {
 	if len(troubles) == 0 {
 		return
 	}

@@ -154,9 +154,9 @@ func (m *Machine) Answered(leaderships []replica.Leadership, completions []repli
 }
 
 // onEveryCore queues a function for every core.
-func (m *Machine) onEveryCore(note func(*core.Core)) {
+func (m *Machine) onEveryCore(update func(*core.Core)) {
 	for _, c := range m.host.Cores() {
-		c.Put(Event{Do: func(state *core.Core) error { note(state); return nil }})
+		c.Put(Event{Do: func(state *core.Core) error { update(state); return nil }})
 	}
 }
 
@@ -202,7 +202,7 @@ func (m *Machine) CheckDeadlines() (next time.Duration) {
 		}
 		r.Tick(m.host.Monotonic())
 		m.considerDozing(r, m.host.Monotonic())
-		if m.use.note(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
+		if m.use.record(r.Taken()+m.host.Answered(), m.host.Monotonic()); m.use.resting {
 			next = restInterval
 		}
 		m.gossip.due = m.usages.takeDue(m.host.Monotonic()) || m.gossip.due

@@ -35,7 +35,7 @@ func (u *usages) takeDue(now time.Duration) bool {
 }
 
 // recordUsages records what the leaders on this node report.
-func (m *Machine) noteUsages(reports []replica.DatabaseSizes) {
+func (m *Machine) recordUsages(reports []replica.DatabaseSizes) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	u := &m.usages

@@ -127,7 +127,7 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 		m.Route(func(r *router.Router) { r.Finish(m.host.Monotonic(), m.host.Boot(), unfinished) })
 	}
 	if fx.ClockStep != nil {
-		m.noteShardStep(fx.ClockStep)
+		m.recordShardStep(fx.ClockStep)
 	}
 	for i := range fx.Audits {
 		c.Audit(&fx.Audits[i])
@@ -137,9 +137,9 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 		m.host.Run(&e)
 	}
 	if len(fx.Sizes) > 0 {
-		m.noteUsages(fx.Sizes)
+		m.recordUsages(fx.Sizes)
 	}
-	m.noteTroubles(fx.Troubles)
+	m.recordTroubles(fx.Troubles)
 	// Replies go last. Invalidations, key events and the pins of snapshots, which Passed has handed on, must not come
 	// after the reply that a client acts on.
 	m.Answered(fx.Leaderships, fx.Completions)

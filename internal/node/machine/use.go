@@ -14,7 +14,7 @@ type use struct {
 }
 
 // record takes the number of requests that have arrived so far, and updates resting.
-func (u *use) note(asked uint64, now time.Duration) {
+func (u *use) record(asked uint64, now time.Duration) {
 	if asked != u.asked || u.since == 0 {
 		u.asked, u.since = asked, now
 	}

@@ -185,13 +185,13 @@ func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeSta
 	}
 	missing, _ := d.Unheard()
 	if status.Cluster == d.cfg.Host.Topology().Map.Cluster && slices.Contains(missing, status.Node) {
-		d.NoteAddress(status.Node, status.Addresses.Peer) // a member that answers already has a known address
+		d.RecordAddress(status.Node, status.Addresses.Peer) // a member that answers already has a known address
 	}
 	return status, nil
 }
 
 // RecordAddress records the peer address that a member reports for itself.
-func (d *Directory) NoteAddress(id katakv.NodeID, peer string) {
+func (d *Directory) RecordAddress(id katakv.NodeID, peer string) {
 	here, ok := d.Resolve(id)
 	if !ok || here == peer || peer == "" {
 		return

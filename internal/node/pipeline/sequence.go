@@ -100,7 +100,7 @@ func (s *Sequence) plan(p *planner) step {
 	view := p.topology.NeedsView(&calls[0].Operation, s.batch.Read)
 	if s.torn >= maxTorn || view && s.torn == 0 && s.batch.TornReads.ShouldLock() {
 		if view && s.torn > 0 {
-			s.batch.TornReads.Note(true)
+			s.batch.TornReads.Record(true)
 		}
 		if n := p.joinable(calls[:p.readRun(calls)]); n > 1 || view {
 			return step{joined, max(n, 1)}
@@ -184,7 +184,7 @@ func (s *Sequence) validate(calls []router.Call) {
 	})
 	if valid == len(calls) || !calls[valid].Torn {
 		if s.torn = 0; len(calls[0].ServedByShard) > 0 {
-			s.batch.TornReads.Note(false)
+			s.batch.TornReads.Record(false)
 		}
 	} else {
 		s.torn++

@@ -36,7 +36,7 @@ type availability struct {
 
 // recordAnswer records that a shard has answered a request of the coordinator, and sets when the remaining prepares of
 // a group count as late. None is late before the primary participant has answered, because only it can abort the group.
-func (a *availability) noteAnswer(g *group, sent time.Duration) {
+func (a *availability) recordAnswer(g *group, sent time.Duration) {
 	if g.request.Shard == a.late {
 		a.lateUntil = 0
 	}
@@ -46,7 +46,7 @@ func (a *availability) noteAnswer(g *group, sent time.Duration) {
 	}
 }
 
-func (a *availability) noteOutage() { a.outageUntil = *a.now + outageLinger }
+func (a *availability) recordOutage() { a.outageUntil = *a.now + outageLinger }
 
 // Available implements [coordinator.Placement].
 func (a *availability) Available() bool {
@@ -55,7 +55,7 @@ func (a *availability) Available() bool {
 		if slices.ContainsFunc(a.cluster.topology.Map.Shards, func(s placement.Shard) bool {
 			return s.Slots != nil && (s.Splitting || a.cluster.liveLeader(s.ID) == 0)
 		}) {
-			a.noteOutage()
+			a.recordOutage()
 		}
 	}
 	return *a.now >= max(a.outageUntil, a.lateUntil)

@@ -171,13 +171,13 @@ const (
 func (r *Router) Clock(node katakv.NodeID, there, here time.Duration) {
 	lead := there - here
 	if last, known := r.clockLeads[node]; known && last.lead-lead < longestWay {
-		lead = max(lead, last.lead-(here-last.noted)/leadLoss)
+		lead = max(lead, last.lead-(here-last.recordedAt)/leadLoss)
 	}
 	r.clockLeads[node] = clockLead{lead, here}
 }
 
 // clockLead is by how much the clock of another node is ahead at least, as known at a time of this node's clock.
-type clockLead struct{ lead, noted time.Duration }
+type clockLead struct{ lead, recordedAt time.Duration }
 
 // deadlineAt returns until when a node may propose a group's writes, by that node's clock. A forward carries it in the
 // field that has the index for reads. Zero: no limit.
@@ -206,7 +206,7 @@ func (r *Router) ExcuseDelay(delay time.Duration) { r.excused = delay }
 
 // detectPause checks whether the process was paused since the last Tick. If so, the router verifies for a while that
 // clients are still connected before it executes their writes.
-func (r *Router) notePause(now time.Duration) {
+func (r *Router) detectPause(now time.Duration) {
 	if r.ticked != 0 && now-r.ticked > standstill+r.excused {
 		r.carefulUntil = now + carefulTime
 	}

@@ -152,7 +152,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 		if m.Err.Leader != 0 {
 			r.useLeaderHint(g.request.Shard, m.Err.Leader)
 		}
-		r.deadlines.noteWaited(g, m.Index)
+		r.deadlines.recordWaited(g, m.Index)
 		r.refused(g, m.Err)
 	case len(m.Replies) != len(g.request.Operations):
 		r.refused(g, katakv.Errorf(katakv.CodeUnknown, "node %v answered %d of %d operations: look at its log",

@@ -21,7 +21,7 @@ type tracer struct {
 func (t *tracer) step(g *group, s journey.Step) {
 	if g.request.Leg != nil {
 		s.Node, s.Shard = t.cluster.self, g.request.Shard
-		g.request.Leg.Journey().Note(*t.now, s)
+		g.request.Leg.Journey().Record(*t.now, s)
 	}
 }
 
@@ -31,7 +31,7 @@ func (t *tracer) received(b *Batch) {
 		return
 	}
 	b.Journey.Begin(*t.now)
-	b.Journey.NoteBeginning(journey.Step{Kind: journey.Received, Node: t.cluster.self})
+	b.Journey.RecordBeginning(journey.Step{Kind: journey.Received, Node: t.cluster.self})
 }
 
 // routed begins the part of a journey that concerns one shard.
@@ -100,7 +100,7 @@ func (t *tracer) prepares(prepares *Batch) {
 	for i := range prepares.Calls {
 		c := &prepares.Calls[i]
 		if answer, err := txn.DecodeParticipantAnswer(&c.Reply); err == nil {
-			prepares.Journey.Note(*t.now, journey.Step{
+			prepares.Journey.Record(*t.now, journey.Step{
 				Kind: participantKinds[answer.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
 			})
 		}

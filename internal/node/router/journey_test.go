@@ -50,9 +50,9 @@ func TestJourneyHere(t *testing.T) {
 	b := h.trace(router.Forward, set(h.key(1, 0)))
 	request := h.router.Effects().Submit[0]
 	request.Leg.Begin(0)
-	request.Leg.Note(journey.Step{Kind: journey.Taken})
+	request.Leg.Record(journey.Step{Kind: journey.Taken})
 	request.Leg.Stamp(2 * time.Millisecond)
-	request.Leg.Note(journey.Step{Kind: journey.Durable, Replica: own})
+	request.Leg.Record(journey.Step{Kind: journey.Durable, Replica: own})
 	request.Leg.Stamp(5 * time.Millisecond)
 	h.now += 6 * time.Millisecond
 	h.router.Completed(h.now, []replica.Completion{{Request: request, Index: 9, Replies: []command.Reply{command.OKReply()}}})
@@ -141,7 +141,7 @@ func TestJourneyIsLetGo(t *testing.T) {
 	request := h.router.Effects().Submit[0]
 	h.tick(timeout)
 	wantError(t, b, 0, katakv.CodeUnknown)
-	request.Leg.Note(journey.Step{Kind: journey.Applied})
+	request.Leg.Record(journey.Step{Kind: journey.Applied})
 	h.router.Completed(h.now, []replica.Completion{{Request: request, Index: 9, Replies: []command.Reply{command.OKReply()}}})
 	wantJourney(t, b.Journey.Report(), "0 n1 received", "0 n1 routed n1", "0 n1 queued", "5000 n1 expired", "5000 n1 answered")
 }

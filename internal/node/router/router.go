@@ -182,7 +182,7 @@ func (r *Router) Effects() Effects {
 // Tick advances the time: now is monotonic. It sends groups again whose next attempt is due, and answers those whose
 // deadline has passed.
 func (r *Router) Tick(now time.Duration) {
-	r.notePause(now)
+	r.detectPause(now)
 	r.now, r.ticked, r.excused = now, now, 0
 	r.out.Frames, r.unsent = append(r.out.Frames, r.unsent.frames...), unsentFrames{}
 	r.deadlines.expire(r.timeOut)
@@ -220,7 +220,7 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 		r.out.Done = append(r.out.Done, b)
 		return
 	}
-	r.notePause(now)
+	r.detectPause(now)
 	if b.Waits() { // costs nothing while it waits for elements: there is no limit for those
 		r.begin(b, now < r.carefulUntil)
 		return
@@ -319,7 +319,7 @@ func (r *Router) park(g *group) {
 		return
 	}
 	if g.batch.request != nil {
-		r.transactions.availability.noteOutage()
+		r.transactions.availability.recordOutage()
 	}
 	if g.isSharedPrepare() {
 		r.fail(g, r.cluster.noLeader(g))
@@ -391,7 +391,7 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 				Index: c.Index, Consistency: c.Consistency, Age: c.Age, Replies: c.Replies, Err: c.Err,
 			})
 		case c.Err != nil:
-			r.deadlines.noteWaited(g, c.Index)
+			r.deadlines.recordWaited(g, c.Index)
 			r.refused(g, c.Err)
 		case r.learnLastIDs(g, c.Replies):
 		case !g.writes && r.endedEarly(g, c.Replies): // it reads so much that it was not kept waiting: ask again soon

@@ -159,7 +159,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 		g.recordServed(p)
 	}
 	if b.request != nil && g.served.Index != 0 {
-		r.transactions.availability.noteAnswer(g, r.deadlines.startOf(g))
+		r.transactions.availability.recordAnswer(g, r.deadlines.startOf(g))
 	}
 	r.endGroup(g)
 	if g.doubtful {

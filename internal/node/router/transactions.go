@@ -246,7 +246,7 @@ func (r *Router) endTransaction(t *coordinator.Transaction) {
 	b.SetResult(t)
 	r.admission.answered()
 	if t.Err == nil && !t.Changed {
-		b.Journey.Note(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
+		b.Journey.Record(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
 	}
 	b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.cluster.self})
 	r.out.Done = append(r.out.Done, b)

@@ -42,7 +42,7 @@ func (t *TornReads) ShouldLock() bool {
 }
 
 // Record records whether a read that began without locks had to take them.
-func (t *TornReads) Note(locked bool) {
+func (t *TornReads) Record(locked bool) {
 	switch {
 	case t == nil:
 	case locked:

@@ -104,7 +104,7 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 
 // recordWaited handles a leader's refusal of a group that was blocked there until index. That leader had no stored
 // reply, so the time in which the request id makes a retry safe starts anew.
-func (d *deadlines) noteWaited(g *group, index katakv.Index) {
+func (d *deadlines) recordWaited(g *group, index katakv.Index) {
 	if index != 0 && g.waits && g.doubtful {
 		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
 	}

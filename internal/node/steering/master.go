@@ -26,7 +26,7 @@ func (d *Director) Members() (*placement.Map, []affinity.Report) {
 
 // RecordFailover lets the sentinel name the master of a received map even if the disk hangs or fails, which may be why
 // this node has lost the role. The delay lets a healthy node adopt the whole map first.
-func (d *Director) NoteFailover(received *placement.Map) {
+func (d *Director) RecordFailover(received *placement.Map) {
 	known, next := d.withLatestMaster(d.cfg.Topology().Map), received.Affinity
 	if received.Cluster != known.Cluster || next.MasterEpoch <= known.Affinity.MasterEpoch {
 		return

@@ -24,9 +24,9 @@ type Client interface {
 // Table holds the keys that the clients of a node may have in their caches.
 type Table struct {
 	mu sync.Mutex
-	// noted has the clients that have read a key since it was last reported. Databases may have keys of the same name,
+	// tracked has the clients that have read a key since it was last reported. Databases may have keys of the same name,
 	// in different shards.
-	noted map[place]*note
+	tracked map[place]*trackedKey
 	// places are those of tracked, and the next one to be forgotten if there are too many. Whoever removes some goes
 	// backward over this list, not over the map: so the same events always leave the same order.
 	places  []place
@@ -46,8 +46,8 @@ type place struct {
 	key   string
 }
 
-// note has the readers of a key. at is its position in places.
-type note struct {
+// trackedKey has the readers of a key. at is its position in places.
+type trackedKey struct {
 	readers map[Client]reading
 	at      int
 }
@@ -97,7 +97,7 @@ type position struct {
 // New returns an empty table for up to maxKeys keys.
 func New(maxKeys int) *Table {
 	return &Table{
-		noted: make(map[place]*note), shards: make(map[katakv.ShardID]*position),
+		tracked: make(map[place]*trackedKey), shards: make(map[katakv.ShardID]*position),
 		clients: make(map[Client]struct{}), prefixes: make(map[Client][]string), maxKeys: maxKeys,
 	}
 }
@@ -120,7 +120,7 @@ func (t *Table) Remove(c Client) (keys []string) {
 	delete(t.clients, c)
 	delete(t.prefixes, c)
 	for _, at := range slices.Backward(t.places) {
-		if _, has := t.noted[at].readers[c]; has {
+		if _, has := t.tracked[at].readers[c]; has {
 			keys = append(keys, at.key)
 			t.forget(c, at)
 		}
@@ -141,8 +141,8 @@ type Statistics struct {
 func (t *Table) Statistics() Statistics {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := Statistics{Keys: len(t.noted)}
-	for _, n := range t.noted {
+	s := Statistics{Keys: len(t.tracked)}
+	for _, n := range t.tracked {
 		s.Items += len(n.readers)
 	}
 	for _, prefixes := range t.prefixes {
@@ -199,17 +199,17 @@ func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 		c.Invalidate([]string{key})
 	}
 	if tracked {
-		t.note(c, place{shard, key}, r)
+		t.addReader(c, place{shard, key}, r)
 	}
 }
 
-// note adds a reader of a key.
-func (t *Table) note(c Client, at place, r reading) {
-	n := t.noted[at]
+// addReader adds a reader of a key.
+func (t *Table) addReader(c Client, at place, r reading) {
+	n := t.tracked[at]
 	if n == nil {
 		t.makeRoom(1)
-		n = &note{readers: make(map[Client]reading, 1), at: len(t.places)}
-		t.noted[at], t.places = n, append(t.places, at)
+		n = &trackedKey{readers: make(map[Client]reading, 1), at: len(t.places)}
+		t.tracked[at], t.places = n, append(t.places, at)
 	}
 	r.served = max(r.served, n.readers[c].served)
 	n.readers[c] = r
@@ -221,7 +221,7 @@ func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked boo
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := place{shard, key}
-	if n := t.noted[at]; n != nil {
+	if n := t.tracked[at]; n != nil {
 		_, tracked = n.readers[c]
 		t.forget(c, at)
 	}
@@ -230,10 +230,10 @@ func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked boo
 
 // makeRoom invalidates and drops keys until more keys fit.
 func (t *Table) makeRoom(more int) {
-	for len(t.noted) > 0 && len(t.noted)+more > t.maxKeys {
+	for len(t.tracked) > 0 && len(t.tracked)+more > t.maxKeys {
 		t.next = (t.next + 1) % len(t.places)
 		at := t.places[t.next]
-		for c := range t.noted[at].readers {
+		for c := range t.tracked[at].readers {
 			c.Invalidate([]string{at.key})
 		}
 		t.drop(at)
@@ -249,7 +249,7 @@ func (t *Table) SetMaxKeys(n int) {
 }
 
 func (t *Table) forget(c Client, at place) {
-	if n := t.noted[at]; n != nil {
+	if n := t.tracked[at]; n != nil {
 		if delete(n.readers, c); len(n.readers) == 0 {
 			t.drop(at)
 		}
@@ -258,21 +258,21 @@ func (t *Table) forget(c Client, at place) {
 
 // drop removes a key. The last one takes its position.
 func (t *Table) drop(at place) {
-	n := t.noted[at]
+	n := t.tracked[at]
 	if n == nil {
 		return
 	}
 	last := len(t.places) - 1
 	t.places[n.at] = t.places[last]
-	t.noted[t.places[last]].at = n.at
+	t.tracked[t.places[last]].at = n.at
 	t.places[last] = place{}
 	t.places = t.places[:last]
-	delete(t.noted, at)
+	delete(t.tracked, at)
 }
 
 // changed handles the report that a key was written up to an index.
 func (t *Table) changed(at place, index katakv.Index) {
-	n := t.noted[at]
+	n := t.tracked[at]
 	if n == nil {
 		return
 	}
@@ -344,7 +344,7 @@ func (t *Table) lose(shard katakv.ShardID) {
 		if at.shard != shard {
 			continue
 		}
-		for c := range t.noted[at].readers {
+		for c := range t.tracked[at].readers {
 			concerned[c] = struct{}{}
 			t.forget(c, at)
 		}

@@ -347,7 +347,7 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		case missing == nil:
 			missing = problem
 		}
-		problem.note(cut, gaps)
+		problem.recordGaps(cut, gaps)
 		at = cut.Time.Add(-time.Nanosecond)
 	}
 }
@@ -360,7 +360,7 @@ type branch struct {
 
 // recordGaps adds to gaps, for each shard that has made the plan for cut fail, the first index at which the shard
 // cannot be rebuilt on the cut's timeline. That is 0 if a copy or the timeline's record is missing.
-func (e *MissingError) note(cut *Cut, gaps map[branch]katakv.Index) {
+func (e *MissingError) recordGaps(cut *Cut, gaps map[branch]katakv.Index) {
 	from := make(map[katakv.ShardID]katakv.Index)
 	for _, problem := range e.Problems {
 		var gap *GapError

@@ -66,7 +66,7 @@ func (a *Archiver) Progress() Progress {
 // recordFirstMissing lowers s.complete to the time of the oldest change that the archive lacks. It is for a shard that
 // the node has just begun to lead, whose previous leader may have left changes unarchived. If the store could not be
 // listed, the whole history of the shard counts as missing.
-func (a *Archiver) noteFirstMissing(s *shard) {
+func (a *Archiver) recordFirstMissing(s *shard) {
 	view := a.cfg.Source.View()
 	if view == nil {
 		return

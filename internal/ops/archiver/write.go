@@ -55,7 +55,7 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	a.mu.Unlock()
 	if !asked {
 		err := a.ask(ctx, s)
-		a.noteFirstMissing(s)
+		a.recordFirstMissing(s)
 		return true, err
 	}
 	changes := archive.ChangesWriter{}

@@ -89,7 +89,7 @@ func (c *Controller) SetMap(m *placement.Map) {
 // Tick sets the time, which must not go back, and decides what to do: see [Controller.Effects].
 func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	c.now = now
-	c.noteStart(now)
+	c.recordStart(now)
 	c.recordSilence(liveness)
 	c.plannedMoves.avoid(liveness.NearlyFull)
 	if c.m == nil || c.proposed {

@@ -68,7 +68,7 @@ func (c *Controller) allReplicasHeard(s *placement.Shard) bool {
 
 // recordStart treats the time of the first tick as that of a split, since the previous controller may have split a
 // shard just before.
-func (c *Controller) noteStart(now time.Duration) {
+func (c *Controller) recordStart(now time.Duration) {
 	if !c.started {
 		c.started, c.lastSplit = true, now
 	}

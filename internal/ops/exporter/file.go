@@ -57,7 +57,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 		}
 	}
 	if err == nil {
-		f.Name, f.LeftOut = name, noteIndexes(ctx, &config)
+		f.Name, f.LeftOut = name, reportIndexes(ctx, &config)
 		f.Size, err = out.Seek(0, io.SeekEnd)
 	}
 	if err = cmp.Or(err, out.Sync(), out.Close()); err == nil {
@@ -70,7 +70,7 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 }
 
 // reportIndexes tells the user that the search indexes are not exported, and returns the list of what is left out.
-func noteIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
+func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
 	indexes, err := searchindex.Read(ctx, config.Source)
 	if err != nil {
 		config.OnNote(fmt.Sprintf("LEFT OUT: search indexes, if there are any: %v", err))

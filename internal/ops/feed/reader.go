@@ -140,7 +140,7 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 		return false, failure
 	}
 	if r.Query.Values {
-		return more, r.noteLatest()
+		return more, r.recordLatest()
 	}
 	return more, nil
 }
@@ -207,7 +207,7 @@ func changesIn(reply *command.Reply) (cdc.Page, *katakv.Error) {
 }
 
 // recordLatest records the last revision of each key in the pages whose value must be read. Earlier values are gone.
-func (r *Reader) noteLatest() error {
+func (r *Reader) recordLatest() error {
 	r.latest = make(map[databaseKey]katakv.Revision)
 	for i := range r.Pages {
 		err := r.Pages[i].Changes.Each(func(c *cdc.KeyChange) bool {

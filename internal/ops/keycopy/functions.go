@@ -17,7 +17,7 @@ func (r *run) copyFunctions(ctx context.Context) {
 		payload, err = conn.DumpFunctions(ctx, r.config.OnNote)
 		_ = conn.Close() // it was only read from
 	}
-	r.noteLostFunctions(ctx, err)
+	r.reportLostFunctions(ctx, err)
 	if payload != nil {
 		r.restoreFunctions(ctx, payload)
 	}
@@ -25,10 +25,10 @@ func (r *run) copyFunctions(ctx context.Context) {
 
 // restoreFunctions gives the target the libraries in a reply to FUNCTION DUMP. A failure is only reported.
 func (r *run) restoreFunctions(ctx context.Context, payload []byte) {
-	r.noteLostFunctions(ctx, r.config.Target.Do(ctx, 0, []any{"FUNCTION", "RESTORE", payload, "REPLACE"}))
+	r.reportLostFunctions(ctx, r.config.Target.Do(ctx, 0, []any{"FUNCTION", "RESTORE", payload, "REPLACE"}))
 }
 
-func (r *run) noteLostFunctions(ctx context.Context, err error) {
+func (r *run) reportLostFunctions(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		r.config.OnNote(fmt.Sprintf("LEFT OUT: functions: %v. Copy them with FUNCTION DUMP and FUNCTION RESTORE", err))
 	}

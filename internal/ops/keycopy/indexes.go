@@ -45,7 +45,7 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 	// An index of Redis is never dropped: it may have options that FT.INFO hides, and TEMPORARY deletes its keys.
 	target, ok := r.config.Target.(Restartable)
 	replace := !ok || target.Durable()
-	noted, leftOut := r.progress().LeftOut, []string(nil)
+	reported, leftOut := r.progress().LeftOut, []string(nil)
 	for _, ix := range all {
 		attempts := 0
 		err := r.insist(ctx, func() error {
@@ -68,7 +68,7 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 		leftOut = append(leftOut, problems...)
 	}
 	for _, problem := range leftOut {
-		if !slices.Contains(noted, problem) {
+		if !slices.Contains(reported, problem) {
 			r.config.OnNote("LEFT OUT: " + problem)
 		}
 	}

@@ -55,21 +55,21 @@ func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v d
 	}
 	switch changes := errors.Is(err, paging.ErrChanged); {
 	case changes && (c.master.Nodes != nil || c.bytes > maxDumpBytes):
-		w.noteOnce(c.key, fmt.Sprintf("is too large for DUMP, and %v: pause its writers until it is copied", err))
+		w.warnOnce(c.key, fmt.Sprintf("is too large for DUMP, and %v: pause its writers until it is copied", err))
 	case changes, remote.IsRefusal(err) && c.master.Nodes == nil: // Redis 5.0 has no XINFO STREAM FULL
-		w.noteOnce(c.key, fmt.Sprintf("is read by DUMP, which blocks the source meanwhile: %v", err))
+		w.warnOnce(c.key, fmt.Sprintf("is read by DUMP, which blocks the source meanwhile: %v", err))
 		return c.dump(ctx)
 	}
 	return v, at, err
 }
 
 // warnOnce tells the user about a key, unless that has happened before.
-func (w *worker) noteOnce(key Key, text string) {
-	if w.noted == nil {
-		w.noted = map[Key]bool{}
+func (w *worker) warnOnce(key Key, text string) {
+	if w.warned == nil {
+		w.warned = map[Key]bool{}
 	}
-	if !w.noted[key] && len(w.noted) < maxDescribed {
-		w.noted[key] = true
+	if !w.warned[key] && len(w.warned) < maxDescribed {
+		w.warned[key] = true
 		w.run.config.OnNote(fmt.Sprintf("key %.60q in database %d %s", key.Name, key.Database, text))
 	}
 }
@@ -134,7 +134,7 @@ func (w *worker) withIdempotencyIDs(
 			return v, at, err
 		}
 	}
-	w.noteOnce(c.key, "is too large for DUMP, so its current idempotency ids are not copied: "+
+	w.warnOnce(c.key, "is too large for DUMP, so its current idempotency ids are not copied: "+
 		"let its IDMP-DURATION pass before the cutover")
 	return paged, at, nil
 }

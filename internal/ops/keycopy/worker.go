@@ -29,7 +29,7 @@ type worker struct {
 	largest int
 	// lacksMemoryUsage is set once the source has refused MEMORY USAGE.
 	lacksMemoryUsage bool
-	noted            map[Key]bool // see warnOnce
+	warned           map[Key]bool // see warnOnce
 }
 
 // work processes the entries of a lane in batches, in order. A batch is repeated until it succeeds, so keys may be

@@ -36,7 +36,7 @@ func (c CSV) sameLayout(other CSV) bool {
 // csvSource is the [source] of a CSV input.
 type csvSource struct {
 	config   *Config
-	note     func(Note)
+	addNote  func(Note)
 	header   header
 	columns  []column
 	key      int // index of the key column
@@ -52,8 +52,8 @@ type column struct {
 	unnamed bool // the name is generated, and blank cells are omitted
 }
 
-func newCSVSource(in *bufio.Reader, h header, config *Config, note func(Note)) (*csvSource, error) {
-	s := &csvSource{config: config, note: note, header: h, position: config.From, rows: rowReader{
+func newCSVSource(in *bufio.Reader, h header, config *Config, addNote func(Note)) (*csvSource, error) {
+	s := &csvSource{config: config, addNote: addNote, header: h, position: config.From, rows: rowReader{
 		in: in, delimiter: h.delimiter, noQuotes: config.CSV.NoQuotes, skipSpace: h.skipSpace,
 		position: cmp.Or(config.From, h.end),
 	}}
@@ -84,7 +84,7 @@ func newCSVSource(in *bufio.Reader, h header, config *Config, note func(Note)) (
 	}
 	s.key = keys[0]
 	if h.line > 0 {
-		note(Note{NoteHeader, h.line, fmt.Sprintf("header %.100q", strings.Join(h.cells, string(h.delimiter)))})
+		addNote(Note{NoteHeader, h.line, fmt.Sprintf("header %.100q", strings.Join(h.cells, string(h.delimiter)))})
 	}
 	return s, skipTo(in, s.rows.position)
 }
@@ -99,12 +99,12 @@ func (s *csvSource) next() (record, bool, error) {
 	s.position = s.rows.position
 	sameName := func(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpace(b) }
 	if next.filled > 1 && slices.EqualFunc(next.cells, s.header.cells, sameName) {
-		s.note(Note{NoteHeader, next.line, "skipped: it repeats the header"}) // as in concatenated files
+		s.addNote(Note{NoteHeader, next.line, "skipped: it repeats the header"}) // as in concatenated files
 		return record{}, false, nil
 	}
 	total := totalIn(next.cells, s.key)
 	if total != "" && s.config.CSV.SkipTotals {
-		s.note(Note{NoteTotal, next.line, fmt.Sprintf("skipped: %q marks a row of totals", total)})
+		s.addNote(Note{NoteTotal, next.line, fmt.Sprintf("skipped: %q marks a row of totals", total)})
 		return record{}, false, nil
 	}
 	r, err := s.parse(next)
@@ -112,7 +112,7 @@ func (s *csvSource) next() (record, bool, error) {
 		return record{}, false, badRecord{&LineError{Line: next.line, Err: err}}
 	}
 	if total != "" {
-		s.note(Note{NoteTotal, next.line, fmt.Sprintf("%q looks like a row of totals, but is loaded as key %.100q: "+
+		s.addNote(Note{NoteTotal, next.line, fmt.Sprintf("%q looks like a row of totals, but is loaded as key %.100q: "+
 			"if it is not a record, delete the key and pass --skip-totals", total, r.key)})
 	}
 	return r, true, nil

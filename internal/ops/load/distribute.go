@@ -104,7 +104,7 @@ func (f *distributor) reportProgress(stop <-chan struct{}) {
 
 // read reads all records and adds them to batches.
 func (f *distributor) read(ctx context.Context, in io.Reader) error {
-	records, err := openSource(in, &f.config, f.tracker.note)
+	records, err := openSource(in, &f.config, f.tracker.addNote)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 		}
 		switch {
 		case found:
-			keys.add(&record, f.tracker.note)
+			keys.add(&record, f.tracker.addNote)
 			err = f.add(ctx, record, before)
 		case errors.As(err, new(badRecord)):
 			if f.config.SkipBad {

@@ -50,11 +50,11 @@ type duplicates struct {
 
 var keySeed = maphash.MakeSeed()
 
-func (d *duplicates) add(r *record, note func(Note)) {
+func (d *duplicates) add(r *record, addNote func(Note)) {
 	hash := maphash.Bytes(keySeed, r.key)
 	earlier, seen := d.lines[hash]
 	if seen {
-		note(Note{NoteDuplicate, r.line, fmt.Sprintf("duplicate key %.100q replaces line %d", r.key, earlier)})
+		addNote(Note{NoteDuplicate, r.line, fmt.Sprintf("duplicate key %.100q replaces line %d", r.key, earlier)})
 	}
 	switch {
 	case seen || len(d.lines) < d.limit:
@@ -62,7 +62,7 @@ func (d *duplicates) add(r *record, note func(Note)) {
 	case !d.full:
 		d.full = true
 		message := fmt.Sprintf("from here on, only duplicates of the first %d keys are found", d.limit)
-		note(Note{NoteLimit, r.line, message})
+		addNote(Note{NoteLimit, r.line, message})
 	}
 }
 

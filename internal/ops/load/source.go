@@ -25,7 +25,7 @@ func (b badRecord) Unwrap() error { return b.error }
 
 // openSource detects the format from the content, so that it does not depend on the file name, and skips to
 // config.From.
-func openSource(text io.Reader, config *Config, note func(Note)) (source, error) {
+func openSource(text io.Reader, config *Config, addNote func(Note)) (source, error) {
 	in := bufio.NewReaderSize(text, sampleBytes)
 	detect := config.CSV.sameLayout(CSV{}) && !config.CSV.PadRows && !config.CSV.SkipTotals
 	if config.Key == "" || detect && beginsLikeJSON(in) {
@@ -41,7 +41,7 @@ func openSource(text io.Reader, config *Config, note func(Note)) (source, error)
 	h, err := findHeader(sample, config)
 	switch {
 	case err == nil:
-		return newCSVSource(in, h, config, note)
+		return newCSVSource(in, h, config, addNote)
 	case detect && config.SkipBad: // JSON records may follow any number of bad lines
 		return newJSONSource(in, config, err)
 	}

@@ -17,13 +17,13 @@ type tracker struct {
 		readTo      Position     // position up to which the stream was read
 		openBatches [][]Position // by worker: where its unfinished batches begin, the oldest first
 		counts      Progress     // without Position, Bad and Duplicates
-		noted       map[NoteKind]int
+		noteCounts  map[NoteKind]int
 	}
 }
 
 func newTracker(workers int, from Position) *tracker {
 	t := &tracker{}
-	t.mu.readTo, t.mu.noted = from, map[NoteKind]int{}
+	t.mu.readTo, t.mu.noteCounts = from, map[NoteKind]int{}
 	t.mu.openBatches = make([][]Position, workers)
 	return t
 }
@@ -60,11 +60,11 @@ func (t *tracker) count(records int) {
 }
 
 // addNote counts a note, and keeps it unless there are too many of its kind.
-func (t *tracker) note(n Note) {
+func (t *tracker) addNote(n Note) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mu.noted[n.Kind]++
-	switch count := t.mu.noted[n.Kind]; {
+	t.mu.noteCounts[n.Kind]++
+	switch count := t.mu.noteCounts[n.Kind]; {
 	case count <= maxNotes:
 		t.mu.counts.Notes = append(t.mu.counts.Notes, n)
 	case count == maxNotes+1:
@@ -79,7 +79,7 @@ func (t *tracker) skip(cause error) {
 	if e, ok := errors.AsType[*LineError](cause); ok {
 		line, cause = e.Line, e.Err
 	}
-	t.note(Note{NoteSkipped, line, "skipped: " + cause.Error()})
+	t.addNote(Note{NoteSkipped, line, "skipped: " + cause.Error()})
 }
 
 // retry counts records that are sent again, and keeps the reason.
@@ -95,7 +95,7 @@ func (t *tracker) progress() Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.mu.counts
-	p.Position, p.Bad, p.Duplicates = t.mu.readTo, int64(t.mu.noted[NoteSkipped]), int64(t.mu.noted[NoteDuplicate])
+	p.Position, p.Bad, p.Duplicates = t.mu.readTo, int64(t.mu.noteCounts[NoteSkipped]), int64(t.mu.noteCounts[NoteDuplicate])
 	for _, open := range t.mu.openBatches {
 		if len(open) > 0 && open[0].Bytes < p.Bytes {
 			p.Position = open[0]

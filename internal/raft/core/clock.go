@@ -53,7 +53,7 @@ func (c *Core) SetHolding(holding bool) {
 	c.walls.holding, c.now.Holding = holding, holding
 	if holding {
 		for _, m := range c.ordered {
-			m.NoteHeldLeap()
+			m.RecordHeldLeap()
 		}
 	}
 }

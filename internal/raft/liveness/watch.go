@@ -184,7 +184,7 @@ func (w *Watch) SetResting(resting bool) { w.resting = resting }
 // Tick ends expired lease grants, suspects nodes that have been silent for too long, and sends probes when they are
 // due. It must be called again at the time that Next returns. now must never decrease.
 func (w *Watch) Tick(now time.Duration) {
-	w.noteOwnPause(now)
+	w.detectOwnPause(now)
 	w.delays.record(now)
 	w.lastTick = now
 	defer func() { w.delays.due = w.Next() }()
@@ -239,7 +239,7 @@ func (w *Watch) askNextInTurn(now time.Duration) {
 
 // detectOwnPause checks whether this process was delayed or paused since the last Tick. Peers that were silent
 // meanwhile are not to blame: it postpones their suspicion, and after a long pause restarts their timeouts.
-func (w *Watch) noteOwnPause(now time.Duration) {
+func (w *Watch) detectOwnPause(now time.Duration) {
 	gap := min(now-w.lastTick, now-w.delays.due+ProbeInterval)
 	if w.lastTick == 0 || gap <= lateTick {
 		return
@@ -276,7 +276,7 @@ func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 	if m.Boot > p.boot || p.suspect {
 		w.ask(now, p) // a new process has no gossip yet, and a suspected node lives
 	}
-	w.noteBoot(p, m.Boot)
+	w.recordBoot(p, m.Boot)
 	answer := &wire.ProbeAnswer{
 		Session: wire.Session{Boot: w.cfg.Boot}, Boot: m.Boot, Sent: m.Sent, GossipVersion: p.gossip.received,
 	}
@@ -293,7 +293,7 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	if p == nil || m.Boot != w.cfg.Boot || m.Sent < p.lostAt || m.Sent > now || m.Session.Boot < p.boot {
 		return
 	}
-	w.noteBoot(p, m.Session.Boot)
+	w.recordBoot(p, m.Session.Boot)
 	p.lastHeard = now
 	if p.partner && p.lastAnswered != 0 && m.Sent > p.lastAnswered {
 		p.gaps.add(now - p.lastAnswered)
@@ -307,7 +307,7 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 
 // recordBoot records a peer's boot id. A new one proves that the previous process has ended and leads nothing any more,
 // so the lease grant to it ends, even within its firm period.
-func (w *Watch) noteBoot(p *peer, boot katakv.BootID) {
+func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 	if p.boot != 0 && boot > p.boot {
 		p.lastAnswered = 0
 		p.gossip.confirmed = 0

@@ -95,7 +95,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		// Another leader's entry has replaced this proposal in the log, so it never takes effect.
 		r.writes.answered = p.refuse(r.raft.notLeader(), r.writes.answered)
 	}
-	r.noteSize(e)
+	r.markBusyIfLarge(e)
 	slots := r.raft.slots()
 	effective, err := w.Apply(r.raft.state, index, term, e.GetData())
 	if err != nil {
@@ -113,9 +113,9 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 			return err
 		}
 	}
-	r.noteWritten(e)
+	r.recordWritten(e)
 	if len(e.GetData()) > 0 { // an empty entry has no stamp and stores no request ids
-		r.noteClocks()
+		r.recordClocks()
 	}
 	if effective && layout.IsClockStep(e.GetData()) {
 		r.writes.steppedClock(index)
@@ -181,7 +181,7 @@ func (r *Replica) trimWindow() {
 	}
 	r.raft.window.trim(uint64(limit), max(r.cfg.WindowBytes, r.windowLimit))
 	if budget := r.cfg.WindowBytes / commonShare; r.raft.window.bytes > budget {
-		r.raft.noteCommon()
+		r.raft.updateCommonIndex()
 		r.raft.window.trimCommon(uint64(limit), budget)
 	}
 }

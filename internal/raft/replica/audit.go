@@ -100,12 +100,12 @@ func (a *Auditor) handOut(out *Output) {
 
 // SetChecksum records the checksum of this replica's state at an index, and sends it to the leader.
 func (a *Auditor) SetChecksum(index katakv.Index, sum internode.AuditSum) {
-	a.noteChecksum(index, sum)
+	a.recordChecksum(index, sum)
 	a.sendChecksum()
 }
 
 // recordChecksum records the checksum of a member, which may have applied more than this replica.
-func (a *Auditor) noteChecksum(index katakv.Index, sum internode.AuditSum) {
+func (a *Auditor) recordChecksum(index katakv.Index, sum internode.AuditSum) {
 	a.advance(index)
 	if index == a.index && slices.Contains(a.voters, sum.Replica) {
 		a.sums[sum.Replica] = sum
@@ -168,7 +168,7 @@ func (a *Auditor) handleChecksum(m *raftpb.Message) bool {
 		return false
 	}
 	numbers := context[len(sumMark):]
-	a.noteChecksum(katakv.Index(binary.BigEndian.Uint64(numbers)), internode.AuditSum{
+	a.recordChecksum(katakv.Index(binary.BigEndian.Uint64(numbers)), internode.AuditSum{
 		Replica: katakv.ReplicaID(m.GetFrom()), Sum: binary.BigEndian.Uint64(numbers[8:]),
 		DamagedIndexes: len(context) > sumContextBytes,
 	})

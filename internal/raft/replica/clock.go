@@ -87,16 +87,16 @@ type clocks struct {
 }
 
 // record stores the shard's clocks after an entry was applied.
-func (c *clocks) note(meta *layout.Meta, now Time) {
-	c.requests.note(meta.Clock, now)
+func (c *clocks) record(meta *layout.Meta, now Time) {
+	c.requests.record(meta.Clock, now)
 	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
-		c.keys.note(meta.Time, now)
+		c.keys.record(meta.Time, now)
 	}
-	c.noteHold(meta.Applied, now)
+	c.recordHold(meta.Applied, now)
 }
 
 // recordHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
-func (c *clocks) noteHold(index katakv.Index, now Time) {
+func (c *clocks) recordHold(index katakv.Index, now Time) {
 	switch {
 	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
 	case !now.Holding:
@@ -156,7 +156,7 @@ type moment struct {
 }
 
 // record stores the shard's clock after an entry was applied.
-func (p *pace) note(clock int64, now Time) {
+func (p *pace) record(clock int64, now Time) {
 	p.seen = moment{clock, now.Monotonic}
 	if !p.own || clock > p.last.clock {
 		p.last, p.own = p.seen, false

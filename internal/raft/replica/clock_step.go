@@ -167,7 +167,7 @@ func (w *writePath) steppedClock(index katakv.Index) {
 }
 
 // RecordHeldLeap must be called when [Time.Holding] becomes set. It tells the leap from downtime if the shard is idle.
-func (r *Replica) NoteHeldLeap() { r.clocks.noteHold(r.raft.applied()+1, r.cfg.now()) }
+func (r *Replica) RecordHeldLeap() { r.clocks.recordHold(r.raft.applied()+1, r.cfg.now()) }
 
 // countingTime returns the time by which this leader counts keys without an entry.
 func (w *writePath) countingTime() int64 {

@@ -71,7 +71,7 @@ func TestPaceOfManyStamps(t *testing.T) {
 // A leader goes on from where it saw the clock, however long ago that was, and not from its own wall clock.
 func TestPaceOfNewLeader(t *testing.T) {
 	var p pace
-	p.note(1_000_000, at(10, 0))
+	p.record(1_000_000, at(10, 0))
 	if got := p.stamp(at(15, 7200)); got != 1_010_000 {
 		t.Errorf("after 5 s with a clock 2 hours ahead: got %d, want 10 s on", got)
 	}
@@ -95,12 +95,12 @@ func TestPaceOfNewLeader(t *testing.T) {
 // committed meanwhile. Seed 925352011016681650, where a shard forgot a request at once.
 func TestPaceAfterLostStamps(t *testing.T) {
 	var p pace
-	p.note(1_000_000, at(0, 0))
+	p.record(1_000_000, at(0, 0))
 	p.beginTerm()
 	if got := p.stamp(at(5, 3600)); got != 1_010_000 {
 		t.Fatalf("got %d, want twice the speed for 5 s", got)
 	}
-	p.note(1_010_000-1, at(20, 3600)) // by another leader, at half the speed
+	p.record(1_010_000-1, at(20, 3600)) // by another leader, at half the speed
 	p.beginTerm()
 	if got := p.stamp(at(21, 3600)); got != 1_011_999 {
 		t.Errorf("got %d, want 2 s after what was seen a second ago", got)
@@ -110,9 +110,9 @@ func TestPaceAfterLostStamps(t *testing.T) {
 // A leader makes its first stamp after it has applied what others committed: it goes on from there.
 func TestPaceAfterWhatOthersCommitted(t *testing.T) {
 	var p pace
-	p.note(1_000_000, at(0, 0))
+	p.record(1_000_000, at(0, 0))
 	p.beginTerm()
-	p.note(1_010_000, at(20, 3600)) // others went on, at half the speed
+	p.record(1_010_000, at(20, 3600)) // others went on, at half the speed
 	if got := p.stamp(at(21, 3600)); got != 1_012_000 {
 		t.Errorf("got %d, want 2 s after what was seen a second ago", got)
 	}
@@ -122,14 +122,14 @@ func TestPaceAfterWhatOthersCommitted(t *testing.T) {
 // led for a while.
 func TestPaceCountsFromTheLastEntry(t *testing.T) {
 	var p pace
-	p.note(1_000_000, at(0, 0))
-	p.note(1_000_000, at(20, 3600))
+	p.record(1_000_000, at(0, 0))
+	p.record(1_000_000, at(20, 3600))
 	p.beginTerm()
 	if got := p.stamp(at(21, 3600)); got != 1_002_000 {
 		t.Errorf("got %d, want 2 s after the last entry", got)
 	}
 	p.beginTerm()
-	p.note(1_000_000, at(25, 3600)) // what the leader before had left
+	p.record(1_000_000, at(25, 3600)) // what the leader before had left
 	if got := p.stamp(at(26, 3600)); got != 1_002_000 {
 		t.Errorf("got %d, want 2 s after the last entry", got)
 	}

@@ -57,7 +57,7 @@ func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
 }
 
 // recordLeader records the sender of an append or heartbeat as the followed leader, after Raft has handled the message.
-func (e *Election) noteLeaderMessage(m *raftpb.Message) {
+func (e *Election) recordLeader(m *raftpb.Message) {
 	leader, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	if e.followed.leader != leader || e.followed.term != term {
 		if s := e.raft.BasicStatus(); s.Lead != m.GetFrom() || s.GetTerm() != m.GetTerm() {

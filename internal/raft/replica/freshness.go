@@ -15,7 +15,7 @@ type freshness struct {
 }
 
 // record must be called when the state is known to reflect everything that was acknowledged before sent.
-func (f *freshness) note(sent time.Duration) {
+func (f *freshness) record(sent time.Duration) {
 	if !f.known || sent > f.since {
 		f.since, f.known = sent, true
 	}

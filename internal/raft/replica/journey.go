@@ -32,7 +32,7 @@ func (t *tracer) step(req *Request, s journey.Step) {
 		if s.Role = journey.Follower; t.raft.leads {
 			s.Role = journey.Leader
 		}
-		req.Leg.Note(s)
+		req.Leg.Record(s)
 	}
 }
 

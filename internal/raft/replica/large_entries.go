@@ -30,7 +30,7 @@ type largeEntry struct {
 
 // markBusyIfLarge must be called before an entry is applied. A large entry starts a grace period, in which neither this
 // core nor its followers count as hung.
-func (r *Replica) noteSize(e *raftpb.Entry) {
+func (r *Replica) markBusyIfLarge(e *raftpb.Entry) {
 	if len(e.GetData()) >= largeEntryBytes && r.cfg.Busy != nil {
 		r.cfg.Busy()
 		r.committed.large = largeEntry{e.GetIndex(), r.cfg.now().Monotonic + BusyGrace}

@@ -16,7 +16,7 @@ func (r *Replica) Leadership() Leadership {
 
 // updateLeadership adopts the term and leader that Raft knows. If this replica has lost its leadership, it refuses the
 // requests that only a leader may answer.
-func (r *Replica) noteLeadership(out *Output) {
+func (r *Replica) updateLeadership(out *Output) {
 	s := r.raft.BasicStatus()
 	term, leader := katakv.Term(s.GetTerm()), katakv.ReplicaID(s.Lead)
 	leads := s.RaftState == raft.StateLeader

@@ -65,7 +65,7 @@ func (l *Lease) beginTerm() {
 }
 
 // recordAcknowledgement records the session in which a member acknowledges an append.
-func (l *Lease) noteAcknowledgement(m *raftpb.Message, session wire.Session) {
+func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
 	// A grant is between nodes, and names no shard or term. An accepted append ties it to this leadership: the member

@@ -177,7 +177,7 @@ func (m *membership) propose() {
 }
 
 // recordChangeIndex records the highest index that a proposed change can have, once Raft has handed out its log.
-func (m *membership) noteChange() {
+func (m *membership) recordChangeIndex() {
 	if m.proposed {
 		m.proposed, m.decided, m.ticksSinceChange = false, m.raft.window.last(), 0
 	}

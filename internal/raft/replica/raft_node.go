@@ -135,7 +135,7 @@ func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool
 // updateCommonIndex lets a leader find the index up to which all members have the log, so that those entries can be
 // dropped from memory. It tells followers in the Index field of its heartbeats, which Raft leaves unused and earlier
 // releases ignore.
-func (n *raftNode) noteCommon() {
+func (n *raftNode) updateCommonIndex() {
 	if !n.leads {
 		return
 	}

@@ -144,7 +144,7 @@ func (r *reads) ready(applied katakv.Index) []read {
 	n := 0
 	for n < len(r.confirmed) && r.confirmed[n].index <= applied {
 		out = append(out, r.confirmed[n].reads...)
-		r.fresh.note(r.confirmed[n].sent)
+		r.fresh.record(r.confirmed[n].sent)
 		n++
 	}
 	if n > 0 {

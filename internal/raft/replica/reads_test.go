@@ -32,8 +32,8 @@ func TestFreshness(t *testing.T) {
 	if f.age(time.Hour) != katakv.UnknownAge || f.within(0, time.Hour) {
 		t.Error("nobody was asked, and the age is known")
 	}
-	f.note(10 * time.Second)
-	f.note(8 * time.Second) // an older question, answered later
+	f.record(10 * time.Second)
+	f.record(8 * time.Second) // an older question, answered later
 	if got, want := f.age(26*time.Second), 17*time.Second; got != want {
 		t.Errorf("16s after the question: age %v, want %v, since clocks may be slow", got, want)
 	}

@@ -133,12 +133,12 @@ func New(
 	r.connect()
 	r.reads.pending.context = cfg.Boot.Numbers()
 	r.clocks.keys.leaps = true
-	r.noteClocks()
+	r.recordClocks()
 	if err := checkReaches(recovered, meta.Applied); err != nil {
 		return nil, fmt.Errorf("start %v of %v: %w", meta.Replica, shard, err)
 	}
 	r.raft.restoreLog(recovered)
-	r.split.noteEntries(r.raft.window.entries)
+	r.split.findSplit(r.raft.window.entries)
 	r.raft.window.initialConf = meta.ConfState
 
 	rn, err := raft.NewRawNode(&raft.Config{
@@ -341,7 +341,7 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 		}
 	}
 	r.raft.unlogged = 0 // the window has all proposals now
-	r.members.noteChange()
+	r.members.recordChangeIndex()
 	r.trace.ready(rd.Messages, r.writes.proposals.numbered)
 	// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until then.
 	// That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the same term
@@ -350,14 +350,14 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	invariant.Check(len(r.writes.proposals.unnumbered) == 0, "%v: a proposal of term %d has no entry",
 		r.raft.shard, r.raft.term)
 	if rd.SoftState != nil || rd.HardState != nil {
-		r.noteLeadership(out)
+		r.updateLeadership(out)
 	}
 	r.probes = false
 	return nil
 }
 
 // recordClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
-func (r *Replica) noteClocks() { r.clocks.note(r.raft.state.Meta(), r.cfg.now()) }
+func (r *Replica) recordClocks() { r.clocks.record(r.raft.state.Meta(), r.cfg.now()) }
 
 // handle acts on one message of a Ready.
 func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
@@ -373,7 +373,7 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 			out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 		}
 	case raftpb.MsgHeartbeat:
-		r.raft.noteCommon()
+		r.raft.updateCommonIndex()
 		m.Index = new(r.raft.window.common)
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	case raftpb.MsgReadIndex:

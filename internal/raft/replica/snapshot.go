@@ -176,11 +176,11 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 		r.raft.shard, want.GetIndex(), want.GetTerm(), meta.Applied, meta.AppliedTerm)
 	r.raft.state = machine
 	r.setMissEvents()
-	r.noteClocks()
+	r.recordClocks()
 	r.raft.window.reset(meta.Applied, meta.AppliedTerm)
 	r.raft.window.append(m.GetEntries())
 	r.dropProposalsUpTo(meta.Applied, out)
-	r.raft.stored.note(m)
+	r.raft.stored.record(m)
 	r.raft.stored.commitStale = true
 	r.raft.stored.restart = raftlog.SnapshotMark{}
 	r.emit(raftlog.Update{

@@ -36,7 +36,7 @@ type splitter struct {
 
 // findSplit looks for a split among new entries of the log. The new entries replace all old ones from the first index
 // on.
-func (s *splitter) noteEntries(entries []*raftpb.Entry) {
+func (s *splitter) findSplit(entries []*raftpb.Entry) {
 	if len(entries) > 0 && katakv.Index(entries[0].GetIndex()) <= s.index {
 		s.index = 0
 	}

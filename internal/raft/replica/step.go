@@ -34,9 +34,9 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 		}
 		r.Election.mayConfirmCommit(m)
 		r.raft.step(m)
-		r.Election.noteLeaderMessage(m)
+		r.Election.recordLeader(m)
 	case raftpb.MsgAppResp:
-		r.Lease.noteAcknowledgement(m, session)
+		r.Lease.recordAcknowledgement(m, session)
 		r.trace.durable(m)
 		if m.GetReject() {
 			r.resends.stepRejection(m)

@@ -19,7 +19,7 @@ type stored struct {
 
 // record stores the hard state of a storage append. It reports whether at most the commit index has changed, so that
 // the log need not be written for it.
-func (s *stored) note(m *raftpb.Message) bool {
+func (s *stored) record(m *raftpb.Message) bool {
 	if m.Term == nil {
 		return true
 	}
@@ -50,9 +50,9 @@ func (r *Replica) handleAppend(m *raftpb.Message, out *Output) {
 		return
 	}
 	r.raft.window.append(m.GetEntries())
-	r.split.noteEntries(m.GetEntries())
+	r.split.findSplit(m.GetEntries())
 	r.writes.proposals.number(m.GetEntries())
-	onlyCommit := r.raft.stored.note(m)
+	onlyCommit := r.raft.stored.record(m)
 	if onlyCommit && len(m.GetEntries()) == 0 && r.raft.stored.restart == (raftlog.SnapshotMark{}) {
 		// Nothing to write; the responses wait for what was written before.
 		r.await(m.GetResponses(), out)

@@ -30,7 +30,7 @@ func (r *Replica) ReportWritten(wanted bool) {
 }
 
 // recordWritten adds the keys of an applied entry to the next report.
-func (r *Replica) noteWritten(e *raftpb.Entry) {
+func (r *Replica) recordWritten(e *raftpb.Entry) {
 	if !r.written.wanted || !r.raft.leads {
 		return
 	}

@@ -68,14 +68,14 @@ func (e *Evaluator) PendingChange(key string) katakv.Index {
 }
 
 // recordCleared records that everything in a span was deleted.
-func (w *writes) noteCleared(span engine.Span) {
+func (w *writes) recordCleared(span engine.Span) {
 	if w.awaited != nil {
 		w.changed = append(w.changed, w.awaited.AwaitedIn(span)...)
 	}
 }
 
 // recordChanged records a write of a key if clients wait for it.
-func (w *writes) noteChanged(key []byte) {
+func (w *writes) recordChanged(key []byte) {
 	if w.awaited == nil || !w.awaited.Awaits(key) {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 type censuses [slot.Single + 1]*census.Index
 
 // record invalidates the cached counts that an effect changes. c may be nil.
-func (c *censuses) note(kind layout.Effect, key []byte) {
+func (c *censuses) record(kind layout.Effect, key []byte) {
 	switch {
 	case c == nil || !layout.IsRecordKey(key):
 	case kind == layout.EffectDeleteRange && key[0] == layout.PrefixRecord:

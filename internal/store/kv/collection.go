@@ -200,7 +200,7 @@ func (c *elements) SetSubkey(name, value []byte) {
 		return
 	}
 	if l := t.writer.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
-		l.noteFew(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
+		l.markSmall(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
 	}
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.writer.records.addsExtraKeys(c.slot)

@@ -66,7 +66,7 @@ type gatherer struct {
 
 var gatheredNames = []string{"{t}a", "{t}b", "{t}c", "other"}
 
-func (g *gatherer) note(format string, args ...any) {
+func (g *gatherer) record(format string, args ...any) {
 	g.log = append(g.log, fmt.Sprintf(format, args...))
 }
 
@@ -161,7 +161,7 @@ func (g *gatherer) change(tx command.Tx, key string) {
 		}
 		s.Set(size, head)
 		held.elements.Set(size, head)
-		g.note("%s: %d elements, %q and %d parts", key, size, head, held.elements.SubkeyCount())
+		g.record("%s: %d elements, %q and %d parts", key, size, head, held.elements.SubkeyCount())
 		g.keys[key] = held
 		if head == nil {
 			delete(g.keys, key)
@@ -183,35 +183,35 @@ func (g *gatherer) step(tx command.Tx) {
 	case held.of == command.TypeNone && action < 3:
 		tx.Set([]byte(key), []byte("string"), 0)
 		g.keys[key] = gathered{of: command.TypeString, value: "string"}
-		g.note("%s: a string", key)
+		g.record("%s: a string", key)
 	case held.of == command.TypeString && action < 8, held.of != command.TypeNone && action == 0:
 		tx.Delete([]byte(key))
 		delete(g.keys, key)
-		g.note("%s: deleted", key)
+		g.record("%s: deleted", key)
 	case held.of != command.TypeNone && action == 1:
 		value := strings.Repeat("long ", g.rng.IntN(2)*10_000)
 		tx.Set([]byte(key), []byte(value), 0)
 		g.keys[key] = gathered{of: command.TypeString, value: value}
-		g.note("%s: overwritten", key)
+		g.record("%s: overwritten", key)
 	case held.of != command.TypeNone && action == 2:
 		held.expireAt = g.now + int64(g.rng.IntN(300))
 		tx.Expire([]byte(key), held.expireAt)
 		if g.keys[key] = held; held.expireAt == g.now {
 			delete(g.keys, key)
 		}
-		g.note("%s: expires at %d", key, held.expireAt)
+		g.record("%s: expires at %d", key, held.expireAt)
 	case held.of != command.TypeNone && action < 5 && strings.HasPrefix(key, "{t}"):
 		to := gatheredNames[(slices.Index(gatheredNames, key)+1)%3]
 		if action == 3 {
 			tx.Copy([]byte(key), []byte(to))
 			g.keys[to] = gatheredKeys{to: held}.clone()[to]
-			g.note("%s: copied to %s", key, to)
+			g.record("%s: copied to %s", key, to)
 			return
 		}
 		tx.Move([]byte(key), []byte(to))
 		g.keys[to] = held
 		delete(g.keys, key)
-		g.note("%s: moved to %s", key, to)
+		g.record("%s: moved to %s", key, to)
 	case held.of != command.TypeString:
 		g.change(tx, key)
 	}
@@ -230,7 +230,7 @@ func (g *gatherer) command() command.Operation {
 			return command.OKReply()
 		}
 		g.keys = before
-		g.note("refused")
+		g.record("refused")
 		return command.BulkReply(make([]byte, katakv.MaxRememberedReplyBytes))
 	})
 	if refused {
@@ -254,7 +254,7 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 		before, time := g.keys.clone(), g.now
 		g.now += int64(g.rng.IntN(50))
 		l.evaluator.Begin(l.next, layout.Stamp{Clock: g.now, Time: g.now})
-		g.note("entry %d at %d", l.next, g.now)
+		g.record("entry %d at %d", l.next, g.now)
 		for range 1 + g.rng.IntN(4) {
 			replies, err := l.evaluator.Execute([]command.Operation{g.command()})
 			if err != nil {
@@ -272,7 +272,7 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 			g.now = time
 		case g.rng.IntN(10) == 0:
 			g.keys, g.now = before, time
-			g.note("not proposed")
+			g.record("not proposed")
 		default:
 			l.evaluator.Proposed(data)
 			l.next++

@@ -356,7 +356,7 @@ func (e *Evaluator) Applied(index katakv.Index) {
 	for i := range e.overlay.layers {
 		if l := &e.overlay.layers[i]; l.index <= index {
 			for _, n := range l.expiring {
-				e.expiries.note(e.shard, n)
+				e.expiries.record(e.shard, n)
 			}
 		}
 	}
@@ -419,7 +419,7 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	// into it, and reads of subkeys need not check it.
 	if len(subkeys) == layout.ManySubkeys || r.Written == layout.ManySubkeys || size > maxSingleDeleteBytes {
 		if e.limited != nil && !r.IsLarge() {
-			e.limited.noteFew(r.ValueID(e.tx.database, s))
+			e.limited.markSmall(r.ValueID(e.tx.database, s))
 		}
 		e.draft.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
 		return

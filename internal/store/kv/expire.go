@@ -121,7 +121,7 @@ func (x *expiries) prepare(m *ShardState) {
 }
 
 // record registers that the engine holds an expiry marker.
-func (x *expiries) note(m *ShardState, n expiring) {
+func (x *expiries) record(m *ShardState, n expiring) {
 	x.prepare(m)
 	p := &x.places[n.place]
 	if p.first == 0 || n.at < p.first {
@@ -225,7 +225,7 @@ func (e *Evaluator) findExpiries(left *int) {
 	if x.unseen == 0 {
 		for database := 1; database <= slot.Single; database++ {
 			if slots.Contains(slot.In(uint8(database), nil)) {
-				e.expiries.note(e.shard, expiring{slots.Len() + database - 1, 1})
+				e.expiries.record(e.shard, expiring{slots.Len() + database - 1, 1})
 			}
 		}
 	}
@@ -240,7 +240,7 @@ func (e *Evaluator) findExpiries(left *int) {
 			e.tx.fail(err, "look for what expires")
 			if err == nil {
 				place := e.shard.expiryPlace(0, key)
-				x.note(e.shard, expiring{place, expireAt})
+				x.record(e.shard, expiring{place, expireAt})
 				x.unseen = place + 1
 			}
 			return false

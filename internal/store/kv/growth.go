@@ -28,7 +28,7 @@ const maxSummedSubkeys = 1 << 16
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
 // markSmall must be called before a collection that was not large before the entry is deleted as a range.
-func (l *limited) noteFew(of layout.ValueID) {
+func (l *limited) markSmall(of layout.ValueID) {
 	if l.counter.few == nil {
 		l.counter.few = map[layout.ValueID]bool{}
 	}

@@ -41,14 +41,14 @@ func (m *ShardState) Recent() Recent { return m.recent }
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
 // record updates r with an effect of the entry at index.
-func (r *Recent) note(index katakv.Index, kind layout.Effect, key, value []byte) error {
+func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byte) error {
 	isRecord := layout.IsRecordKey(key)
 	if isRecord && kind != layout.EffectDeleteRange {
 		r.writes.add(index, r.clock, key)
 	}
 	switch {
 	case isRecord && kind == layout.EffectDelete && len(key) >= layout.SlotKeyBytes:
-		r.noteDeletion(deletion{index, layout.SlotOf(key)})
+		r.recordDeletion(deletion{index, layout.SlotOf(key)})
 	case isRecord && kind == layout.EffectDeleteRange:
 		r.deletions, r.forgotten = nil, index
 	case locks.IsPreparedKey(key) && kind == layout.EffectDelete:
@@ -63,7 +63,7 @@ func (r *Recent) note(index katakv.Index, kind layout.Effect, key, value []byte)
 	return nil
 }
 
-func (r *Recent) noteDeletion(d deletion) {
+func (r *Recent) recordDeletion(d deletion) {
 	if len(r.deletions) == maxDeletions {
 		const half = maxDeletions / 2
 		r.forgotten = r.deletions[half-1].index

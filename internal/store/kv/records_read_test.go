@@ -12,13 +12,13 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// noting is an engine that notes which records are read.
-type noting struct {
+// recording is an engine that notes which records are read.
+type recording struct {
 	engine.Engine
 	read [][]byte
 }
 
-func (n *noting) GetShared(key []byte) ([]byte, error) {
+func (n *recording) GetShared(key []byte) ([]byte, error) {
 	n.read = append(n.read, slices.Clone(key))
 	return n.Engine.GetShared(key)
 }
@@ -45,7 +45,7 @@ func TestRecordsRead(t *testing.T) {
 			if op.DB = database; err != nil {
 				t.Fatalf("%s: %v", text, err)
 			}
-			e := &noting{Engine: engine.NewMemory()}
+			e := &recording{Engine: engine.NewMemory()}
 			m := makeReplica(t, e, 1, every())
 			if e.read = nil; op.Writes() {
 				apply(t, kv.NewWriter(e), m, op)

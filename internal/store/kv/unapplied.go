@@ -110,7 +110,7 @@ func (v *view) mergeAhead(
 // older entries and the engine hold.
 
 // recordRange must be called before the deletion of a range of subkeys is appended to the list.
-func (w *writes) noteRange(span engine.Span) {
+func (w *writes) recordRange(span engine.Span) {
 	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}

@@ -119,16 +119,16 @@ func (v *view) unapplied(span engine.Span) []string {
 		return nil
 	}
 	var keys []string
-	note := func(_ layout.Effect, key, _ []byte) {
+	collect := func(_ layout.Effect, key, _ []byte) {
 		if span.Contains(key) {
 			keys = append(keys, string(key))
 		}
 	}
 	for i := range v.overlay.layers {
-		v.overlay.layers[i].each(note)
+		v.overlay.layers[i].each(collect)
 	}
 	for i := range v.draft.list {
-		note(0, v.draft.list[i].Key, nil)
+		collect(0, v.draft.list[i].Key, nil)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)

@@ -240,10 +240,10 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		}
 		// The lock table is derived from the effects on prepared transactions, on every replica. So a new leader has
 		// the locks of the old one, and a follower knows which reads to refer to the leader.
-		if err := m.recent.note(index, kind, key, value); err != nil {
+		if err := m.recent.record(index, kind, key, value); err != nil {
 			return err
 		}
-		m.censuses.note(kind, key)
+		m.censuses.record(kind, key)
 		m.dirtyKeys.Add(kind, key, value)
 		switch kind {
 		case layout.EffectPut:

@@ -104,7 +104,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 	w.cache.Clear()
 	w.changes++
 	for _, span := range spans {
-		w.noteCleared(span)
+		w.recordCleared(span)
 		if w.footprint.measured {
 			w.weighRange(span)
 		}
@@ -259,14 +259,14 @@ func (w *writes) put(next layout.Write) {
 	}
 	w.bytes += next.Size()
 	w.changes++
-	w.noteChanged(next.Key)
+	w.recordChanged(next.Key)
 	w.cache.Write(&next)
 	if w.unapplied != nil && next.Effect == layout.EffectPut {
 		w.gaps.Fill(next.Key)
 	}
 	appends := next.Effect == layout.EffectDeleteRange // it must follow the writes in its range
 	if appends && layout.IsSubkey(next.Key) {
-		w.noteRange(engine.Span{Start: next.Key, End: next.Value})
+		w.recordRange(engine.Span{Start: next.Key, End: next.Value})
 	}
 	if next.Effect == layout.EffectDelete && layout.IsSubkey(next.Key) {
 		w.deletedSubkeys++

@@ -116,16 +116,16 @@ func (l *Log) moveOldest() error {
 // liveBlocks reports for each block of a segment whether it has live records.
 func (l *Log) liveBlocks(s *segment) []bool {
 	live := make([]bool, len(s.blockStarts))
-	note := func(p location) {
+	mark := func(p location) {
 		if uint64(p.segment) == s.id {
 			live[s.blockOf(p.offset)] = true
 		}
 	}
 	for _, r := range l.replicas {
-		note(r.hardState)
-		note(r.snapshot)
+		mark(r.hardState)
+		mark(r.snapshot)
 		for _, e := range r.entries {
-			note(e)
+			mark(e)
 		}
 	}
 	return live

@@ -164,7 +164,7 @@ func (c *cacheClient) read(k *cachedKey, key []byte) {
 }
 
 // recordSizes stores the database sizes that the leaders on a node report.
-func (l *evicting) note(node katakv.NodeID, reports []replica.DatabaseSizes) {
+func (l *evicting) recordSizes(node katakv.NodeID, reports []replica.DatabaseSizes) {
 	if l != nil {
 		for _, r := range reports {
 			l.sizes[reporter{node, r.Shard}] = r.Databases

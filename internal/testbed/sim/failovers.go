@@ -113,7 +113,7 @@ func (f *failovers) passed(n *Node, fx *core.Effects) {
 		for i := range frame.Message.Items {
 			item := &frame.Message.Items[i]
 			if m := item.Message; m.GetType() == raftpb.MsgVote {
-				f.shard(item.Shard).noteCandidate(m.GetFrom(), m.GetTerm())
+				f.shard(item.Shard).recordCandidate(m.GetFrom(), m.GetTerm())
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func (f *failovers) passed(n *Node, fx *core.Effects) {
 	}
 }
 
-func (s *failover) noteCandidate(candidate, term uint64) {
+func (s *failover) recordCandidate(candidate, term uint64) {
 	if candidate != s.candidate || term != s.term {
 		s.candidate, s.term = candidate, term
 		s.elections++

@@ -204,10 +204,10 @@ func (n *Node) runPass() {
 
 // Passed handles the effects of a pass and shows them to the witness.
 func (h host) Passed(fx core.Effects) {
-	h.noted = h.cluster.witness.passed(h.Node, &fx)
+	h.passUpdates = h.cluster.witness.passed(h.Node, &fx)
 	h.cluster.network.catchUps.passed(h.Node, &fx)
 	h.cluster.network.failovers.passed(h.Node, &fx)
-	h.cluster.evicting.note(h.id, fx.Sizes)
+	h.cluster.evicting.recordSizes(h.id, fx.Sizes)
 	h.completed(fx.Completions)
 	h.reportsMade(fx.Written)
 	h.audited(&fx)
@@ -215,7 +215,7 @@ func (h host) Passed(fx core.Effects) {
 
 // Write queues a batch for the log.
 func (h host) Write(batch *raftlog.Batch, seq uint64) {
-	h.waiting = append(h.waiting, pendingBatch{batch: batch, seq: seq, noted: h.noted})
+	h.waiting = append(h.waiting, pendingBatch{batch: batch, seq: seq, updates: h.passUpdates})
 	h.write()
 }
 

@@ -10,9 +10,9 @@ import (
 
 // pendingBatch is a log batch that is not on disk yet, with the updates that the witness recorded for it.
 type pendingBatch struct {
-	batch *raftlog.Batch
-	seq   uint64
-	noted []checkedUpdate
+	batch   *raftlog.Batch
+	seq     uint64
+	updates []checkedUpdate
 }
 
 func batchesOf(list []pendingBatch) []*raftlog.Batch {

@@ -59,7 +59,7 @@ type Node struct {
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
 	promises    map[katakv.NodeID]replica.Promise
-	noted       []checkedUpdate // the log updates of the last pass, for the witness
+	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
 	tickets     *tickets
 	passing     bool // a pass is scheduled
 	observeSoon bool // the witness inspects the replicas after the next pass

@@ -405,7 +405,7 @@ func (w *witness) observe(n *Node) {
 // synced is called when log batches are on disk.
 func (w *witness) synced(done []pendingBatch) {
 	for i := range done {
-		for _, on := range done[i].noted {
+		for _, on := range done[i].updates {
 			if on.HardState {
 				w.report(w.progress.DurableLog(on.Member, on.Term, on.Vote, on.Commit))
 			}

@@ -43,7 +43,7 @@ func (c *Commits) Committed(m Member, upTo katakv.Index, term katakv.Term) error
 		entry, _ := c.logs.at(m, next)
 		shard.entries = append(shard.entries, entry)
 	}
-	shard.note(term, upTo)
+	shard.recordCommit(term, upTo)
 	return nil
 }
 
@@ -66,7 +66,7 @@ func (c *Commits) agrees(m Member, shard *committed, what string, upTo katakv.In
 
 // recordCommit records the highest committed index of a term. Calls come in no order of terms: a deposed leader may be
 // the last to learn what it has committed.
-func (s *committed) note(term katakv.Term, upTo katakv.Index) {
+func (s *committed) recordCommit(term katakv.Term, upTo katakv.Index) {
 	for i := len(s.terms) - 1; i >= 0; i-- {
 		if s.terms[i].term == term {
 			s.terms[i].upTo = max(s.terms[i].upTo, upTo)

@@ -101,5 +101,5 @@ func (m *Recorder) CountControl(spec *command.Spec, reply []byte, now time.Time,
 		stats.countError(string(word))
 	}
 	stats.commands[spec].countExecuted(1, failed, took, took, m.TrackLatency.Load())
-	m.noteSpike(took)
+	m.recordSpike(took)
 }

@@ -34,7 +34,7 @@ type spikes struct {
 
 // recordSpike records a command that took at least latency-monitor-threshold. Of several within a second only the
 // longest stays.
-func (m *Recorder) noteSpike(took time.Duration) {
+func (m *Recorder) recordSpike(took time.Duration) {
 	threshold := time.Duration(m.SpikeMillis.Load()) * time.Millisecond
 	if threshold == 0 || took < threshold {
 		return

@@ -144,7 +144,7 @@ func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Dura
 	if misses > 0 {
 		stats.misses.Add(int64(misses))
 	}
-	m.noteSpike(took)
+	m.recordSpike(took)
 }
 
 var (

@@ -132,12 +132,12 @@ func Scan(ctx context.Context, do Executor, command []any, count int, visit func
 
 // DumpFunctions returns the reply to FUNCTION DUMP, or nil if the server has no libraries or does not show them. If it
 // may have some that the user must not read, it calls onNote with a warning.
-func (c *Conn) DumpFunctions(ctx context.Context, note func(string)) ([]byte, error) {
+func (c *Conn) DumpFunctions(ctx context.Context, onNote func(string)) ([]byte, error) {
 	reply, err := c.Do(ctx, "FUNCTION", "DUMP")
 	if refused, ok := errors.AsType[*client.ReplyError](err); ok {
 		info, err := c.ReadInfo(ctx)
 		if err == nil && info.AtLeast(7, 0) && info["number_of_libraries"] != "0" {
-			note(fmt.Sprintf("LEFT OUT: functions, if there are any: FUNCTION DUMP failed: %v", refused))
+			onNote(fmt.Sprintf("LEFT OUT: functions, if there are any: FUNCTION DUMP failed: %v", refused))
 		}
 		return nil, err
 	}

@@ -16,12 +16,12 @@ const (
 
 	// maxRecordedDeletions bounds the deletions that one cursor records for Prune, which blocks commits for up to a
 	// third of a millisecond.
-	maxNotedDeletions = 512
+	maxRecordedDeletions = 512
 )
 
 // skipLog records the deleted keys that a cursor skips. A run is a sequence of deleted keys without a live key between
 // them.
-type scanNotes struct {
+type skipLog struct {
 	lastLive   []byte      // the last live key, which begins the current run
 	hasLive    bool        // false until the scan has found a live key
 	run        int         // deleted keys since lastLive
@@ -36,7 +36,7 @@ type scanNotes struct {
 // FoundLive tells the cursor that the scan found a live key, in the tables or in the underlying engine. The key is
 // copied.
 func (c *Cursor) FoundLive(key []byte) {
-	p := &c.notes
+	p := &c.skipped
 	p.endRun(c, key, true)
 	p.lastLive, p.hasLive, p.run = append(p.lastLive[:0], key...), true, 0
 }
@@ -44,22 +44,22 @@ func (c *Cursor) FoundLive(key []byte) {
 // FoundDeleted tells the cursor that the key which Next returned last is deleted, and whether the underlying engine
 // still has it.
 func (c *Cursor) FoundDeleted(inUnderlying bool) {
-	p := &c.notes
+	p := &c.skipped
 	p.run++
-	if c.newestDeletion.cell != nil && len(p.deletions) < maxNotedDeletions {
+	if c.newestDeletion.cell != nil && len(p.deletions) < maxRecordedDeletions {
 		p.deletions, p.useless = append(p.deletions, c.newestDeletion), append(p.useless, c.noOlder && !inUnderlying)
 	}
 }
 
 // SkippedDeleted tells the cursor that the underlying engine skipped n deleted keys of its own.
-func (c *Cursor) SkippedDeleted(n int) { c.notes.run += n }
+func (c *Cursor) SkippedDeleted(n int) { c.skipped.run += n }
 
 // ReachedEnd tells the cursor that the scan went through its whole span.
-func (c *Cursor) ReachedEnd() { c.notes.endRun(c, nil, false) }
+func (c *Cursor) ReachedEnd() { c.skipped.endRun(c, nil, false) }
 
 // endRun ends the current run at a live key, or at the end of the span if hasKey is false. It keeps the gap if it is
 // long enough and the longest yet.
-func (p *scanNotes) endRun(c *Cursor, key []byte, hasKey bool) {
+func (p *skipLog) endRun(c *Cursor, key []byte, hasKey bool) {
 	if p.run < c.view.tables.longGap || p.run <= p.longestRun {
 		return
 	}
@@ -79,8 +79,8 @@ func (p *scanNotes) endRun(c *Cursor, key []byte, hasKey bool) {
 // Prune removes useless deletions that the cursor skipped from the newest table, and hides the longest gap there. Call
 // it when the scan is over.
 func (c *Cursor) Prune() {
-	notes, t := &c.notes, c.view.tables
-	if notes.longestRun == 0 && !slices.Contains(notes.useless, true) {
+	skipped, t := &c.skipped, c.view.tables
+	if skipped.longestRun == 0 && !slices.Contains(skipped.useless, true) {
 		return
 	}
 	t.commits.RLock()
@@ -89,12 +89,12 @@ func (c *Cursor) Prune() {
 	if newest != c.view.newest || t.runningChanges > 0 || t.underlyingChanges != c.view.underlyingChanges {
 		return // tables or underlying engine changed since the view: what the cursor has recorded may be wrong
 	}
-	if notes.longestRun > 0 {
-		newest.hideGap(notes.longestGap)
+	if skipped.longestRun > 0 {
+		newest.hideGap(skipped.longestGap)
 	}
 	hidden := newest.hiddenSpans()
-	for i, r := range notes.deletions {
-		if notes.useless[i] || anyContains(hidden, r.key()) {
+	for i, r := range skipped.deletions {
+		if skipped.useless[i] || anyContains(hidden, r.key()) {
 			newest.dropDeletion(r)
 		}
 	}

@@ -133,7 +133,7 @@ type Cursor struct {
 	// nil. noOlder says that no older table has a record of its key.
 	newestDeletion record
 	noOlder        bool
-	notes          scanNotes
+	skipped        skipLog
 }
 
 // Cursor returns a cursor over a span, in ascending order.
@@ -206,7 +206,7 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 func (c *Cursor) SkipTo(key []byte) {
 	// The skipped keys may be live, so the next gap must not begin before key.
 	c.span.Start = bytes.Clone(key)
-	c.notes.hasLive, c.notes.run = false, 0
+	c.skipped.hasLive, c.skipped.run = false, 0
 	for i := range c.layers {
 		w := &c.layers[i]
 		for len(w.records) > 0 && string(w.records[0].key()) < string(key) {

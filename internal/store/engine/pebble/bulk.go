@@ -56,7 +56,7 @@ type sizes struct {
 }
 
 // updateMayGrow decides whether level 0 may grow.
-func (b *bulk) noteRoom(s sizes) {
+func (b *bulk) updateMayGrow(s sizes) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.newBytes = min(b.newBytes, s.level0Bytes) // the rest was compacted
@@ -91,7 +91,7 @@ func (s *keySample) add(key, value []byte) {
 }
 
 // addSample takes the sample of a memtable that Pebble has got.
-func (b *bulk) noteSample(s *keySample) {
+func (b *bulk) addSample(s *keySample) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.newBytes += s.newBytes

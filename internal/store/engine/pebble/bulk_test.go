@@ -36,7 +36,7 @@ func TestBulkLoadsPostponeCompactions(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := bulk{usage: &usage{}, newBytes: test.newBytes}
-			b.noteRoom(test.sizes)
+			b.updateMayGrow(test.sizes)
 			b.postponesCompactions()
 			b.usage.committed.Add(test.committed)
 			b.usage.fileReads.Add(test.reads)
@@ -55,8 +55,8 @@ func TestBulkLoadsPostponeCompactions(t *testing.T) {
 func TestNewKeysCountOnlyUntilTheyAreCompacted(t *testing.T) {
 	const table = 32 << 20
 	b := bulk{newBytes: 10 * table}
-	b.noteRoom(sizes{0, 0, 10 * table, bulkFreeBytes})
-	if b.noteRoom(sizes{21, 21 * table, 10 * table, bulkFreeBytes}); b.hasRoom.Load() {
+	b.updateMayGrow(sizes{0, 0, 10 * table, bulkFreeBytes})
+	if b.updateMayGrow(sizes{21, 21 * table, 10 * table, bulkFreeBytes}); b.hasRoom.Load() {
 		t.Error("level 0 may grow, although it overwrites all records more than twice")
 	}
 }

@@ -40,14 +40,14 @@ func (c *pageCache) worthAsking(now time.Duration) bool {
 }
 
 // recordMiss takes credit, but leaves no debt.
-func (c *pageCache) noteMiss() {
+func (c *pageCache) recordMiss() {
 	if c.credit.Load() > 0 {
 		c.credit.Add(-1)
 	}
 }
 
 // recordHit adds credit. Once it is full, readers no longer write to memory that they share.
-func (c *pageCache) noteHit() {
+func (c *pageCache) recordHit() {
 	if c.credit.Load() < fullCredit {
 		c.credit.Add(hitCredit)
 	}

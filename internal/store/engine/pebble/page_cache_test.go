@@ -24,7 +24,7 @@ func TestWhichReadsAskThePageCache(t *testing.T) {
 		c := pageCache{machineBytes: test.machine}
 		c.tableBytes.Store(test.tables)
 		for range reads {
-			c.noteMiss()
+			c.recordMiss()
 		}
 		rng, asked := rand.New(rand.NewPCG(1, 2)), 0
 		for i := range reads {
@@ -32,9 +32,9 @@ func TestWhichReadsAskThePageCache(t *testing.T) {
 				continue
 			}
 			if asked++; rng.Float64() < test.hitRate {
-				c.noteHit()
+				c.recordHit()
 			} else {
-				c.noteMiss()
+				c.recordMiss()
 			}
 		}
 		if got := float64(asked) / reads; got < test.least || got > test.most {

@@ -27,7 +27,7 @@ const (
 type aheadCredit struct{ atomic.Int64 }
 
 // recordWait is called when a read is about to wait for the disk.
-func (c *aheadCredit) noteWait() {
+func (c *aheadCredit) recordWait() {
 	if c.Load() < maxAheadCredit {
 		c.Add(waitCredit)
 	}

@@ -34,7 +34,7 @@ func (e *Engine) write(m memtable.Sealed) error {
 	} else if err := e.writeAsBatch(m, sample); err != nil {
 		return fmt.Errorf("write to state engine: %w", err)
 	}
-	e.writer.bulk.noteSample(sample)
+	e.writer.bulk.addSample(sample)
 	return nil
 }
 

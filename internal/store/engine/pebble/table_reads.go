@@ -26,7 +26,7 @@ type tableReads struct {
 }
 
 // countOpen counts a table once for the page cache, however often it is open. by is 1 or -1.
-func (r *tableReads) noteOpen(name string, bytes int64, by int) {
+func (r *tableReads) countOpen(name string, bytes int64, by int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open == nil {
@@ -50,7 +50,7 @@ func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	r.noteOpen(info.Name(), info.Size(), 1)
+	r.countOpen(info.Name(), info.Size(), 1)
 	return &yieldingTable{File: f, fd: int(f.Fd()), name: info.Name(), bytes: info.Size(), reads: r}, nil
 }
 
@@ -98,7 +98,7 @@ func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
 	if t.queued == nil {
 		return false
 	}
-	t.reads.ahead.noteWait()
+	t.reads.ahead.recordWait()
 	return t.queued.TryReadAt(p, offset)
 }
 
@@ -108,11 +108,11 @@ func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool
 	n, err := readCached(t.fd, p, offset)
 	switch {
 	case err == nil && n == len(p):
-		t.reads.pageCache.noteHit()
+		t.reads.pageCache.recordHit()
 		return true
 	case err == nil || errors.Is(err, unix.EAGAIN): // other errors: this file system cannot tell what is in memory
-		t.reads.pageCache.noteMiss()
-		t.reads.ahead.noteWait()
+		t.reads.pageCache.recordMiss()
+		t.reads.ahead.recordWait()
 		if mayYield {
 			startRead(t.fd, offset, len(p))
 			runtime.Gosched()
@@ -126,6 +126,6 @@ func (t *yieldingTable) Close() error {
 	if t.queued != nil {
 		t.queued.Close()
 	}
-	t.reads.noteOpen(t.name, t.bytes, -1)
+	t.reads.countOpen(t.name, t.bytes, -1)
 	return t.File.Close()
 }

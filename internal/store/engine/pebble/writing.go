@@ -151,7 +151,7 @@ func (e *Engine) choosePace() {
 	for level := 1; level < len(m.Levels); level++ {
 		s.belowBytes += m.Levels[level].TablesSize
 	}
-	w.bulk.noteRoom(s)
+	w.bulk.updateMayGrow(s)
 	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables)
 }
 
