@@ -27,13 +27,13 @@ import (
 
 // backend is what a node runs once it belongs to a cluster: the state engine, the Raft log, and a loop for each core.
 type backend struct {
-	engine  *pebble.Engine
-	loops   []*coreLoop
-	cores   []machine.Core // the loops again, for the machine
-	writers []*logWriter
-	flusher *flusher
-	tickets *tickets
-	indexes *indexes.Service
+	engine     *pebble.Engine
+	loops      []*coreLoop
+	cores      []machine.Core // the loops again, for the machine
+	writers    []*logWriter
+	flusher    *flusher
+	readLeases *readLeases
+	indexes    *indexes.Service
 
 	halted   chan struct{} // closed when the first loop has ended
 	haltOnce sync.Once
@@ -62,7 +62,7 @@ func (n *Node) assemble() error {
 	}
 	n.boot = boot
 	quietUntil := clock.Boot() + promised
-	m := &backend{tickets: &tickets{}, halted: make(chan struct{})}
+	m := &backend{readLeases: &readLeases{}, halted: make(chan struct{})}
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where
 	// each replica continues in the Raft log. Nothing is replayed here: the entries after them go to Raft, and are
@@ -153,7 +153,7 @@ func (n *Node) buildCore(
 	cfg.WindowBytes, cfg.Cores = n.cfg.WindowBytes/n.cfg.Cores, n.cfg.Cores
 	const subkeyCacheShare = 12 // 3 to 6 % of the node's memory, which the other limits leave free
 	cfg.SubkeyCacheBytes = int(n.cfg.CacheBytes) / subkeyCacheShare / n.cfg.Cores
-	cfg.Tickets, cfg.Seed = m.tickets, newSeed()
+	cfg.ReadLeases, cfg.Seed = m.readLeases, newSeed()
 	cfg.Warn = func(message string) { n.cfg.Logger.Warn(message) }
 	cfg.Busy, cfg.Indexes = l.markBusy, m.indexes
 	l.core = core.New(cfg)
@@ -237,7 +237,7 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	select {
 	case <-engineFailed:
 	default:
-		m.tickets.close()
+		m.readLeases.close()
 		if m.indexes != nil {
 			m.indexes.Close()
 		}

@@ -41,10 +41,10 @@ func (h executorHost) Compute(run func(engine.Reader)) {
 	defer func() { <-h.computing }()
 	m := h.backend.Load()
 	if m != nil {
-		m.tickets.reading.RLock()
-		defer m.tickets.reading.RUnlock()
+		m.readLeases.reading.RLock()
+		defer m.readLeases.reading.RUnlock()
 	}
-	if m == nil || m.tickets.closed.Load() {
+	if m == nil || m.readLeases.closed.Load() {
 		run(nil)
 		return
 	}

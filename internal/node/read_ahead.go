@@ -9,7 +9,7 @@ import (
 // readAhead brings the records that a batch will read on this node from the disk into memory, many at a time. Commands
 // are executed one after the other, so each would otherwise wait for the disk, and a write would hold up its core.
 func (n *Node) readAhead(m *backend, batch *router.Batch) {
-	if m.engine.WaitsForDisk() && !m.tickets.closed.Load() {
+	if m.engine.WaitsForDisk() && !m.readLeases.closed.Load() {
 		m.engine.ReadAhead(recordsRead(batch, n.Topology()))
 	}
 }

@@ -191,7 +191,7 @@ func (n *Node) unsettled() int {
 // closeCores answers everything that waits for a core, and closes the cores' inboxes.
 func (n *Node) closeCores(m *backend) {
 	n.machine.StopProbing()
-	m.tickets.closed.Store(true)
+	m.readLeases.closed.Store(true)
 	for _, l := range m.loops {
 		done := make(chan struct{})
 		if !l.Put(machine.Event{Do: func(c *core.Core) error {

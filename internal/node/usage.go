@@ -91,7 +91,7 @@ func (s *survey) total() uint64 {
 }
 
 // countLeaseReads counts reads that were answered under read leases, without the cores.
-func (s *survey) countTicketReads(calls []router.Call) {
+func (s *survey) countLeaseReads(calls []router.Call) {
 	for i := 0; i < len(calls); {
 		first, shard := i, calls[i].Served.Shard
 		for i < len(calls) && calls[i].Served.Shard == shard {

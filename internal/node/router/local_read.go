@@ -13,9 +13,9 @@ import (
 )
 
 // ReadLeases gives access to the read leases that a node's replicas have published.
-type Tickets interface {
+type ReadLeases interface {
 	// ReadLease returns the current read lease of a shard's replica; nil: there is none.
-	Ticket(katakv.ShardID) *replica.Ticket
+	ReadLease(katakv.ShardID) *replica.ReadLease
 }
 
 // LocalRead answers a batch of strong reads on the node that leads their shards, without the router and the cores. The
@@ -28,13 +28,13 @@ type Tickets interface {
 // The zero value is ready for use, and so is a LocalRead after End. One goroutine at a time may use it.
 type LocalRead struct {
 	batch   *Batch
-	source  Tickets           // where the read leases were found
-	current *replica.Ticket   // the read lease for the operation that is being read
-	epoch   katakv.Epoch      // of the map with which the read leases were found
-	tickets []*replica.Ticket // by call
+	source  ReadLeases           // where the read leases were found
+	current *replica.ReadLease   // the read lease for the operation that is being read
+	epoch   katakv.Epoch         // of the map with which the read leases were found
+	leases  []*replica.ReadLease // by call
 	// held has the same leases without most duplicates. Begin has checked their expiry, and End checks that they are
 	// still published.
-	held    []*replica.Ticket
+	held    []*replica.ReadLease
 	answers kv.Answers
 	replies []command.Reply
 }
@@ -48,44 +48,44 @@ func NewLocalRead(seed uint64) *LocalRead {
 }
 
 // leasesSearched is how many of the last elements of LocalRead.held are searched for a duplicate.
-const ticketsHeld = 16
+const leasesSearched = 16
 
 // Begin reports whether this node may answer the whole batch. now is from the clock that keeps running during suspend,
 // and must be read after the batch was received. grants are the lease grants of other nodes.
 func (r *LocalRead) Begin(
-	b *Batch, t *Topology, tickets Tickets, now time.Duration, promises map[katakv.NodeID]replica.Promise,
+	b *Batch, t *Topology, leases ReadLeases, now time.Duration, promises map[katakv.NodeID]replica.Promise,
 ) bool {
 	if t.Map == nil || b.Meta || b.Atomic != nil || b.Journey != nil || b.Read != (katakv.Consistency{}) {
 		return false
 	}
-	r.batch, r.source, r.epoch, r.tickets, r.held = b, tickets, t.Map.Epoch, r.tickets[:0], r.held[:0]
+	r.batch, r.source, r.epoch, r.leases, r.held = b, leases, t.Map.Epoch, r.leases[:0], r.held[:0]
 	for i := range b.Calls {
-		ticket := ticketFor(&b.Calls[i].Operation, t, tickets)
-		if ticket == nil {
+		lease := readLeaseFor(&b.Calls[i].Operation, t, leases)
+		if lease == nil {
 			return false
 		}
-		if !slices.Contains(r.held[max(len(r.held)-ticketsHeld, 0):], ticket) {
+		if !slices.Contains(r.held[max(len(r.held)-leasesSearched, 0):], lease) {
 			// Until the lease expires, no other leader can be elected, so its state includes every write that was
 			// acknowledged before the batch arrived. With a time from before the arrival, a paused leader could pass
 			// this check after its successor has acknowledged writes.
-			if now >= ticket.LeaseUntil(promises) {
+			if now >= lease.LeaseUntil(promises) {
 				return false
 			}
-			r.held = append(r.held, ticket)
+			r.held = append(r.held, lease)
 		}
-		r.tickets = append(r.tickets, ticket)
+		r.leases = append(r.leases, lease)
 	}
 	return true
 }
 
 // readLeaseFor returns the read lease for an operation that only reads one shard; nil: the operation must go through
 // the router.
-func ticketFor(op *command.Operation, t *Topology, tickets Tickets) *replica.Ticket {
+func readLeaseFor(op *command.Operation, t *Topology, leases ReadLeases) *replica.ReadLease {
 	if op.Writes() || op.NamesShard() || op.CountsKeys() {
 		return nil
 	}
 	if shard := t.shardOfKeys(op); shard != nil {
-		return tickets.Ticket(shard.ID)
+		return leases.ReadLease(shard.ID)
 	}
 	return nil
 }
@@ -98,25 +98,25 @@ func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 		r.answers.StopLongReads()
 	}
 	r.replies = r.replies[:0]
-	for i, ticket := range r.tickets {
-		r.current = ticket
-		r.replies = append(r.replies, ticket.Read(&r.answers, &r.batch.Calls[i].Operation, now))
+	for i, lease := range r.leases {
+		r.current = lease
+		r.replies = append(r.replies, lease.Read(&r.answers, &r.batch.Calls[i].Operation, now))
 	}
 }
 
 // StateIsCurrent reports whether the read lease for the current operation is still published. It implements
 // [kv.StateCheck].
-func (r *LocalRead) StateIsCurrent() bool { return r.source.Ticket(r.current.Shard()) == r.current }
+func (r *LocalRead) StateIsCurrent() bool { return r.source.ReadLease(r.current.Shard()) == r.current }
 
 // End fills in the batch's replies if all its read leases are still published. Otherwise it discards what was read and
 // returns false, and the router must answer the batch.
-func (r *LocalRead) End(self katakv.NodeID, tickets Tickets) bool {
+func (r *LocalRead) End(self katakv.NodeID, leases ReadLeases) bool {
 	defer r.clear()
-	for _, ticket := range r.held {
+	for _, lease := range r.held {
 		// A leader withdraws its read lease before it applies an entry, and then publishes a new object. The same
 		// pointer thus proves that Read saw one state, the one that Begin has checked. Expiry does not matter any more:
 		// the read took effect at that check.
-		if tickets.Ticket(ticket.Shard()) != ticket {
+		if leases.ReadLease(lease.Shard()) != lease {
 			return false
 		}
 	}
@@ -126,20 +126,20 @@ func (r *LocalRead) End(self katakv.NodeID, tickets Tickets) bool {
 			return false
 		}
 	}
-	for i, ticket := range r.tickets {
+	for i, lease := range r.leases {
 		call := &r.batch.Calls[i]
-		call.Reply, call.Served = r.replies[i], served(ticket, self)
+		call.Reply, call.Served = r.replies[i], served(lease, self)
 	}
 	if r.batch.Session != nil {
-		for _, ticket := range r.held {
-			r.batch.Session.See(served(ticket, self))
+		for _, lease := range r.held {
+			r.batch.Session.See(served(lease, self))
 		}
 		r.batch.Session.SeeEpoch(r.epoch)
 	}
 	return true
 }
 
-func served(t *replica.Ticket, self katakv.NodeID) katakv.Served {
+func served(t *replica.ReadLease, self katakv.NodeID) katakv.Served {
 	return katakv.Served{Shard: t.Shard(), Index: t.Applied(), Node: self, Level: katakv.LevelStrong}
 }
 
@@ -185,7 +185,7 @@ func ledElsewhere(reply *command.Reply) bool {
 
 // clear releases what was read.
 func (r *LocalRead) clear() {
-	clear(r.tickets)
+	clear(r.leases)
 	clear(r.held)
 	clear(r.replies)
 	r.answers.Done()

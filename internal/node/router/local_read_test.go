@@ -20,31 +20,31 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
-// ticketDesk is a node alone, with two shards and their read leases.
-type ticketDesk struct {
-	tickets  map[katakv.ShardID]*replica.Ticket
+// leaseFixture is a node alone, with two shards and their read leases.
+type leaseFixture struct {
+	leases   map[katakv.ShardID]*replica.ReadLease
 	engine   engine.Engine
 	topology *router.Topology
 	core     *core.Core
 	now      replica.Time
 }
 
-func (d *ticketDesk) Put(shard katakv.ShardID, t *replica.Ticket) { d.tickets[shard] = t }
-func (d *ticketDesk) Ticket(shard katakv.ShardID) *replica.Ticket { return d.tickets[shard] }
-func (d *ticketDesk) begin(r *router.LocalRead, b *router.Batch) bool {
+func (d *leaseFixture) Put(shard katakv.ShardID, t *replica.ReadLease)    { d.leases[shard] = t }
+func (d *leaseFixture) ReadLease(shard katakv.ShardID) *replica.ReadLease { return d.leases[shard] }
+func (d *leaseFixture) begin(r *router.LocalRead, b *router.Batch) bool {
 	return r.Begin(b, d.topology, d, 1, nil)
 }
-func (d *ticketDesk) at(shard katakv.ShardID) katakv.Index { return d.tickets[shard].Applied() }
-func (d *ticketDesk) reads(r *router.LocalRead, b *router.Batch) (ok bool) {
+func (d *leaseFixture) at(shard katakv.ShardID) katakv.Index { return d.leases[shard].Applied() }
+func (d *leaseFixture) reads(r *router.LocalRead, b *router.Batch) (ok bool) {
 	return d.begin(r, b) && d.ends(r)
 }
 
-func (d *ticketDesk) ends(r *router.LocalRead) bool {
+func (d *leaseFixture) ends(r *router.LocalRead) bool {
 	r.Read(d.engine, d.now)
 	return r.End(d.topology.Self, d)
 }
 
-func newTicketDesk(t *testing.T) *ticketDesk {
+func newLeaseFixture(t *testing.T) *leaseFixture {
 	t.Helper()
 	m, err := placement.Bootstrap(1, []placement.Node{{Weight: 1, FeatureLevel: katakv.MaxFeatureLevel, Addresses: placement.Addresses{
 		Peer: "10.0.0.1:1", Cluster: "10.0.0.1:2", Plain: "10.0.0.1:3", HTTP: "10.0.0.1:4",
@@ -52,12 +52,12 @@ func newTicketDesk(t *testing.T) *ticketDesk {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &ticketDesk{tickets: make(map[katakv.ShardID]*replica.Ticket), engine: engine.NewMemory()}
+	d := &leaseFixture{leases: make(map[katakv.ShardID]*replica.ReadLease), engine: engine.NewMemory()}
 	d.topology = router.NewTopology(m.Nodes[0].ID, m, func(katakv.ShardID) katakv.NodeID { return m.Nodes[0].ID })
 	if err := inventory.WriteInitialState(d.engine, m.Nodes[0].ID, m); err != nil {
 		t.Fatal(err)
 	}
-	c := core.New(core.Config{Self: m.Nodes[0].ID, Engine: d.engine, Leases: true, Tickets: d})
+	c := core.New(core.Config{Self: m.Nodes[0].ID, Engine: d.engine, Leases: true, ReadLeases: d})
 	var shards []katakv.ShardID
 	for i := range m.Shards {
 		shards = append(shards, m.Shards[i].ID)
@@ -68,14 +68,14 @@ func newTicketDesk(t *testing.T) *ticketDesk {
 	c.SetMap(m)
 	d.core = c
 	d.pass(t)
-	if d.tickets[1] == nil || d.tickets[2] == nil {
+	if d.leases[1] == nil || d.leases[2] == nil {
 		t.Fatal("no read leases")
 	}
 	return d
 }
 
 // pass lets the node's core go on for a while.
-func (d *ticketDesk) pass(t *testing.T) {
+func (d *leaseFixture) pass(t *testing.T) {
 	t.Helper()
 	for range 50 {
 		d.core.Tick()
@@ -90,9 +90,9 @@ func (d *ticketDesk) pass(t *testing.T) {
 }
 
 // A read under a read lease does not show a key that has expired since the last entry, which only its leader can tell for all.
-func TestTicketsOfKeysThatExpire(t *testing.T) {
+func TestReadLeasesOfKeysThatExpire(t *testing.T) {
 	const noon, ttl = 1_775_000_000_000, 5000
-	d := newTicketDesk(t)
+	d := newLeaseFixture(t)
 	d.now = replica.Time{Monotonic: 1, Wall: noon}
 	d.core.SetTime(d.now)
 	shard, _ := d.topology.ShardAt(slot.Of([]byte("k")))
@@ -122,8 +122,8 @@ func gets(keys ...string) *router.Batch {
 	return b
 }
 
-func TestReadingAnswersWithTickets(t *testing.T) {
-	d := newTicketDesk(t)
+func TestReadingAnswersWithReadLeases(t *testing.T) {
+	d := newLeaseFixture(t)
 	var r router.LocalRead
 	seen := &session.Session{}
 	b := gets("a", "b", "c", "d")
@@ -144,7 +144,7 @@ func TestReadingAnswersWithTickets(t *testing.T) {
 }
 
 func TestReadingLeavesTheRestToTheRouter(t *testing.T) {
-	d := newTicketDesk(t)
+	d := newLeaseFixture(t)
 	for name, change := range map[string]func(*router.Batch){
 		"a write":      func(b *router.Batch) { b.Calls[1].Operation = command.New("del", []byte("b")) },
 		"two shards":   func(b *router.Batch) { b.Calls[0].Operation = mgets("a", "b", "c", "d") },
@@ -164,7 +164,7 @@ func TestReadingLeavesTheRestToTheRouter(t *testing.T) {
 		t.Error("begun when the lease is over")
 	}
 	shard, _ := d.topology.ShardAt(0)
-	delete(d.tickets, shard.ID)
+	delete(d.leases, shard.ID)
 	if d.begin(&r, gets("a", "b", "c", "d")) {
 		t.Error("begun without a read lease of one of the shards")
 	}
@@ -178,16 +178,16 @@ func mgets(keys ...string) command.Operation {
 	return command.New("mget", args...)
 }
 
-func TestReadingEndsOnlyWithTheSameTickets(t *testing.T) {
-	d := newTicketDesk(t)
+func TestReadingEndsOnlyWithTheSameReadLeases(t *testing.T) {
+	d := newLeaseFixture(t)
 	var r router.LocalRead
 	b := gets("a", "b", "c", "d")
 	if !d.begin(&r, b) {
 		t.Fatal("not begun")
 	}
-	for shard, ticket := range d.tickets {
-		again := *ticket
-		d.tickets[shard] = &again // another one, which tells the same
+	for shard, lease := range d.leases {
+		again := *lease
+		d.leases[shard] = &again // another one, which tells the same
 	}
 	if d.ends(&r) || b.Calls[0].Served != (katakv.Served{}) {
 		t.Error("answered although the read leases were replaced meanwhile")
@@ -198,7 +198,7 @@ func TestReadingEndsOnlyWithTheSameTickets(t *testing.T) {
 }
 
 func TestReadingAnswersForwards(t *testing.T) {
-	d := newTicketDesk(t)
+	d := newLeaseFixture(t)
 	op := get([]byte("a"))
 	shard, _ := d.topology.ShardAt(op.Slot())
 	f := &wire.Forward{ID: 7, Shard: shard.ID, Operations: []command.Operation{op, op}}
@@ -232,7 +232,7 @@ func TestReadingAnswersForwards(t *testing.T) {
 
 // TestReadingsDrawAnew asks for random members while nothing is written and time stands still.
 func TestReadingsDrawAnew(t *testing.T) {
-	d := newTicketDesk(t)
+	d := newLeaseFixture(t)
 	d.now = replica.Time{Monotonic: 1, Wall: 1_775_000_000_000}
 	d.core.SetTime(d.now)
 	shard, _ := d.topology.ShardAt(slot.Of([]byte("k")))

@@ -43,7 +43,7 @@ func (c *Core) SetTime(now replica.Time) {
 func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
 	c.walls.judged, c.walls.ahead = judged, ahead
 	for _, m := range c.ordered {
-		m.Lease.RenewTicket()
+		m.Lease.ResetReadLease()
 		c.markDirty(m)
 	}
 }

@@ -74,7 +74,7 @@ type Config struct {
 	Leases bool
 	// ReadLeases receives the read leases of replicas, during Pass and other calls. They let readers use the engine
 	// without the core; nil means that no reader does.
-	Tickets replica.Tickets
+	ReadLeases replica.ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
 	// Owns reports whether this core serves a shard; nil: it serves all.
@@ -281,7 +281,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		AwaitWalls:     c.cfg.AwaitWalls,
 		Leases:         c.cfg.Leases,
 		Subscribers:    c.cfg.Subscribers,
-		Tickets:        c.cfg.Tickets,
+		ReadLeases:     c.cfg.ReadLeases,
 	}, shard, machine, logged)
 	if err != nil {
 		return err

@@ -144,7 +144,7 @@ func (c *Core) locate() {
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
 	limits, evictable := c.clusterMap.DatabaseLimits(), c.clusterMap.EvictableDatabases()
 	for _, m := range c.ordered {
-		m.Lease.RenewTicket()
+		m.Lease.ResetReadLease()
 		c.markDirty(m)
 		m.named = false
 		s := c.clusterMap.Shard(m.Shard())

@@ -64,7 +64,7 @@ func (r *Replica) applyWaiting(w *kv.Writer) error {
 	if len(messages) > 0 {
 		// Readers outside the core use no engine snapshot. They detect a concurrent change only by the read lease, so
 		// it must be gone before the engine can show any of these entries. Finish publishes the next one.
-		r.Lease.withdrawTicket()
+		r.Lease.withdrawReadLease()
 		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)
 	}
 	for _, m := range messages {
@@ -102,7 +102,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 		return err
 	}
 	if r.raft.slots() != slots {
-		r.Lease.RenewTicket() // the old read lease would allow reads of slots that another shard has now
+		r.Lease.ResetReadLease() // the old read lease would allow reads of slots that another shard has now
 		r.writes.answered = r.writes.refuseWaits(
 			katakv.Errorf(katakv.CodeTryAgain,
 				"%v was split while the command was blocked: retry", r.raft.shard), r.writes.answered)
@@ -169,7 +169,7 @@ func (r *Replica) Finish(out *Output) {
 	r.trace.endPass(out)
 	// The read lease is published before the core hands out this pass's replies. So a client that reads after its write
 	// finds one that includes the write, or none.
-	r.Lease.putTicket(&r.clocks.keys)
+	r.Lease.publishReadLease(&r.clocks.keys)
 }
 
 // trimWindow keeps the window within its budget. It keeps the entries after snapshots a little longer, so that their

@@ -144,7 +144,7 @@ func (w *writePath) proposeStep() {
 // steppedClock must be called when the clock step at index has been applied. Whatever holds a time is renewed.
 func (w *writePath) steppedClock(index katakv.Index) {
 	step, proposed := w.raft.state.Meta().Step, w.stepping
-	w.lease.RenewTicket()
+	w.lease.ResetReadLease()
 	w.endEvaluating()
 	if proposed.index == index && proposed.at.clock != 0 {
 		w.clocks.keys.restart(proposed.at) // the time that the entry took to commit has passed, too

@@ -31,7 +31,7 @@ func (r *Replica) giveUp(why string, out *Output) {
 
 // refuseAll refuses everything that is pending. why is part of the error for proposed writes.
 func (r *Replica) refuseAll(why string, out *Output) {
-	r.Lease.withdrawTicket()
+	r.Lease.withdrawReadLease()
 	r.refuseUnproposed(out)
 	for _, q := range r.reads.pending.all() {
 		out.refuse(q.Request, r.raft.notLeader())
@@ -63,5 +63,5 @@ func (r *Replica) Quarantine(out *Output) {
 	}
 	r.raft.quarantined = true
 	r.refuseAll("an audit found the leader's state corrupt", out)
-	r.Lease.RenewTicket()
+	r.Lease.ResetReadLease()
 }

@@ -25,7 +25,7 @@ func (r *Replica) updateLeadership(out *Output) {
 	}
 	// This runs before the messages of the pass are sent. So the read lease is gone before this replica's vote can
 	// elect another leader. Its own vote is part of its lease, and no grant protects that one.
-	r.Lease.RenewTicket()
+	r.Lease.ResetReadLease()
 	r.writes.endEvaluating()
 	lost, ended := r.raft.leads && (!leads || term != r.raft.term), r.raft.term
 	r.raft.term, r.raft.leader, r.raft.leads = term, leader, leads

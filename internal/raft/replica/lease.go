@@ -77,7 +77,7 @@ func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
 	// Acknowledgements may arrive in any order.
 	if last := l.acknowledged[member]; term > last.term || term == last.term && last.session.Before(session) {
 		l.acknowledged[member] = acknowledgement{term: term, session: session}
-		l.RenewTicket()
+		l.ResetReadLease()
 	}
 }
 
@@ -131,5 +131,5 @@ func (l *Lease) wantAcknowledgements() {
 // since the message that makes the target campaign may still be on its way.
 func (l *Lease) giveUp() {
 	l.givenUp = l.raft.term
-	l.withdrawTicket()
+	l.withdrawReadLease()
 }

@@ -42,7 +42,7 @@ func (w *writePath) followLimits(out *Output) {
 		w.evaluator.SetUsages(w.limits.usages)
 		w.evaluator.GrowTraces()
 		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.Traces() != before {
-			w.lease.RenewTicket() // readers record key accesses in the tables that the read lease names
+			w.lease.ResetReadLease() // readers record key accesses in the tables that the read lease names
 		}
 		if m := w.evaluator.BeginMeasure(w.cfg.Engine.NewSnapshot); m != nil {
 			out.Measures = append(out.Measures, m)

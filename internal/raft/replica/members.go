@@ -97,7 +97,7 @@ func (r *Replica) SetMembers(m Members) {
 // setMissEvents makes reads emit events for keys that they do not find, if clients may subscribe to such events.
 func (r *Replica) setMissEvents() {
 	if misses := r.target.Events&keyevent.Miss != 0; misses != r.raft.state.TellsMisses {
-		r.Lease.RenewTicket()
+		r.Lease.ResetReadLease()
 		r.raft.state.TellsMisses = misses
 	}
 }
@@ -244,7 +244,7 @@ func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 		}
 		configured = epoch
 	}
-	m.lease.RenewTicket()
+	m.lease.ResetReadLease()
 	conf := m.raft.ApplyConfChange(change)
 	m.changed, m.lastAtChange = index, katakv.Index(m.raft.window.last())
 	m.reconfigured = append(m.reconfigured,

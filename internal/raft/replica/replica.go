@@ -72,7 +72,7 @@ type Config struct {
 	// Leases lets a leader answer strong reads without asking a quorum, while it has the lease grants of a majority.
 	Leases bool
 	// ReadLeases is where a leader publishes its read lease; nil: all reads go through the core.
-	Tickets Tickets
+	ReadLeases ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
 }

@@ -154,7 +154,7 @@ func (s *Snapshots) DropUnaccepted() {
 // it.
 func (r *Replica) install(m *raftpb.Message, out *Output) {
 	invariant.Check(r.Snapshots.received != nil, "%v: raft accepted a snapshot that was not staged", r.raft.shard)
-	r.Lease.RenewTicket()
+	r.Lease.ResetReadLease()
 	r.Snapshots.installing, r.Snapshots.append = true, m
 	out.Installs = append(out.Installs, SnapshotInstall{Shard: r.raft.shard, Installation: r.Snapshots.received})
 	r.Snapshots.received = nil

@@ -21,7 +21,7 @@ func TestRandomNumbers(t *testing.T) {
 	const draws = 3000
 	l, op := newLeader(t), drawing()
 	follower := newLeaderOf(t, engine.NewMemory(), 2, every()) // has the same state, but another id
-	ticket, waiter := l.machine.Frozen(), kv.NewAnswers(l.engine)
+	leased, waiter := l.machine.Frozen(), kv.NewAnswers(l.engine)
 	seen := map[int64]bool{}
 	for _, way := range []struct {
 		name string
@@ -34,12 +34,12 @@ func TestRandomNumbers(t *testing.T) {
 		{"beside the core", func(int) command.Reply { return read(l.machine.Frozen(), l.engine, op) }},
 		{"one reader with a ticket", func(int) command.Reply {
 			waiter.From(l.engine)
-			return waiter.Read(ticket, &op)
+			return waiter.Read(leased, &op)
 		}},
 		{"many readers with a ticket", func(i int) command.Reply {
 			a := kv.NewAnswers(l.engine)
 			a.Seed(uint64(i))
-			return a.Read(ticket, &op)
+			return a.Read(leased, &op)
 		}},
 		{"among writes", func(int) command.Reply {
 			_, replies := evaluate(t, l.evaluator, l.next, noon, op)

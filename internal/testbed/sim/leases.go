@@ -60,7 +60,7 @@ func (l *leases) elected(winner *Node, won replica.Leadership) error {
 		if !n.up {
 			continue
 		}
-		if err := l.checkTicket(n, won); err != nil {
+		if err := l.checkReadLease(n, won); err != nil {
 			return err
 		}
 		for _, s := range n.core.Status() {
@@ -76,8 +76,8 @@ func (l *leases) elected(winner *Node, won replica.Leadership) error {
 }
 
 // checkReadLease returns an error if a node could still answer under the read lease of a deposed leader.
-func (l *leases) checkTicket(n *Node, won replica.Leadership) error {
-	t := n.tickets.Ticket(won.Shard)
+func (l *leases) checkReadLease(n *Node, won replica.Leadership) error {
+	t := n.readLeases.ReadLease(won.Shard)
 	if t == nil || t.Term() >= l.newest[won.Shard] {
 		return nil
 	}

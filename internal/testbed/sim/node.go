@@ -60,7 +60,7 @@ type Node struct {
 	oldestEvent time.Duration   // when the first of events arrived
 	promises    map[katakv.NodeID]replica.Promise
 	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
-	tickets     *tickets
+	readLeases  *readLeases
 	passing     bool // a pass is scheduled
 	observeSoon bool // the witness inspects the replicas after the next pass
 
@@ -188,10 +188,10 @@ func (n *Node) recover() error {
 		return err
 	}
 	leases := n.savedMap.Settings.Leases()
-	n.tickets = newTickets(n)
+	n.readLeases = newReadLeases(n)
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
-		Leases: leases, QuietUntil: n.now() + n.promise, Tickets: n.tickets, Indexes: indexes,
+		Leases: leases, QuietUntil: n.now() + n.promise, ReadLeases: n.readLeases, Indexes: indexes,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
 	n.promise = max(n.promise, liveness.LongestFirm(leases))

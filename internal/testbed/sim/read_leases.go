@@ -15,15 +15,15 @@ import (
 
 // readLeases holds the read leases that a node's replicas have published since the node started, and the reads in
 // progress that rely on them.
-type tickets struct {
-	published  map[katakv.ShardID]*replica.Ticket
+type readLeases struct {
+	published  map[katakv.ShardID]*replica.ReadLease
 	rng        *rand.Rand
-	unfinished []*ticketRead
+	unfinished []*leaseRead
 }
 
-func newTickets(n *Node) *tickets {
-	return &tickets{
-		published: make(map[katakv.ShardID]*replica.Ticket),
+func newReadLeases(n *Node) *readLeases {
+	return &readLeases{
+		published: make(map[katakv.ShardID]*replica.ReadLease),
 		// The text seeds the generator: changing it changes the run of every seed.
 		rng: newRand(n.cluster.opts.Seed, fmt.Sprintf("tickets of %v in life %d", n.id, n.life)),
 	}
@@ -32,8 +32,8 @@ func newTickets(n *Node) *tickets {
 // Put implements [replica.ReadLeases]. In a real node, a lease read runs in parallel with the core. So Put lets some
 // unfinished reads continue in the middle of a pass: after the commit to the engine, and before the next read lease is
 // published.
-func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) {
-	if ticket != nil {
+func (t *readLeases) Put(shard katakv.ShardID, lease *replica.ReadLease) {
+	if lease != nil {
 		for _, r := range t.unfinished {
 			if chance(t.rng, midPassChance) {
 				r.read()
@@ -41,11 +41,11 @@ func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) {
 			}
 		}
 	}
-	t.published[shard] = ticket
+	t.published[shard] = lease
 }
 
-// ReadLease implements [router.Tickets].
-func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket { return t.published[shard] }
+// ReadLease implements [router.ReadLeases].
+func (t *readLeases) ReadLease(shard katakv.ShardID) *replica.ReadLease { return t.published[shard] }
 
 const (
 	// midPassChance is how often a lease read continues in the middle of a pass.
@@ -59,7 +59,7 @@ const (
 // leaseRead is a batch of strong reads, from a client or forwarded by a peer, that is answered under read leases and
 // bypasses the router. It has three steps, between which other events may run: [router.LocalRead.Begin] checks the
 // leases, read reads the engine, and end checks the leases again.
-type ticketRead struct {
+type leaseRead struct {
 	router.LocalRead
 	node               *Node
 	began              time.Duration // in true time
@@ -71,7 +71,7 @@ type ticketRead struct {
 }
 
 // read is the second step: it reads the engine.
-func (r *ticketRead) read() {
+func (r *leaseRead) read() {
 	if !r.wasRead {
 		r.wasRead = true
 		r.Read(r.node.disk.engine, r.node.time())
@@ -84,15 +84,15 @@ func (r *ticketRead) read() {
 }
 
 // end is the third step: it checks the read leases again, and reports whether the result is valid.
-func (r *ticketRead) end() bool {
+func (r *leaseRead) end() bool {
 	if !r.ended {
-		r.ended, r.ok, r.by = true, r.End(r.node.id, r.node.tickets), r.node.coreMap
+		r.ended, r.ok, r.by = true, r.End(r.node.id, r.node.readLeases), r.node.coreMap
 	}
 	return r.ok
 }
 
 // answered passes an answered batch to the witness, and checks that each reply names the index at which it was read.
-func (r *ticketRead) answered(b *router.Batch) {
+func (r *leaseRead) answered(b *router.Batch) {
 	r.node.answers++
 	n, w := r.node, r.node.cluster.witness
 	for i, at := range r.applied {
@@ -114,7 +114,7 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 		return false
 	}
 	forward := func() { h.machine.Forward(from, f) }
-	return h.readWithTickets(b, func() {
+	return h.readWithLeases(b, func() {
 		if answer, ok := router.AnswerForward(from, f, b); ok {
 			h.machine.Reply(answer)
 		} else {
@@ -125,15 +125,15 @@ func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 
 // readClientBatch tries to answer a client's batch under read leases. It returns false if the router must answer it.
 func (n *Node) readClientBatch(b *router.Batch, done func()) bool {
-	return n.readWithTickets(b, done, func() { n.route(b, done) })
+	return n.readWithLeases(b, done, func() { n.route(b, done) })
 }
 
 // readWithLeases starts to answer a batch under read leases, and returns false if they do not allow it. Otherwise it
 // calls one function, now or in a later event: done if the result is valid, instead if the batch must be routed after
 // all.
-func (n *Node) readWithTickets(b *router.Batch, done, instead func()) bool {
-	t := n.tickets
-	r := &ticketRead{node: n, began: n.cluster.queue.now}
+func (n *Node) readWithLeases(b *router.Batch, done, instead func()) bool {
+	t := n.readLeases
+	r := &leaseRead{node: n, began: n.cluster.queue.now}
 	if !r.Begin(b, n.router.Topology(), t, n.now(), n.promises) {
 		return false
 	}
@@ -165,7 +165,7 @@ func (n *Node) readWithTickets(b *router.Batch, done, instead func()) bool {
 	return true
 }
 
-func (t *tickets) finished(r *ticketRead) {
+func (t *readLeases) finished(r *leaseRead) {
 	for i := range t.unfinished {
 		if t.unfinished[i] == r {
 			t.unfinished = append(t.unfinished[:i], t.unfinished[i+1:]...)

@@ -15,8 +15,8 @@ import (
 )
 
 // readLeases has the read leases of a node's replicas. The cores store them, and readers look them up.
-type tickets struct {
-	places places[atomic.Pointer[replica.Ticket]]
+type readLeases struct {
+	byShard places[atomic.Pointer[replica.ReadLease]]
 
 	// reading is held for reading while a goroutine reads the engine outside the cores. close waits for it, so that the
 	// engine stays open meanwhile.
@@ -25,11 +25,13 @@ type tickets struct {
 }
 
 // Put stores the current read lease of a shard. It implements [replica.ReadLeases].
-func (t *tickets) Put(shard katakv.ShardID, ticket *replica.Ticket) { t.places.of(shard).Store(ticket) }
+func (t *readLeases) Put(shard katakv.ShardID, lease *replica.ReadLease) {
+	t.byShard.of(shard).Store(lease)
+}
 
 // ReadLease returns the current read lease of a shard, or nil. It implements [router.ReadLeases].
-func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
-	place := t.places.find(shard)
+func (t *readLeases) ReadLease(shard katakv.ShardID) *replica.ReadLease {
+	place := t.byShard.find(shard)
 	if place == nil || t.closed.Load() {
 		return nil
 	}
@@ -37,7 +39,7 @@ func (t *tickets) Ticket(shard katakv.ShardID) *replica.Ticket {
 }
 
 // close invalidates all read leases, and waits for the reads that are under way.
-func (t *tickets) close() {
+func (t *readLeases) close() {
 	// The flag comes first: a reader that gets the lock afterwards finds no read lease, and does not read the engine.
 	t.closed.Store(true)
 	t.reading.Lock()
@@ -61,8 +63,8 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 		answered = true
 	})
 	// The lock keeps the engine open. It does not exclude the cores, which go on applying entries during the read.
-	m.tickets.reading.RLock()
-	defer m.tickets.reading.RUnlock()
+	m.readLeases.reading.RLock()
+	defer m.readLeases.reading.RUnlock()
 	n.readAhead(m, batch)
 	// Leases expire by the boot clock, which BootAt derives from the reading that the caller has made anyway. Any time
 	// after the batch's arrival will do: a lease that was valid then proves that no other leader had acknowledged a
@@ -76,15 +78,15 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	// success means that all replies come from one applied index of each shard. Otherwise they may mix two states, and
 	// are discarded.
 	r := w.reading
-	if !r.Begin(batch, n.Topology(), m.tickets, now.Monotonic, *n.promises.Load()) {
+	if !r.Begin(batch, n.Topology(), m.readLeases, now.Monotonic, *n.promises.Load()) {
 		return false
 	}
 	w.prefetch(m, batch.Calls)
 	r.Read(m.engine, now)
-	if !r.End(n.Topology().Self, m.tickets) {
+	if !r.End(n.Topology().Self, m.readLeases) {
 		return false
 	}
-	n.survey.countTicketReads(batch.Calls)
+	n.survey.countLeaseReads(batch.Calls)
 	return true
 }
 

@@ -19,7 +19,7 @@ import (
 //
 // So everything that was read belongs to one state, the one at the read lease's index. The expiry must be checked
 // before the engine is read. The read is then correct for the moment of the check, and a pause after it does no harm.
-type Ticket struct {
+type ReadLease struct {
 	*grant
 	applied katakv.Index
 	keyPace pace // moves the clock by which keys expire
@@ -29,15 +29,15 @@ type Ticket struct {
 }
 
 // ReadLeases is where replicas publish their read leases.
-type Tickets interface {
+type ReadLeases interface {
 	// Put replaces the read lease of a shard; nil withdraws it. Once it has returned, no reader can take the old one.
-	Put(shard katakv.ShardID, t *Ticket)
+	Put(shard katakv.ShardID, t *ReadLease)
 }
 
 // Read executes a read with answers, which reads from the engine. now is the time after the read was received. If the
 // read meets a key that may have expired since the last entry, or that a transaction has locked, [kv.NeedsLeader] is
 // true of its reply, and the leader must answer instead. The same holds for a read of all keys while any may be locked.
-func (t *Ticket) Read(answers *kv.Answers, op *command.Operation, now Time) command.Reply {
+func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation, now Time) command.Reply {
 	if t.recent.HasLocks() && op.UsesKeyspace() {
 		return kv.AskLeader()
 	}
@@ -47,44 +47,44 @@ func (t *Ticket) Read(answers *kv.Answers, op *command.Operation, now Time) comm
 }
 
 // Shard returns the shard of the replica that has published the read lease.
-func (t *Ticket) Shard() katakv.ShardID { return t.state.Shard() }
+func (t *ReadLease) Shard() katakv.ShardID { return t.state.Shard() }
 
 // Term returns the term in which that replica leads.
-func (t *Ticket) Term() katakv.Term { return t.term }
+func (t *ReadLease) Term() katakv.Term { return t.term }
 
 // Applied returns the applied index of the state that the read lease stands for.
-func (t *Ticket) Applied() katakv.Index { return t.applied }
+func (t *ReadLease) Applied() katakv.Index { return t.applied }
 
 // withdrawReadLease removes the published read lease. Call it before anything changes that the read lease describes.
-func (l *Lease) withdrawTicket() {
+func (l *Lease) withdrawReadLease() {
 	if l.published {
 		l.published = false
-		l.cfg.Tickets.Put(l.raft.shard, nil)
+		l.cfg.ReadLeases.Put(l.raft.shard, nil)
 	}
 }
 
 // ResetReadLease withdraws the read lease and drops the cached quorum. The next read lease, which Finish publishes, is
 // built from the current voters, sessions and shard state.
-func (l *Lease) RenewTicket() {
-	l.withdrawTicket()
+func (l *Lease) ResetReadLease() {
+	l.withdrawReadLease()
 	l.grant = nil
 }
 
 // publishReadLease publishes a read lease if this replica may have one. The engine must hold exactly what is applied.
-func (l *Lease) putTicket(keyPace *pace) {
+func (l *Lease) publishReadLease(keyPace *pace) {
 	// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them
 	// without it. Other replicas may show those from then on, so the leader withdraws the read lease for its older
 	// state. No message of this pass contains a later commit index than stored.hardState.
 	if uint64(l.raft.applied()) < l.raft.stored.hardState.GetCommit() {
-		l.withdrawTicket()
+		l.withdrawReadLease()
 		return
 	}
-	if l.published || l.cfg.Tickets == nil || !l.possible() {
+	if l.published || l.cfg.ReadLeases == nil || !l.possible() {
 		return
 	}
 	l.published = true
 	now := l.cfg.now()
-	l.cfg.Tickets.Put(l.raft.shard, &Ticket{
+	l.cfg.ReadLeases.Put(l.raft.shard, &ReadLease{
 		grant: l.currentGrant(), applied: l.raft.applied(), keyPace: *keyPace,
 		walls: now.Walls, ahead: now.WallAhead(), recent: l.raft.state.Recent(),
 	})
