@@ -56,12 +56,12 @@ func (n *Node) assemble() error {
 	// The new boot id and the longest grant of this start are synced before it gives any grant. Leases on other nodes
 	// may still rely on grants that the previous process gave, and this one does not know to whom. So it neither votes
 	// nor campaigns until all of those must have expired.
-	boot, promised, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
+	boot, earlierGrant, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err
 	}
 	n.boot = boot
-	quietUntil := clock.Boot() + promised
+	quietUntil := clock.Boot() + earlierGrant
 	m := &backend{readLeases: &readLeases{}, halted: make(chan struct{})}
 	n.admission.Load()
 	// The engine has no write-ahead log, so after a crash it is back at its last flush. Its applied indexes say where

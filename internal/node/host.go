@@ -122,10 +122,10 @@ func (h host) Publish(t *router.Topology) {
 func (h host) Answered() uint64 { return h.survey.total() }
 
 // SetGrants stores the lease grants of other nodes, for the cores and for reads under read leases.
-func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promises.Store(&promises) }
+func (h host) SetGrants(grants map[katakv.NodeID]replica.Grant) { h.grants.Store(&grants) }
 
 // Grants returns the lease grants of other nodes.
-func (h host) Promises() map[katakv.NodeID]replica.Promise { return *h.promises.Load() }
+func (h host) Grants() map[katakv.NodeID]replica.Grant { return *h.grants.Load() }
 
 // ClockChanged logs a step of the wall clock.
 func (h host) ClockChanged(change machine.ClockChange) {

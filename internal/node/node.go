@@ -36,7 +36,7 @@ type Node struct {
 	topology atomic.Pointer[router.Topology]
 	backend  atomic.Pointer[backend] // nil while the node waits for a cluster
 	// grants are the lease grants of other nodes to this one.
-	promises  atomic.Pointer[map[katakv.NodeID]replica.Promise]
+	grants    atomic.Pointer[map[katakv.NodeID]replica.Grant]
 	disk      diskWatch
 	expired   atomic.Int64 // keys that have expired in shards that this node led
 	failing   atomic.Bool
@@ -100,7 +100,7 @@ func Open(cfg Config) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.topology.Store(n.router.Topology())
 	n.survey.own.Store(&wire.Measured{})
-	n.promises.Store(&map[katakv.NodeID]replica.Promise{})
+	n.grants.Store(&map[katakv.NodeID]replica.Grant{})
 	n.machine = machine.New(host{n}, n.router, machine.Locks{Router: &n.routerMu, Watch: &n.watchMu})
 	if err := n.openOrFail(); err != nil {
 		return nil, errors.Join(err, cfg.Listener.Close(), dir.Close())

@@ -78,7 +78,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	// success means that all replies come from one applied index of each shard. Otherwise they may mix two states, and
 	// are discarded.
 	r := w.reading
-	if !r.Begin(batch, n.Topology(), m.readLeases, now.Monotonic, *n.promises.Load()) {
+	if !r.Begin(batch, n.Topology(), m.readLeases, now.Monotonic, *n.grants.Load()) {
 		return false
 	}
 	w.prefetch(m, batch.Calls)

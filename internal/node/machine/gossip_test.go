@@ -24,17 +24,17 @@ type host struct {
 	reply    *wire.MapReply
 }
 
-func (h *host) Cores() []machine.Core                         { return nil }
-func (h *host) Monotonic() time.Duration                      { return time.Minute }
-func (h *host) Boot() time.Duration                           { return time.Minute }
-func (h *host) Time() replica.Time                            { return replica.Time{} }
-func (h *host) Publish(t *router.Topology)                    { h.topology = t }
-func (h *host) Topology() *router.Topology                    { return h.topology }
-func (h *host) SetPromises(map[katakv.NodeID]replica.Promise) {}
-func (h *host) Own() wire.Gossip                              { return wire.Gossip{} }
-func (h *host) SetDozing(bool)                                {}
-func (h *host) ClockChanged(machine.ClockChange)              {}
-func (h *host) Judged(liveness.Verdict)                       {}
+func (h *host) Cores() []machine.Core                     { return nil }
+func (h *host) Monotonic() time.Duration                  { return time.Minute }
+func (h *host) Boot() time.Duration                       { return time.Minute }
+func (h *host) Time() replica.Time                        { return replica.Time{} }
+func (h *host) Publish(t *router.Topology)                { h.topology = t }
+func (h *host) Topology() *router.Topology                { return h.topology }
+func (h *host) SetGrants(map[katakv.NodeID]replica.Grant) {}
+func (h *host) Own() wire.Gossip                          { return wire.Gossip{} }
+func (h *host) SetDozing(bool)                            {}
+func (h *host) ClockChanged(machine.ClockChange)          {}
+func (h *host) Judged(liveness.Verdict)                   {}
 
 func (h *host) Send(to katakv.NodeID, m wire.Message) bool {
 	switch m := m.(type) {

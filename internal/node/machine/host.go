@@ -47,8 +47,8 @@ type Host interface {
 	// Answered returns how many operations the replicas of this node have answered.
 	Answered() uint64
 	// SetGrants stores the lease grants of other nodes, and Grants returns them.
-	SetPromises(promises map[katakv.NodeID]replica.Promise)
-	Promises() map[katakv.NodeID]replica.Promise
+	SetGrants(grants map[katakv.NodeID]replica.Grant)
+	Grants() map[katakv.NodeID]replica.Grant
 	// Judged is called when a node becomes suspected, or answers again.
 	Judged(v liveness.Verdict)
 	// ClockChanged is called when the node's wall clock steps, and when that step is followed or reverted.

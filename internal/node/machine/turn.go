@@ -71,7 +71,7 @@ func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
 	}
 	// The clock is read after the events were taken, so it is later than the arrival of every request in this pass.
 	// With an earlier time, a lease that had expired before a read arrived could still seem valid.
-	state.SetPromises(m.host.Promises())
+	state.SetGrants(m.host.Grants())
 	state.SetTime(m.host.Time())
 	if state.NeedsUsages() {
 		state.SetUsages(m.allUsages())

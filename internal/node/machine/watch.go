@@ -55,10 +55,10 @@ func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 		return nil
 	}
 	change(m.watch)
-	m.host.SetPromises(m.watch.Promises())
+	m.host.SetGrants(m.watch.Grants())
 	fx := m.watch.Effects()
-	for _, h := range fx.PromiseChanges {
-		m.applyPromiseChange(h)
+	for _, h := range fx.GrantChanges {
+		m.applyGrantChange(h)
 	}
 	for _, v := range fx.Verdicts {
 		m.applyVerdict(v)
@@ -116,12 +116,12 @@ func (m *Machine) progresses(limit time.Duration) bool {
 }
 
 // applyGrantChange tells the cores that a lease grant to another node has begun or ended.
-func (m *Machine) applyPromiseChange(h liveness.PromiseChange) {
+func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 	m.onEveryCore(func(c *core.Core) {
 		if h.Session == (wire.Session{}) {
-			c.EndPromise(h.Node, h.Suspect)
+			c.EndGrant(h.Node, h.Suspect)
 		} else {
-			c.BeginPromise(h.Node, h.Session)
+			c.BeginGrant(h.Node, h.Session)
 		}
 	})
 }

@@ -53,7 +53,7 @@ const leasesSearched = 16
 // Begin reports whether this node may answer the whole batch. now is from the clock that keeps running during suspend,
 // and must be read after the batch was received. grants are the lease grants of other nodes.
 func (r *LocalRead) Begin(
-	b *Batch, t *Topology, leases ReadLeases, now time.Duration, promises map[katakv.NodeID]replica.Promise,
+	b *Batch, t *Topology, leases ReadLeases, now time.Duration, grants map[katakv.NodeID]replica.Grant,
 ) bool {
 	if t.Map == nil || b.Meta || b.Atomic != nil || b.Journey != nil || b.Read != (katakv.Consistency{}) {
 		return false
@@ -68,7 +68,7 @@ func (r *LocalRead) Begin(
 			// Until the lease expires, no other leader can be elected, so its state includes every write that was
 			// acknowledged before the batch arrived. With a time from before the arrival, a paused leader could pass
 			// this check after its successor has acknowledged writes.
-			if now >= lease.LeaseUntil(promises) {
+			if now >= lease.LeaseUntil(grants) {
 				return false
 			}
 			r.held = append(r.held, lease)

@@ -203,7 +203,7 @@ type Core struct {
 	// retiring are the replicas that have to leave their shards or are quarantined. They lead only until another
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
-	promises promises
+	grants   grants
 	// usages are the sizes of all shards, if they share a limit.
 	usages []quota.Usage
 }
@@ -234,7 +234,7 @@ func New(cfg Config) *Core {
 	}
 	c.windowBudget = cfg.WindowBytes
 	c.writer.Observe(cfg.Indexes)
-	c.promises = promises{core: c, given: make(map[katakv.NodeID]wire.Session)}
+	c.grants = grants{core: c, given: make(map[katakv.NodeID]wire.Session)}
 	return c
 }
 
@@ -277,7 +277,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Backlogged:     c.backlogged,
 		SubkeyCache:    c.subkeyCache,
 		Now:            &c.now,
-		Promises:       &c.promises,
+		Grants:         &c.grants,
 		AwaitWalls:     c.cfg.AwaitWalls,
 		Leases:         c.cfg.Leases,
 		Subscribers:    c.cfg.Subscribers,

@@ -223,9 +223,9 @@ func TestJourneyOfARefusal(t *testing.T) {
 
 // TestJourneyUnderALease: the leader asks nobody.
 func TestJourneyUnderALease(t *testing.T) {
-	h := newPromiseHarness(t)
+	h := newGrantHarness(t)
 	h.hold(h.peer, aSession)
-	h.promised(h.peer, aSession, 10)
+	h.granted(h.peer, aSession, 10)
 	h.cores[h.lead].SetTime(replica.Time{Monotonic: 9})
 	r := traced(h.request(1, "get"))
 	h.cores[h.lead].Submit(r)

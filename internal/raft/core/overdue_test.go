@@ -54,13 +54,13 @@ func TestLeadersWithoutAMajorityProposeNothing(t *testing.T) {
 	leader.ClearSuspicion(first)
 	write(0)
 	// Expired lease grants have the same effect, before anybody is suspected.
-	promises := map[katakv.NodeID]replica.Promise{first: {Until: 10 * time.Second}, second: {Until: 10 * time.Second}}
+	grants := map[katakv.NodeID]replica.Grant{first: {Until: 10 * time.Second}, second: {Until: 10 * time.Second}}
 	leader.ClearSuspicion(second)
-	leader.SetPromises(promises)
+	leader.SetGrants(grants)
 	leader.SetTime(replica.Time{Monotonic: 10 * time.Second})
 	write(0)
 	leader.SetTime(replica.Time{Monotonic: 11 * time.Second})
 	write(katakv.CodeTryAgain)
-	leader.SetPromises(map[katakv.NodeID]replica.Promise{first: {Until: 11 * time.Second}, second: promises[second]})
+	leader.SetGrants(map[katakv.NodeID]replica.Grant{first: {Until: 11 * time.Second}, second: grants[second]})
 	write(0)
 }

@@ -34,10 +34,10 @@ func (b *readLeaseChecker) Put(shard katakv.ShardID, lease *replica.ReadLease) {
 }
 
 // newReadLeaseHarness is newGrantHarness with the read lease of the shard, by core.
-func newReadLeaseHarness(t *testing.T) (h *promiseHarness, lease func(core int) *replica.ReadLease) {
+func newReadLeaseHarness(t *testing.T) (h *grantHarness, lease func(core int) *replica.ReadLease) {
 	t.Helper()
 	boxes := make(map[katakv.NodeID]*readLeaseChecker)
-	h = &promiseHarness{harness: newHarness(t, 3, 1, func(cfg *core.Config) {
+	h = &grantHarness{harness: newHarness(t, 3, 1, func(cfg *core.Config) {
 		box := &readLeaseChecker{t: t, engine: cfg.Engine, leases: make(map[katakv.ShardID]*replica.ReadLease)}
 		boxes[cfg.Self] = box
 		cfg.Leases, cfg.ReadLeases = true, box
@@ -50,21 +50,21 @@ func newReadLeaseHarness(t *testing.T) (h *promiseHarness, lease func(core int) 
 
 func TestReadLeaseExpiresWithTheLeaderLease(t *testing.T) {
 	h, lease := newReadLeaseHarness(t)
-	promises := func(count uint64, until time.Duration) map[katakv.NodeID]replica.Promise {
-		return map[katakv.NodeID]replica.Promise{h.node(h.peer): {Session: wire.Session{Boot: 1, Count: count}, Until: until}}
+	grants := func(count uint64, until time.Duration) map[katakv.NodeID]replica.Grant {
+		return map[katakv.NodeID]replica.Grant{h.node(h.peer): {Session: wire.Session{Boot: 1, Count: count}, Until: until}}
 	}
-	if until := lease(h.lead).LeaseUntil(promises(1, 10)); until != 0 {
+	if until := lease(h.lead).LeaseUntil(grants(1, 10)); until != 0 {
 		t.Errorf("until %d, although the peer has acknowledged nothing in its session", until)
 	}
 	h.hold(h.peer, aSession)
-	if until := lease(h.lead).LeaseUntil(promises(1, 10)); until != 10 {
+	if until := lease(h.lead).LeaseUntil(grants(1, 10)); until != 10 {
 		t.Errorf("until %d, want 10", until)
 	}
-	if until := lease(h.lead).LeaseUntil(promises(2, 30)); until != 0 {
+	if until := lease(h.lead).LeaseUntil(grants(2, 30)); until != 0 {
 		t.Errorf("until %d by a grant of another session than that of the acknowledgement", until)
 	}
 	h.hold(h.peer, wire.Session{Boot: 1, Count: 2})
-	if until := lease(h.lead).LeaseUntil(promises(2, 30)); until != 30 {
+	if until := lease(h.lead).LeaseUntil(grants(2, 30)); until != 30 {
 		t.Errorf("until %d in the new session, want 30", until)
 	}
 	if lease(h.peer) != nil || lease(h.other) != nil {

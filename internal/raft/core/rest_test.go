@@ -13,13 +13,13 @@ import (
 const enoughToSleep = 10
 
 // newRestHarness is three cores whose followers give lease grants to whoever leads.
-func newRestHarness(t *testing.T) *promiseHarness {
+func newRestHarness(t *testing.T) *grantHarness {
 	t.Helper()
-	h := newPromiseHarness(t)
+	h := newGrantHarness(t)
 	for i, c := range h.cores {
 		for j := range h.cores {
 			if i != j {
-				c.BeginPromise(h.node(j), wire.Session{Boot: katakv.BootID(i + 1), Count: 1})
+				c.BeginGrant(h.node(j), wire.Session{Boot: katakv.BootID(i + 1), Count: 1})
 			}
 		}
 	}
@@ -27,7 +27,7 @@ func newRestHarness(t *testing.T) *promiseHarness {
 }
 
 // tick lets time pass, and returns how many messages the cores exchanged meanwhile.
-func (h *promiseHarness) tick(ticks int) (messages int) {
+func (h *grantHarness) tick(ticks int) (messages int) {
 	h.t.Helper()
 	for range ticks {
 		for _, c := range h.cores {
@@ -51,10 +51,10 @@ func (h *promiseHarness) tick(ticks int) (messages int) {
 	return messages
 }
 
-func (h *promiseHarness) asleep() bool { return h.cores[h.lead].Status()[1].Quiesced }
+func (h *grantHarness) asleep() bool { return h.cores[h.lead].Status()[1].Quiesced }
 
 // sleep lets the leader fall asleep.
-func (h *promiseHarness) sleep() {
+func (h *grantHarness) sleep() {
 	h.t.Helper()
 	h.tick(enoughToSleep)
 	if !h.asleep() {
@@ -87,7 +87,7 @@ func TestIdleShardsExchangeNothing(t *testing.T) {
 
 func TestSleepingLeaderAnswersReadsUnderItsLease(t *testing.T) {
 	h := newRestHarness(t)
-	h.promised(h.peer, wire.Session{Boot: katakv.BootID(h.peer + 1), Count: 1}, 1000)
+	h.granted(h.peer, wire.Session{Boot: katakv.BootID(h.peer + 1), Count: 1}, 1000)
 	h.write()
 	h.sleep()
 	if !h.readsAlone(1) {
@@ -98,9 +98,9 @@ func TestSleepingLeaderAnswersReadsUnderItsLease(t *testing.T) {
 	}
 }
 
-func TestLeaderOfFollowersWithoutPromisesStaysAwake(t *testing.T) {
-	h := newPromiseHarness(t)
-	h.cores[h.peer].BeginPromise(h.node(h.lead), aSession)
+func TestLeaderOfFollowersWithoutGrantsStaysAwake(t *testing.T) {
+	h := newGrantHarness(t)
+	h.cores[h.peer].BeginGrant(h.node(h.lead), aSession)
 	if h.tick(2 * enoughToSleep); h.asleep() {
 		t.Error("asleep, although a follower's timers run")
 	}
@@ -128,11 +128,11 @@ func TestLeaderSleepsOnlyWhenTheCommitIndexIsKnown(t *testing.T) {
 }
 
 func TestWhatWakesALeader(t *testing.T) {
-	for name, disturb := range map[string]func(*promiseHarness){
-		"a node is suspected":      func(h *promiseHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
-		"a connection breaks":      func(h *promiseHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
-		"a grant in a new session": func(h *promiseHarness) { h.promised(h.peer, wire.Session{Boot: 9, Count: 9}, 1000) },
-		"somebody campaigns": func(h *promiseHarness) {
+	for name, disturb := range map[string]func(*grantHarness){
+		"a node is suspected":      func(h *grantHarness) { h.cores[h.lead].Suspect(h.node(h.peer)) },
+		"a connection breaks":      func(h *grantHarness) { h.cores[h.lead].PeerUnreachable(h.node(h.peer)) },
+		"a grant in a new session": func(h *grantHarness) { h.granted(h.peer, wire.Session{Boot: 9, Count: 9}, 1000) },
+		"somebody campaigns": func(h *grantHarness) {
 			m, s := h.m.Shard(1), h.cores[h.lead].Status()[1]
 			from, _ := m.ReplicaOn(h.node(h.peer))
 			h.cores[h.lead].Receive(h.node(h.peer), &wire.RaftBatch{Items: []wire.RaftItem{{Shard: 1, Message: &raftpb.Message{

@@ -10,7 +10,7 @@ import (
 )
 
 // TestGrantsCostNoMoreInLargeClusters: an idle node gets grants all the time, from its few partners.
-func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
+func TestGrantsCostNoMoreInLargeClusters(t *testing.T) {
 	allocations := func(size int) float64 {
 		nodes := make([]katakv.NodeID, size)
 		for i := range nodes {
@@ -21,9 +21,9 @@ func TestPromisesCostNoMoreInLargeClusters(t *testing.T) {
 		return testing.AllocsPerRun(100, func() {
 			now += time.Millisecond
 			w.Answer(now, nodes[0], &wire.ProbeAnswer{
-				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Promise: liveness.FirmPromise,
+				Boot: 1, Session: wire.Session{Boot: 1}, Sent: now, Grant: liveness.FirmGrant,
 			})
-			if w.Promises()[nodes[0]].Until <= now {
+			if w.Grants()[nodes[0]].Until <= now {
 				t.Fatal("the grant was not accepted")
 			}
 		})

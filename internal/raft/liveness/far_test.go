@@ -169,14 +169,14 @@ func TestGossipReachesThoseWhoNeedIt(t *testing.T) {
 }
 
 // TestGrantsAreForPartners: other nodes lead nothing on which this one votes.
-func TestPromisesAreForPartners(t *testing.T) {
+func TestGrantsAreForPartners(t *testing.T) {
 	c := newCrowd(t, 5)
 	for id := katakv.NodeID(2); id <= 3; id++ {
 		c.watch.Probe(c.now, id, &wire.Probe{Boot: 3, Sent: 1})
 		fx := c.watch.Effects()
 		answer := fx.Frames[0].Message.(*wire.ProbeAnswer)
-		if promised := id == 2; (answer.Promise > 0) != promised || (len(fx.PromiseChanges) > 0) != promised || answer.Session.Boot != 7 {
-			t.Errorf("%v gets the answer %+v and changes %v", id, answer, fx.PromiseChanges)
+		if granted := id == 2; (answer.Grant > 0) != granted || (len(fx.GrantChanges) > 0) != granted || answer.Session.Boot != 7 {
+			t.Errorf("%v gets the answer %+v and changes %v", id, answer, fx.GrantChanges)
 		}
 	}
 }

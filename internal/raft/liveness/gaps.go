@@ -9,7 +9,7 @@ import (
 // GapLimits are the upper limits of the classes in which Gaps counts. On an idle machine all gaps are in the first
 // class. A gap longer than FirmGrant loses the lease.
 var GapLimits = [...]time.Duration{
-	50 * time.Millisecond, 60 * time.Millisecond, 80 * time.Millisecond, 120 * time.Millisecond, FirmPromise,
+	50 * time.Millisecond, 60 * time.Millisecond, 80 * time.Millisecond, 120 * time.Millisecond, FirmGrant,
 	160 * time.Millisecond, 200 * time.Millisecond, 240 * time.Millisecond, 300 * time.Millisecond,
 	400 * time.Millisecond, 600 * time.Millisecond, DefaultTimeout,
 }

@@ -59,9 +59,9 @@ type Verdict struct {
 
 // Effects are what the caller must do, in this order: cores must know of a lease grant before it is sent.
 type Effects struct {
-	PromiseChanges []PromiseChange
-	Verdicts       []Verdict
-	Frames         []Frame
+	GrantChanges []GrantChange
+	Verdicts     []Verdict
+	Frames       []Frame
 	// SendGossipTo are the nodes to which this node's gossip must be sent.
 	SendGossipTo []katakv.NodeID
 }
@@ -81,7 +81,7 @@ type Watch struct {
 	nextFar       time.Duration
 	sessions      uint64 // opened so far
 	gossipVersion uint64 // the latest version of this node's gossip; zero: none
-	promises      map[katakv.NodeID]replica.Promise
+	grants        map[katakv.NodeID]replica.Grant
 	out           Effects
 }
 
@@ -98,7 +98,7 @@ type peer struct {
 	// process that has ended, or out of the buffers of an interrupted connection.
 	lostAt  time.Duration
 	suspect bool
-	given   promiseGiven
+	given   grantGiven
 	gossip  gossipState
 	// lastAnswered is when the newest answered probe was sent; zero: none since the current process is known.
 	lastAnswered time.Duration
@@ -134,7 +134,7 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	}
 	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.node, b.node) })
 	w.peers = peers
-	w.dropPromisesOfRemoved()
+	w.dropGrantsOfRemoved()
 }
 
 func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
@@ -190,7 +190,7 @@ func (w *Watch) Tick(now time.Duration) {
 	defer func() { w.delays.due = w.Next() }()
 	timeout := w.timeout()
 	for _, p := range w.peers {
-		w.checkPromiseEnd(now, p)
+		w.checkGrantExpiry(now, p)
 		if !p.suspect && p.probed() && now-p.lastHeard > timeout {
 			p.lostAt = now
 			w.setSuspect(p, true)
@@ -281,8 +281,8 @@ func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 		Session: wire.Session{Boot: w.cfg.Boot}, Boot: m.Boot, Sent: m.Sent, GossipVersion: p.gossip.received,
 	}
 	if p.partner { // the others lead nothing on which this node votes
-		w.renewPromise(now, p)
-		answer.Session, answer.Promise = p.given.session, LongestFirm(w.cfg.Firm)
+		w.renewGrant(now, p)
+		answer.Session, answer.Grant = p.given.session, LongestFirm(w.cfg.Firm)
 	}
 	w.out.Frames = append(w.out.Frames, Frame{To: from, Message: answer})
 }
@@ -301,7 +301,7 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	p.lastAnswered = max(p.lastAnswered, m.Sent)
 	p.trips.add(now - m.Sent)
 	w.setSuspect(p, false)
-	w.acceptPromise(p, m)
+	w.acceptGrant(p, m)
 	p.asked = !w.gossipConfirmed(now, p, m.GossipVersion)
 }
 
@@ -311,7 +311,7 @@ func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 	if p.boot != 0 && boot > p.boot {
 		p.lastAnswered = 0
 		p.gossip.confirmed = 0
-		w.endPromise(p, true)
+		w.endGrant(p, true)
 		w.setSuspect(p, true)
 	}
 	p.boot = boot
@@ -321,7 +321,7 @@ func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 func (w *Watch) Refused(now time.Duration, node katakv.NodeID) {
 	if p := w.peer(node); p != nil {
 		p.lostAt, p.lastAnswered = now, 0
-		w.endLoosePromise(now, p)
+		w.endGrantEarly(now, p)
 		w.setSuspect(p, true)
 	}
 }

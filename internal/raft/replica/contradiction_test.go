@@ -42,7 +42,7 @@ func TestLeaderContradictsTheLog(t *testing.T) {
 		{"so says a leader that is none any more", appends(1, 54, 1, nil), sound},
 		{"it is older than what is kept in memory", appends(3, 40, 1, nil), sound},
 	} {
-		r, err := New(Config{Promises: noPromises{}, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, 50, 11, 12, 13), &raftlog.RecoveredReplica{
+		r, err := New(Config{Grants: noGrants{}, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, 50, 11, 12, 13), &raftlog.RecoveredReplica{
 			Shard: 1, Replica: 11, Entries: entries(2, 45, 60),
 			HardState: &raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64), Commit: new(uint64(55))},
 		})

@@ -34,7 +34,7 @@ const ownTerm = 51
 func newAlone(t *testing.T) *alone {
 	t.Helper()
 	e := engine.NewMemory()
-	r, err := New(Config{Promises: noPromises{}, Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, ownTerm-1, 11), nil)
+	r, err := New(Config{Grants: noGrants{}, Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, ownTerm-1, 11), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -83,18 +83,18 @@ func (e *Election) Release(leader katakv.ReplicaID) bool {
 
 // WithholdsVote reports whether a lease grant forbids this replica to vote and to campaign: the grant to the followed
 // leader's node or, for a while after a start, any that the previous process may have given.
-func (e *Election) WithholdsVote() bool { return e.cfg.Promises.Quiet() || e.keepsPromise() }
+func (e *Election) WithholdsVote() bool { return e.cfg.Grants.Quiet() || e.boundByGrant() }
 
 // boundByGrant reports whether this node's lease grant to the followed leader's node is in force.
-func (e *Election) keepsPromise() bool {
-	return e.followed.leader != 0 && e.cfg.Promises.Given(e.followed.leader) != (wire.Session{})
+func (e *Election) boundByGrant() bool {
+	return e.followed.leader != 0 && e.cfg.Grants.Given(e.followed.leader) != (wire.Session{})
 }
 
 // fromGrantedLeader reports whether a message is from the followed leader, in its term, while the grant to its node
 // holds.
-func (e *Election) isFollowedWithPromise(m *raftpb.Message) bool {
+func (e *Election) fromGrantedLeader(m *raftpb.Message) bool {
 	f := &e.followed
-	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.keepsPromise()
+	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.boundByGrant()
 }
 
 // currentStamp returns the stamp for acknowledgements that are created now. An acknowledgement waits for the disk, and
@@ -103,7 +103,7 @@ func (e *Election) currentStamp() stamp {
 	if e.followed.leader == 0 {
 		return stamp{}
 	}
-	session := e.cfg.Promises.Given(e.followed.leader)
+	session := e.cfg.Grants.Given(e.followed.leader)
 	if session == (wire.Session{}) {
 		return stamp{}
 	}
@@ -125,7 +125,7 @@ func (e *Election) stepVote(m *raftpb.Message) {
 		e.ForgetLeader()
 	}
 	// The target of a transfer may be answered in spite of the grant: the former leader has given up its lease.
-	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Promises.Quiet()
+	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Grants.Quiet()
 	if e.WithholdsVote() && !transfer {
 		e.withhold(m)
 		return
@@ -175,7 +175,7 @@ func (e *Election) stepWithheld() {
 
 // stepTimeoutNow handles the message that makes the target of a transfer campaign.
 func (e *Election) stepTimeoutNow(m *raftpb.Message) {
-	if e.cfg.Promises.Quiet() {
+	if e.cfg.Grants.Quiet() {
 		return
 	}
 	// The followed leader has given up its lease for the rest of the term, so the grant to it ends.
@@ -280,7 +280,7 @@ func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 // unless this node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader
 // stays awake. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
 func (e *Election) mayConfirmCommit(m *raftpb.Message) {
-	if len(m.GetContext()) > contextBytes && !e.isFollowedWithPromise(m) {
+	if len(m.GetContext()) > contextBytes && !e.fromGrantedLeader(m) {
 		m.Context = nil
 	}
 }

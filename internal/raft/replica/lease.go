@@ -12,17 +12,17 @@ import (
 
 // Grant is a lease grant from another node: until a time by this node's clock, it does not vote against leaders on this
 // node. It covers only leaders whose appends that node has acknowledged in the same session.
-type Promise struct {
+type Grant struct {
 	Session wire.Session
 	Until   time.Duration
 }
 
 // Grants gives access to the lease grants between this node and the nodes of other members. The core keeps them.
-type Promises interface {
+type Grants interface {
 	// Given returns the session in which this node's grant to the node of a member holds; zero: there is none.
 	Given(member katakv.ReplicaID) wire.Session
 	// Received returns the newest grant of each other node. The map never changes.
-	Received() map[katakv.NodeID]Promise
+	Received() map[katakv.NodeID]Grant
 	// Node returns the node of a member; zero: unknown.
 	Node(member katakv.ReplicaID) katakv.NodeID
 	// Suspects reports whether the node of a member seems to be down or cut off.
@@ -47,8 +47,8 @@ type Lease struct {
 	// requested holds, for each member, the session in which it was last asked for an acknowledgement.
 	requested map[katakv.ReplicaID]wire.Session
 
-	grant     *grant // for the next read leases; nil: it must be built anew
-	published bool   // a read lease is published, and valid
+	quorum    *leaseQuorum // for the next read leases; nil: it must be built anew
+	published bool         // a read lease is published, and valid
 }
 
 // acknowledgement is the term of an acknowledged append, and the session in which it was acknowledged.
@@ -89,7 +89,7 @@ func (l *Lease) Until() time.Duration {
 	if s := l.raft.BasicStatus(); s.RaftState != raft.StateLeader || katakv.Term(s.GetTerm()) != l.raft.term {
 		return 0 // Raft has learnt in this pass that this replica no longer leads
 	}
-	return l.currentGrant().LeaseUntil(l.cfg.Promises.Received())
+	return l.currentQuorum().LeaseUntil(l.cfg.Grants.Received())
 }
 
 // possible reports whether this replica has a lease once it has the grants of a majority. It need not check for the
@@ -112,7 +112,7 @@ func (l *Lease) wantAcknowledgements() {
 	}
 	for _, id := range l.raft.voters() {
 		member := katakv.ReplicaID(id)
-		session := l.cfg.Promises.Received()[l.cfg.Promises.Node(member)].Session
+		session := l.cfg.Grants.Received()[l.cfg.Grants.Node(member)].Session
 		current := acknowledgement{term: l.raft.term, session: session}
 		if session == (wire.Session{}) || l.acknowledged[member] == current ||
 			l.requested[member] == session {

@@ -34,7 +34,7 @@ func TestWhoHasLeftVotes(t *testing.T) {
 			logged.Entries = append(logged.Entries, &raftpb.Entry{Index: new(index), Term: new(uint64(2))})
 		}
 		e := engine.NewMemory()
-		r, err := New(Config{Promises: noPromises{}, Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, applied, c.voters...), logged)
+		r, err := New(Config{Grants: noGrants{}, Engine: e, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, applied, c.voters...), logged)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,7 @@ func (w *writePath) refuseUnheard() {
 		clear(w.proposals.queue)
 		w.proposals.queue = w.proposals.queue[:0]
 	}
-	if len(w.proposals.numbered) > 0 && !w.raft.hearsMajority(w.cfg.Promises.Suspects) {
+	if len(w.proposals.numbered) > 0 && !w.raft.hearsMajority(w.cfg.Grants.Suspects) {
 		err := katakv.Errorf(katakv.CodeUnknown,
 			"%v cannot reach a majority; the write may or may not take effect: read before you retry", w.raft.shard)
 		w.answered = w.proposals.refuseAll(err, w.answered)
@@ -62,7 +62,7 @@ func (w *writePath) refuseUnheard() {
 // Raft checks that only once in an election timeout, which is long after a pause of this process. So Raft gets all
 // ticks of one timeout at once.
 func (r *Replica) CheckMajority() {
-	if r.raft.leads && !r.raft.hearsMajority(r.cfg.Promises.Suspects) {
+	if r.raft.leads && !r.raft.hearsMajority(r.cfg.Grants.Suspects) {
 		for range r.cfg.ElectionTicks {
 			r.raft.Tick()
 		}
@@ -71,8 +71,8 @@ func (r *Replica) CheckMajority() {
 
 // silent reports whether the node of a member is suspected, or its last lease grant expired more than longSilence ago.
 func (c *Config) silent(member katakv.ReplicaID) bool {
-	last, promised := c.Promises.Received()[c.Promises.Node(member)]
-	return promised && c.now().Monotonic-last.Until > longSilence || c.Promises.Suspects(member)
+	last, granted := c.Grants.Received()[c.Grants.Node(member)]
+	return granted && c.now().Monotonic-last.Until > longSilence || c.Grants.Suspects(member)
 }
 
 // refuseMisplaced refuses the queued writes that need slots of another shard.

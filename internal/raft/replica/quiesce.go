@@ -44,7 +44,7 @@ func (r *Replica) Idle() bool {
 	if r.raft.leads {
 		return r.quiescence.asleep && r.writes.waits.left == 0 && !r.mustStayAwake()
 	}
-	return r.Election.keepsPromise() && r.Election.revoking == 0 && len(r.committed.messages) == 0 &&
+	return r.Election.boundByGrant() && r.Election.revoking == 0 && len(r.committed.messages) == 0 &&
 		!r.reads.pending.busy()
 }
 

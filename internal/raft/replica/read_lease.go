@@ -20,7 +20,7 @@ import (
 // So everything that was read belongs to one state, the one at the read lease's index. The expiry must be checked
 // before the engine is read. The read is then correct for the moment of the check, and a pause after it does no harm.
 type ReadLease struct {
-	*grant
+	*leaseQuorum
 	applied katakv.Index
 	keyPace pace // moves the clock by which keys expire
 	walls   Walls
@@ -67,7 +67,7 @@ func (l *Lease) withdrawReadLease() {
 // built from the current voters, sessions and shard state.
 func (l *Lease) ResetReadLease() {
 	l.withdrawReadLease()
-	l.grant = nil
+	l.quorum = nil
 }
 
 // publishReadLease publishes a read lease if this replica may have one. The engine must hold exactly what is applied.
@@ -85,7 +85,7 @@ func (l *Lease) publishReadLease(keyPace *pace) {
 	l.published = true
 	now := l.cfg.now()
 	l.cfg.ReadLeases.Put(l.raft.shard, &ReadLease{
-		grant: l.currentGrant(), applied: l.raft.applied(), keyPace: *keyPace,
+		leaseQuorum: l.currentQuorum(), applied: l.raft.applied(), keyPace: *keyPace,
 		walls: now.Walls, ahead: now.WallAhead(), recent: l.raft.state.Recent(),
 	})
 }

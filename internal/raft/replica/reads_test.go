@@ -11,7 +11,7 @@ import (
 func TestQuestionsOfEarlierLives(t *testing.T) {
 	asked := map[string]bool{}
 	for boot := range katakv.BootID(3) {
-		r, err := New(Config{Promises: noPromises{}, ElectionTicks: 10, HeartbeatTicks: 1, Boot: boot}, 1, machineAt(t, 50), nil)
+		r, err := New(Config{Grants: noGrants{}, ElectionTicks: 10, HeartbeatTicks: 1, Boot: boot}, 1, machineAt(t, 50), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -66,7 +66,7 @@ type Config struct {
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Grants are the lease grants between this node and others.
-	Promises Promises
+	Grants Grants
 	// AwaitClocks makes a leader evaluate no writes until this node has compared its wall clock with those of others.
 	AwaitWalls bool
 	// Leases lets a leader answer strong reads without asking a quorum, while it has the lease grants of a majority.

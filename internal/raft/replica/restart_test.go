@@ -39,7 +39,7 @@ func TestEngineBehindTheLog(t *testing.T) {
 		for index := c.first; index <= c.last && index > 0; index++ {
 			logged.Entries = append(logged.Entries, &raftpb.Entry{Index: new(index), Term: new(uint64(2))})
 		}
-		r, err := New(Config{Promises: noPromises{}, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, applied, 11, 12, 13), logged)
+		r, err := New(Config{Grants: noGrants{}, ElectionTicks: 10, HeartbeatTicks: 1}, 1, machineAt(t, applied, 11, 12, 13), logged)
 		switch {
 		case c.refused && (err == nil || !strings.Contains(err.Error(), "rejoin")):
 			t.Errorf("%s: got error %v", c.name, err)

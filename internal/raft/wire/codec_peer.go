@@ -293,14 +293,14 @@ func decodeProbe(d *decoder) Message {
 
 func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	dst = appendSession(append(dst, byte(kindProbeAnswer)), m.Session)
-	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Promise))
+	dst = appendUvarints(dst, uint64(m.Boot), uint64(m.Sent), uint64(m.Grant))
 	return appendUvarints(dst, m.GossipVersion, uint64(m.Wall), uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
 }
 
 func decodeProbeAnswer(d *decoder) Message {
 	m := &ProbeAnswer{
 		Session: d.session(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),
-		Promise:       time.Duration(d.uvarint()),
+		Grant:         time.Duration(d.uvarint()),
 		GossipVersion: d.uvarint(), Wall: int64(d.uvarint()),
 	}
 	if d.more() {

@@ -251,7 +251,7 @@ type ProbeAnswer struct {
 	Boot    katakv.BootID // copied from the probe
 	Sent    time.Duration // the probe's
 	// Grant is how long a lease may rely on the grant, counted from the arrival of the probe; 0: not at all.
-	Promise time.Duration
+	Grant time.Duration
 	// GossipVersion is the version of the receiver's gossip that the sender of the answer has; 0: none.
 	GossipVersion uint64
 	// Wall is the sender's wall clock without a step that it holds back, in milliseconds since 1970.

@@ -121,7 +121,7 @@ func messages(rng *rand.Rand) []wire.Message {
 		&wire.Probe{Boot: katakv.BootID(number()), Sent: time.Duration(number() >> 1)},
 		&wire.ProbeAnswer{
 			Session: wire.Session{Boot: katakv.BootID(number()), Count: number()}, Boot: katakv.BootID(number()),
-			Sent: time.Duration(number() >> 1), Promise: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
+			Sent: time.Duration(number() >> 1), Grant: time.Duration(number() >> 1), Wall: int64(number() >> 1), GossipVersion: number(),
 			ClockSteps: wire.ClockSteps{Held: time.Hour, Recent: -time.Duration(number() >> 1)},
 		},
 		&wire.SubscriberCounts{Boot: 2, Sequence: number(), Reset: true, Complete: true, Counts: []wire.TopicCount{

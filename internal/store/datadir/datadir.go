@@ -360,13 +360,13 @@ func (d *Dir) writeIdentity(id Identity) (Identity, error) {
 
 // NextBoot records a start durably. It returns the number of the start, and for how long from now the lease grants of
 // earlier starts may still be valid. grant is the longest lease grant that this start will give.
-func (d *Dir) NextBoot(promise time.Duration) (boot katakv.BootID, earlierPromise time.Duration, err error) {
+func (d *Dir) NextBoot(grant time.Duration) (boot katakv.BootID, earlierGrant time.Duration, err error) {
 	id := d.identity
-	earlierPromise = id.Promise
+	earlierGrant = id.LeaseGrant
 	id.Boot++
 	id.Marks = addMark(id.Marks)
-	id.Promise = max(id.Promise, promise)
-	return id.Boot, earlierPromise, d.SetIdentity(id)
+	id.LeaseGrant = max(id.LeaseGrant, grant)
+	return id.Boot, earlierGrant, d.SetIdentity(id)
 }
 
 // Map returns the cached cluster map, or nil if there is none or the directory belongs to no cluster.

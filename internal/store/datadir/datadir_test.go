@@ -46,7 +46,7 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 		d = open(t, path)
 	}
 	got := d.Identity()
-	want.Format, want.Boot, want.Promise, want.Marks = got.Format, 3, 9, got.Marks
+	want.Format, want.Boot, want.LeaseGrant, want.Marks = got.Format, 3, 9, got.Marks
 	if got != want || len(got.Marks) != 3*8 {
 		t.Errorf("got %+v; want %+v", got, want)
 	}

@@ -65,7 +65,7 @@ type Identity struct {
 	Logs bool `json:"logs,omitempty"`
 	// LeaseGrant is the longest lease that any process using the directory has granted. A node does not vote against a
 	// leader while its grant lasts.
-	Promise time.Duration `json:"promise,omitempty"`
+	LeaseGrant time.Duration `json:"promise,omitempty"`
 	// Marks are the random marks of the last starts, the newest first, each of eight hexadecimal digits. See [Start].
 	Marks string `json:"marks,omitempty"`
 }
@@ -85,8 +85,8 @@ func (id *Identity) validate() error {
 		return errors.New("missing node id")
 	case id.Cores < 1:
 		return fmt.Errorf("invalid number of cores %d", id.Cores)
-	case id.Promise < 0:
-		return fmt.Errorf("invalid lease duration %v", id.Promise)
+	case id.LeaseGrant < 0:
+		return fmt.Errorf("invalid lease duration %v", id.LeaseGrant)
 	case id.Stage != preparing && id.Stage != Prepared && id.Stage != Active && id.Stage != recovering:
 		return fmt.Errorf("unknown stage %q", id.Stage)
 	default:

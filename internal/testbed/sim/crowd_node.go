@@ -30,7 +30,7 @@ type crowdNode struct {
 	machine  *machine.Machine
 	core     *core.Core
 	topology *router.Topology
-	promises map[katakv.NodeID]replica.Promise
+	grants   map[katakv.NodeID]replica.Grant
 
 	events  []machine.Event
 	wakes   bool
@@ -195,8 +195,8 @@ func (n *crowdNode) Topology() *router.Topology { return n.topology }
 func (n *crowdNode) Answered() uint64 { return 0 }
 
 // SetGrants stores the lease grants of other nodes, and Grants returns them.
-func (n *crowdNode) SetPromises(promises map[katakv.NodeID]replica.Promise) { n.promises = promises }
-func (n *crowdNode) Promises() map[katakv.NodeID]replica.Promise            { return n.promises }
+func (n *crowdNode) SetGrants(grants map[katakv.NodeID]replica.Grant) { n.grants = grants }
+func (n *crowdNode) Grants() map[katakv.NodeID]replica.Grant          { return n.grants }
 
 // ClockChanged does nothing.
 func (n *crowdNode) ClockChanged(machine.ClockChange) {}

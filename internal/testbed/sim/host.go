@@ -71,10 +71,10 @@ func (h host) Topology() *router.Topology { return h.router.Topology() }
 func (h host) Answered() uint64 { return h.answers }
 
 // SetGrants stores the lease grants of the other nodes.
-func (h host) SetPromises(promises map[katakv.NodeID]replica.Promise) { h.promises = promises }
+func (h host) SetGrants(grants map[katakv.NodeID]replica.Grant) { h.grants = grants }
 
 // Grants returns the stored lease grants.
-func (h host) Promises() map[katakv.NodeID]replica.Promise { return h.promises }
+func (h host) Grants() map[katakv.NodeID]replica.Grant { return h.grants }
 
 // ClockChanged logs a step of the wall clock.
 func (h host) ClockChanged(change machine.ClockChange) {

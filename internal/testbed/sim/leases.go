@@ -26,12 +26,12 @@ type leases struct {
 	// sessionTerms are the terms of a node's replicas at the start of each session of lease grants.
 	sessionTerms map[sessionOf]map[katakv.ReplicaID]katakv.Term
 	// grants has each node's latest firm lease grant.
-	promises map[katakv.NodeID]firmPromise
+	grants map[katakv.NodeID]firmGrant
 }
 
 // firmGrant is a lease grant that binds a node even after a restart: the life in which the node gave it, and its expiry
 // by the node's own clock.
-type firmPromise struct {
+type firmGrant struct {
 	life  int
 	until time.Duration
 }
@@ -47,7 +47,7 @@ func newLeases(c *Cluster) *leases {
 		cluster: c, written: make(map[katakv.ShardID]katakv.Index), closelyWatched: make(map[katakv.NodeID]int),
 		newest:       make(map[katakv.ShardID]katakv.Term),
 		sessionTerms: make(map[sessionOf]map[katakv.ReplicaID]katakv.Term),
-		promises:     make(map[katakv.NodeID]firmPromise),
+		grants:       make(map[katakv.NodeID]firmGrant),
 	}
 }
 
@@ -81,7 +81,7 @@ func (l *leases) checkReadLease(n *Node, won replica.Leadership) error {
 	if t == nil || t.Term() >= l.newest[won.Shard] {
 		return nil
 	}
-	if left := t.LeaseUntil(n.promises) - n.now(); left > 0 {
+	if left := t.LeaseUntil(n.grants) - n.now(); left > 0 {
 		return fmt.Errorf("a read lease of %v on %v, of term %d, holds for another %v, although %d has a leader",
 			won.Shard, n.id, t.Term(), left, l.newest[won.Shard])
 	}
@@ -139,8 +139,8 @@ func (l *leases) sessionBegan(n *Node, session wire.Session) {
 
 // probeAnswered is called when a node answers a probe, and reports whether that starts a new session of lease grants.
 func (l *leases) probeAnswered(n *Node, answer *wire.ProbeAnswer) (begins bool) {
-	if answer.Promise > 0 {
-		l.promises[n.id] = firmPromise{n.life, n.now() + answer.Promise}
+	if answer.Grant > 0 {
+		l.grants[n.id] = firmGrant{n.life, n.now() + answer.Grant}
 	}
 	of := sessionOf{n.id, answer.Session}
 	_, known := l.sessionTerms[of]
@@ -155,7 +155,7 @@ func (l *leases) probeAnswered(n *Node, answer *wire.ProbeAnswer) (begins bool) 
 func (l *leases) messageSent(n *Node, item *wire.RaftItem) error {
 	switch m := item.Message; m.GetType() {
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
-		if b := l.promises[n.id]; !m.GetReject() && b.life != n.life && n.now() < b.until {
+		if b := l.grants[n.id]; !m.GetReject() && b.life != n.life && n.now() < b.until {
 			return fmt.Errorf("%v gives a vote in %v, although a lease grant from before its restart "+
 				"forbids that for another %v",
 				n.id, item.Shard, b.until-n.now())

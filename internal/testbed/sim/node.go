@@ -44,7 +44,7 @@ type Node struct {
 	lostBecause string // why the node can never start again; "" if it can
 	life        int    // counts starts and ends; events of earlier lives are dropped
 	// longestGrant is the longest lease grant that the node has given in any life, as stored in its data directory.
-	promise time.Duration
+	longestGrant time.Duration
 	pauseState
 
 	clock     nodeClock
@@ -58,7 +58,7 @@ type Node struct {
 	search      *searchNode     // nil without Options.Search
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
-	promises    map[katakv.NodeID]replica.Promise
+	grants      map[katakv.NodeID]replica.Grant
 	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
 	readLeases  *readLeases
 	passing     bool // a pass is scheduled
@@ -191,10 +191,10 @@ func (n *Node) recover() error {
 	n.readLeases = newReadLeases(n)
 	n.core = core.New(core.Config{
 		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
-		Leases: leases, QuietUntil: n.now() + n.promise, ReadLeases: n.readLeases, Indexes: indexes,
+		Leases: leases, QuietUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
-	n.promise = max(n.promise, liveness.LongestFirm(leases))
+	n.longestGrant = max(n.longestGrant, liveness.LongestFirm(leases))
 	n.core.SetTime(n.time())
 	if err := n.core.AddReplicas(shards, recovered.Replicas); err != nil {
 		return fmt.Errorf("add replicas: %w", err)
@@ -202,7 +202,7 @@ func (n *Node) recover() error {
 	n.core.SetMap(n.savedMap)
 	n.router = router.New(c.opts.Timeout, katakv.BootID(n.life))
 	n.router.SetMap(n.id, n.savedMap)
-	n.events, n.promises, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
+	n.events, n.grants, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
 	n.executor = executor.New(executor.Config{Host: host{n}, Boot: katakv.BootID(n.life), Timeout: c.opts.Timeout})
 	n.machine.TakePart(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
 	return c.witness.started(n, recovered.Replicas, metas)

@@ -77,7 +77,7 @@ func Draw(seed uint64) Plan {
 	p.drawLeases(newRand(seed, "strong reads"))
 	// If patience is no longer than the firm period of a lease grant, others are elected as soon as leases may have
 	// ended: this tests the rules of leases at their limit.
-	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmPromise, liveness.FirmPromise)
+	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmGrant, liveness.FirmGrant)
 	if rng := newRand(seed, "nearly full disks"); chance(rng, nearlyFullShare) {
 		p.Faults = append(p.Faults, drawFaults(rng, roomFaults, 1, slowestFactor)...)
 	}

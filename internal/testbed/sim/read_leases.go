@@ -134,7 +134,7 @@ func (n *Node) readClientBatch(b *router.Batch, done func()) bool {
 func (n *Node) readWithLeases(b *router.Batch, done, instead func()) bool {
 	t := n.readLeases
 	r := &leaseRead{node: n, began: n.cluster.queue.now}
-	if !r.Begin(b, n.router.Topology(), t, n.now(), n.promises) {
+	if !r.Begin(b, n.router.Topology(), t, n.now(), n.grants) {
 		return false
 	}
 	for i := range b.Calls {

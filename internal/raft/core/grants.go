@@ -8,37 +8,37 @@ import (
 
 // grants are the lease grants between this node and others. The granting node does not vote against leaders on the
 // other one. A grant covers all shards of a pair of nodes, so all replicas share this struct.
-type promises struct {
+type grants struct {
 	core *Core
 	// given holds, by node, the session of the grant that this node has given and that still lasts.
 	given map[katakv.NodeID]wire.Session
 	// received holds the grants of other nodes. The map is never changed, only replaced.
-	received map[katakv.NodeID]replica.Promise
+	received map[katakv.NodeID]replica.Grant
 }
 
 // Given returns the session of the grant that this node has given to the node of a member; zero: there is none.
-func (p *promises) Given(member katakv.ReplicaID) wire.Session { return p.given[p.core.nodeOf[member]] }
+func (p *grants) Given(member katakv.ReplicaID) wire.Session { return p.given[p.core.nodeOf[member]] }
 
 // Received returns the newest grants of other nodes.
-func (p *promises) Received() map[katakv.NodeID]replica.Promise { return p.received }
+func (p *grants) Received() map[katakv.NodeID]replica.Grant { return p.received }
 
 // Node returns the node of a member, according to the map.
-func (p *promises) Node(member katakv.ReplicaID) katakv.NodeID { return p.core.nodeOf[member] }
+func (p *grants) Node(member katakv.ReplicaID) katakv.NodeID { return p.core.nodeOf[member] }
 
 // Suspects reports whether the node of a member is suspected to be dead.
-func (p *promises) Suspects(member katakv.ReplicaID) bool {
+func (p *grants) Suspects(member katakv.ReplicaID) bool {
 	return len(p.core.suspects) > 0 && p.core.suspects[p.core.nodeOf[member]]
 }
 
 // Quiet reports whether lease grants from an earlier run of this node may still last.
-func (p *promises) Quiet() bool { return p.core.now.Monotonic < p.core.cfg.QuietUntil }
+func (p *grants) Quiet() bool { return p.core.now.Monotonic < p.core.cfg.QuietUntil }
 
 // SetGrants sets the lease grants of other nodes. Call it before SetTime. The core keeps the map, which must not change
 // any more. A new session means that the other node was cut off or has restarted, so leaders here check their followers
 // there.
-func (c *Core) SetPromises(received map[katakv.NodeID]replica.Promise) {
-	before := c.promises.received
-	c.promises.received = received
+func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
+	before := c.grants.received
+	c.grants.received = received
 	for node, p := range received {
 		if p.Session == before[node].Session {
 			continue
@@ -51,16 +51,16 @@ func (c *Core) SetPromises(received map[katakv.NodeID]replica.Promise) {
 
 // BeginGrant records that this node has begun a session of lease grants to another one. Replicas that follow a leader
 // on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
-func (c *Core) BeginPromise(node katakv.NodeID, session wire.Session) {
-	c.promises.given[node] = session
+func (c *Core) BeginGrant(node katakv.NodeID, session wire.Session) {
+	c.grants.given[node] = session
 }
 
 // EndGrant reports that the lease grant to a node has ended, together with its session. If suspect is set, the node may
 // be dead, and the shards that it led get other leaders.
-func (c *Core) EndPromise(node katakv.NodeID, suspect bool) {
+func (c *Core) EndGrant(node katakv.NodeID, suspect bool) {
 	// Only from here on may replicas vote against that node's leaders. This event may arrive late, which only prolongs
 	// the grant. It must never come while a lease can still rely on the grant.
-	delete(c.promises.given, node)
+	delete(c.grants.given, node)
 	for _, p := range c.replicasOn[node] {
 		m := c.members[p.Shard]
 		followed := m.Election.Release(p.Replica) || m.Leadership().Leader == p.Replica

@@ -12,7 +12,7 @@ import (
 
 // leaseQuorum lists the voters whose lease grants can make up a leader's lease. It is immutable: the leader and all its
 // read leases share one, until the voters change or the sessions in which they acknowledge.
-type grant struct {
+type leaseQuorum struct {
 	state  *kv.ShardState // for reads under a read lease; only its shard and slots are up to date
 	term   katakv.Term
 	halves [2][]voter // of the configuration; the second is empty unless it is joint
@@ -30,26 +30,26 @@ const forever = time.Duration(math.MaxInt64)
 
 // LeaseUntil returns until when reads may begin, by the clock that includes suspend, given the lease grants of other
 // nodes. Each half of a joint configuration needs a majority; an empty half needs none.
-func (g *grant) LeaseUntil(promises map[katakv.NodeID]Promise) time.Duration {
+func (g *leaseQuorum) LeaseUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	until := forever
 	for _, half := range g.halves {
 		if len(half) > 0 {
-			until = min(until, promisedBy(half, promises))
+			until = min(until, majorityGrantedUntil(half, grants))
 		}
 	}
 	return until
 }
 
 // majorityGrantedUntil returns the latest time that the lease grants of a majority of the voters reach.
-func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duration {
+func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.Duration {
 	if len(voters) == 3 { // the usual case, which a pipeline of reads meets once for each shard
-		a, b := voters[0].promisedUntil(promises), voters[1].promisedUntil(promises)
-		return max(min(a, b), min(max(a, b), voters[2].promisedUntil(promises)))
+		a, b := voters[0].grantedUntil(grants), voters[1].grantedUntil(grants)
+		return max(min(a, b), min(max(a, b), voters[2].grantedUntil(grants)))
 	}
 	var room [katakv.MaxReplicas]time.Duration
 	until := room[:0]
 	for i := range voters {
-		until = append(until, voters[i].promisedUntil(promises))
+		until = append(until, voters[i].grantedUntil(grants))
 	}
 	slices.Sort(until)
 	// In ascending order, the elements from this one on are the smallest majority. Any election needs the vote of one
@@ -58,11 +58,11 @@ func promisedBy(voters []voter, promises map[katakv.NodeID]Promise) time.Duratio
 }
 
 // grantedUntil returns when the voter's lease grant expires; zero if it has none in the session of its acknowledgement.
-func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration {
+func (v *voter) grantedUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	if v.self {
 		return forever
 	}
-	p := promises[v.node]
+	p := grants[v.node]
 	// Between two sessions the voter was free to vote for another leader. Its new grant says nothing about this one
 	// until it acknowledges an append again.
 	if v.session != p.Session {
@@ -72,15 +72,15 @@ func (v *voter) promisedUntil(promises map[katakv.NodeID]Promise) time.Duration 
 }
 
 // currentQuorum returns the leaseQuorum of this leader, and builds it if necessary. A lease must be possible.
-func (l *Lease) currentGrant() *grant {
-	if l.grant == nil {
+func (l *Lease) currentQuorum() *leaseQuorum {
+	if l.quorum == nil {
 		conf := l.raft.conf()
-		l.grant = &grant{
+		l.quorum = &leaseQuorum{
 			state: l.raft.state.Frozen(), term: l.raft.term,
 			halves: [2][]voter{l.votersOf(conf.GetVoters()), l.votersOf(conf.GetVotersOutgoing())},
 		}
 	}
-	return l.grant
+	return l.quorum
 }
 
 // votersOf returns the voters of one half of the configuration, with the sessions of their acknowledgements.
@@ -88,7 +88,7 @@ func (l *Lease) votersOf(ids []uint64) []voter {
 	voters := make([]voter, 0, len(ids))
 	for _, id := range ids {
 		member := katakv.ReplicaID(id)
-		v := voter{self: member == l.raft.id, node: l.cfg.Promises.Node(member)}
+		v := voter{self: member == l.raft.id, node: l.cfg.Grants.Node(member)}
 		if a := l.acknowledged[member]; a.term == l.raft.term {
 			v.session = a.session
 		}

@@ -14,7 +14,7 @@ const (
 	// When a leader dies, the rest of this period is most of the failover time. If a busy machine answers probes later
 	// than this, the lease expires, and the leader's reads cost a round trip until the next answer. After the firm
 	// period the grant lasts until the timeout, or until the peer refuses a connection.
-	FirmPromise = 140 * time.Millisecond
+	FirmGrant = 140 * time.Millisecond
 	// clockDriftAllowance is the inverse of how much the rates of two nodes' clocks may differ: ten times what crystals
 	// and slewing cause.
 	clockDriftAllowance = 100
@@ -26,7 +26,7 @@ const (
 )
 
 // GrantChange says that this node's lease grant to another node has begun or ended.
-type PromiseChange struct {
+type GrantChange struct {
 	Node katakv.NodeID
 	// Session identifies the new grant; zero: the grant has ended.
 	Session wire.Session
@@ -35,7 +35,7 @@ type PromiseChange struct {
 }
 
 // grantGiven is this node's lease grant to a peer: while it lasts, replicas here do not vote against leaders there.
-type promiseGiven struct {
+type grantGiven struct {
 	session wire.Session // zero: there is no grant
 	// firm is when the firm period ends, and until when the whole grant ends.
 	firm, until time.Duration
@@ -45,52 +45,52 @@ type promiseGiven struct {
 }
 
 // renewGrant extends the grant to a peer, or begins a new one. It is called for each probe.
-func (w *Watch) renewPromise(now time.Duration, p *peer) {
+func (w *Watch) renewGrant(now time.Duration, p *peer) {
 	// Invariant: a session has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
 	// takes the same session as proof that this node was never free to vote since its acknowledgement.
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
-		w.endPromise(p, false)
+		w.endGrant(p, false)
 	}
 	if p.given.session == (wire.Session{}) {
 		w.sessions++
-		p.given = promiseGiven{session: wire.Session{Boot: w.cfg.Boot, Count: w.sessions}}
-		w.out.PromiseChanges = append(w.out.PromiseChanges, PromiseChange{Node: p.node, Session: p.given.session})
+		p.given = grantGiven{session: wire.Session{Boot: w.cfg.Boot, Count: w.sessions}}
+		w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Session: p.given.session})
 	}
 	p.given.firm, p.given.until = now+LongestFirm(w.cfg.Firm), now+w.timeout()
 }
 
 // endGrantEarly ends the lease grant to a peer that seems dead, but not before the firm period is over: the peer may be
 // alive and serve reads under its lease.
-func (w *Watch) endLoosePromise(now time.Duration, p *peer) {
+func (w *Watch) endGrantEarly(now time.Duration, p *peer) {
 	if now >= p.given.firm {
-		w.endPromise(p, true)
+		w.endGrant(p, true)
 		return
 	}
 	p.given.until = min(p.given.until, p.given.firm)
 }
 
 // endGrant ends the grant to a peer. Its session is never used again.
-func (w *Watch) endPromise(p *peer, suspect bool) {
+func (w *Watch) endGrant(p *peer, suspect bool) {
 	if p.given.session == (wire.Session{}) {
 		return
 	}
-	p.given = promiseGiven{}
-	w.out.PromiseChanges = append(w.out.PromiseChanges, PromiseChange{Node: p.node, Suspect: suspect})
+	p.given = grantGiven{}
+	w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Suspect: suspect})
 }
 
 // checkGrantExpiry ends the grant to a peer when its time is over. A delayed process cannot tell a dead peer from
 // probes that it has not handled yet, so it suspects the peer only later.
-func (w *Watch) checkPromiseEnd(now time.Duration, p *peer) {
+func (w *Watch) checkGrantExpiry(now time.Duration, p *peer) {
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
 		delayed := now < w.recovered
-		w.endPromise(p, !delayed)
+		w.endGrant(p, !delayed)
 		if delayed {
 			p.given.suspectAt = w.recovered
 		}
 	}
 	if p.given.suspectAt != 0 && now >= p.given.suspectAt {
 		p.given.suspectAt = 0
-		w.out.PromiseChanges = append(w.out.PromiseChanges, PromiseChange{Node: p.node, Suspect: true})
+		w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Suspect: true})
 	}
 }
 
@@ -98,47 +98,47 @@ func (w *Watch) checkPromiseEnd(now time.Duration, p *peer) {
 // a restart. It is zero if the cluster uses no leases.
 func LongestFirm(firm bool) time.Duration {
 	if firm {
-		return FirmPromise
+		return FirmGrant
 	}
 	return 0
 }
 
 // acceptGrant stores the lease grant in a peer's answer, unless a later or longer one is known. It replaces the map,
 // which readers share.
-func (w *Watch) acceptPromise(p *peer, m *wire.ProbeAnswer) {
-	if m.Promise <= 0 {
+func (w *Watch) acceptGrant(p *peer, m *wire.ProbeAnswer) {
+	if m.Grant <= 0 {
 		return
 	}
 	// The lease counts from when the probe was sent, by this node's clock. The peer counts its grant from the probe's
 	// arrival, which is later. So the lease ends first however long either message took, and the clocks need not show
 	// the same time. They must only run at the same rate, within clockDriftAllowance, and keep running while a machine
 	// is suspended. Counting from the answer's arrival would let a delayed answer outlast the grant.
-	next := replica.Promise{Session: m.Session, Until: m.Sent + leaseLength(min(m.Promise, FirmPromise))}
-	last := w.promises[p.node]
+	next := replica.Grant{Session: m.Session, Until: m.Sent + leaseLength(min(m.Grant, FirmGrant))}
+	last := w.grants[p.node]
 	// Answers may arrive out of order. An older one must neither shorten the lease nor bring back an ended session.
 	if next.Session.Before(last.Session) || (next.Session == last.Session && next.Until <= last.Until) {
 		return
 	}
-	table := maps.Clone(w.promises)
+	table := maps.Clone(w.grants)
 	if table == nil {
-		table = map[katakv.NodeID]replica.Promise{}
+		table = map[katakv.NodeID]replica.Grant{}
 	}
 	table[p.node] = next
-	w.promises = table
+	w.grants = table
 }
 
 // dropGrantsOfRemoved forgets the grants of nodes that are no peers any more.
-func (w *Watch) dropPromisesOfRemoved() {
-	w.promises = maps.Clone(w.promises)
-	maps.DeleteFunc(w.promises, func(node katakv.NodeID, _ replica.Promise) bool { return w.peer(node) == nil })
+func (w *Watch) dropGrantsOfRemoved() {
+	w.grants = maps.Clone(w.grants)
+	maps.DeleteFunc(w.grants, func(node katakv.NodeID, _ replica.Grant) bool { return w.peer(node) == nil })
 }
 
 // leaseLength returns how long a leader may rely on a grant, counted from when it sent the probe. It is shorter than
 // the grant, so that the lease ends first even if the leader's clock is the slower one.
-func leaseLength(promise time.Duration) time.Duration {
-	return (promise - promise/clockDriftAllowance).Truncate(time.Millisecond)
+func leaseLength(grant time.Duration) time.Duration {
+	return (grant - grant/clockDriftAllowance).Truncate(time.Millisecond)
 }
 
 // Grants returns the latest lease grant that each other node has given to this one. The map is never changed, only
 // replaced.
-func (w *Watch) Promises() map[katakv.NodeID]replica.Promise { return w.promises }
+func (w *Watch) Grants() map[katakv.NodeID]replica.Grant { return w.grants }

@@ -11,7 +11,7 @@ import (
 )
 
 // grantHarness is three cores with one shard whose leaders may have leases.
-type promiseHarness struct {
+type grantHarness struct {
 	*harness
 	lead, peer, other int // cores: of the leader, and of its followers
 }
@@ -19,9 +19,9 @@ type promiseHarness struct {
 // aSession is a session in which a follower's node gives lease grants.
 var aSession = wire.Session{Boot: 1, Count: 1}
 
-func newPromiseHarness(t *testing.T) *promiseHarness {
+func newGrantHarness(t *testing.T) *grantHarness {
 	t.Helper()
-	h := &promiseHarness{harness: newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Leases = true })}
+	h := &grantHarness{harness: newHarness(t, 3, 1, func(cfg *core.Config) { cfg.Leases = true })}
 	h.elect()
 	h.lead = h.leader(1)
 	h.peer, h.other = (h.lead+1)%3, (h.lead+2)%3
@@ -29,18 +29,18 @@ func newPromiseHarness(t *testing.T) *promiseHarness {
 }
 
 // leads reports whether a core leads the shard.
-func (h *promiseHarness) leads(i int) bool { return h.cores[i].Status()[1].Leads }
+func (h *grantHarness) leads(i int) bool { return h.cores[i].Status()[1].Leads }
 
-func (h *promiseHarness) node(i int) katakv.NodeID { return h.m.Nodes[i].ID }
+func (h *grantHarness) node(i int) katakv.NodeID { return h.m.Nodes[i].ID }
 
 // hold lets a follower give a lease grant to the leader's node, and acknowledge a write in that session.
-func (h *promiseHarness) hold(follower int, s wire.Session) {
+func (h *grantHarness) hold(follower int, s wire.Session) {
 	h.t.Helper()
-	h.cores[follower].BeginPromise(h.node(h.lead), s)
+	h.cores[follower].BeginGrant(h.node(h.lead), s)
 	h.write()
 }
 
-func (h *promiseHarness) write() {
+func (h *grantHarness) write() {
 	h.t.Helper()
 	h.cores[h.lead].Submit(h.request(1, "incr"))
 	h.settle()
@@ -50,12 +50,12 @@ func (h *promiseHarness) write() {
 }
 
 // granted passes the lease grant of a follower's node to the leader's core.
-func (h *promiseHarness) promised(follower int, s wire.Session, until time.Duration) {
-	h.cores[h.lead].SetPromises(map[katakv.NodeID]replica.Promise{h.node(follower): {Session: s, Until: until}})
+func (h *grantHarness) granted(follower int, s wire.Session, until time.Duration) {
+	h.cores[h.lead].SetGrants(map[katakv.NodeID]replica.Grant{h.node(follower): {Session: s, Until: until}})
 }
 
 // readsAlone reports whether the leader answers a strong read without hearing anybody.
-func (h *promiseHarness) readsAlone(now time.Duration) bool {
+func (h *grantHarness) readsAlone(now time.Duration) bool {
 	h.t.Helper()
 	h.cores[h.lead].SetTime(replica.Time{Monotonic: now})
 	h.cores[h.lead].Submit(h.request(1, "get"))
@@ -68,8 +68,8 @@ func (h *promiseHarness) readsAlone(now time.Duration) bool {
 }
 
 func TestLeaderWithALeaseReadsAlone(t *testing.T) {
-	h := newPromiseHarness(t)
-	h.promised(h.peer, aSession, 10)
+	h := newGrantHarness(t)
+	h.granted(h.peer, aSession, 10)
 	if h.readsAlone(1) {
 		t.Error("the grant counts although the peer has acknowledged nothing in its session")
 	}
@@ -80,12 +80,12 @@ func TestLeaderWithALeaseReadsAlone(t *testing.T) {
 	if h.readsAlone(10) {
 		t.Error("a read when the lease is over")
 	}
-	h.promised(h.peer, wire.Session{Boot: 1, Count: 2}, 30)
+	h.granted(h.peer, wire.Session{Boot: 1, Count: 2}, 30)
 	if h.readsAlone(11) {
 		t.Error("a grant of another session than that of the acknowledgement counts")
 	}
 	// The question of that read made the peer acknowledge anew, in the session that runs.
-	h.cores[h.peer].BeginPromise(h.node(h.lead), wire.Session{Boot: 1, Count: 2})
+	h.cores[h.peer].BeginGrant(h.node(h.lead), wire.Session{Boot: 1, Count: 2})
 	h.readsAlone(12)
 	if !h.readsAlone(13) {
 		t.Error("no lease after an acknowledgement in the new session")
@@ -93,9 +93,9 @@ func TestLeaderWithALeaseReadsAlone(t *testing.T) {
 }
 
 func TestLeaseIsGivenUpForTheRestOfTheTerm(t *testing.T) {
-	h := newPromiseHarness(t)
+	h := newGrantHarness(t)
 	h.hold(h.peer, aSession)
-	h.promised(h.peer, aSession, 100)
+	h.granted(h.peer, aSession, 100)
 	if !h.readsAlone(1) {
 		t.Fatal("no lease")
 	}
@@ -117,7 +117,7 @@ func TestLeaseIsGivenUpForTheRestOfTheTerm(t *testing.T) {
 // campaign is enough, whichever of the two is next in turn to lead.
 func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 	for _, swapped := range []bool{false, true} {
-		h := newPromiseHarness(t)
+		h := newGrantHarness(t)
 		if swapped {
 			h.peer, h.other = h.other, h.peer
 		}
@@ -133,7 +133,7 @@ func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 		if h.leads(h.peer) || h.leads(h.other) {
 			t.Fatalf("swapped %v: the others elected a leader under a grant", swapped)
 		}
-		h.cores[h.peer].EndPromise(h.node(h.lead), true)
+		h.cores[h.peer].EndGrant(h.node(h.lead), true)
 		h.abreast(followers)
 		if !h.leads(h.peer) && !h.leads(h.other) {
 			t.Errorf("swapped %v: the others have no leader at the end of the grant", swapped)
@@ -145,13 +145,13 @@ func TestHeldFollowersKeepTheirVotes(t *testing.T) {
 // again when it is lost for good: the old question, answered then, would be taken for the new one and refuse that.
 func TestWithheldVotesEndWithTheLeadersWord(t *testing.T) {
 	for _, swapped := range []bool{false, true} { // one of the two is next in turn to lead
-		h := newPromiseHarness(t)
+		h := newGrantHarness(t)
 		if swapped {
 			h.peer, h.other = h.other, h.peer
 		}
 		followers := []int{h.peer, h.other}
 		h.hold(h.peer, aSession)
-		h.cores[h.other].EndPromise(h.node(h.lead), true)
+		h.cores[h.other].EndGrant(h.node(h.lead), true)
 		for range 30 {
 			h.cores[h.other].Tick()
 			h.among(followers)
@@ -161,7 +161,7 @@ func TestWithheldVotesEndWithTheLeadersWord(t *testing.T) {
 		h.cores[h.lead].Submit(h.request(1, "incr"))
 		h.among([]int{h.lead, h.other}) // whose log goes further from now on
 		for _, i := range followers {
-			h.cores[i].EndPromise(h.node(h.lead), true)
+			h.cores[i].EndGrant(h.node(h.lead), true)
 		}
 		h.abreast(followers)
 		if !h.leads(h.other) {
@@ -171,7 +171,7 @@ func TestWithheldVotesEndWithTheLeadersWord(t *testing.T) {
 }
 
 func TestLeaderThatStepsDownSaysSo(t *testing.T) {
-	h := newPromiseHarness(t)
+	h := newGrantHarness(t)
 	for _, i := range []int{h.peer, h.other} {
 		h.hold(i, aSession)
 	}
@@ -208,9 +208,9 @@ func TestRestartedNodeIsQuiet(t *testing.T) {
 }
 
 func TestLeaseTellsFollowersTheCommitIndex(t *testing.T) {
-	h := newPromiseHarness(t)
+	h := newGrantHarness(t)
 	h.hold(h.peer, aSession)
-	h.promised(h.peer, aSession, 100)
+	h.granted(h.peer, aSession, 100)
 	for _, level := range []katakv.Consistency{session, anyStrong} {
 		h.cores[h.lead].Submit(h.request(1, "incr"))
 		h.settle()

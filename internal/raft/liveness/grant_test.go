@@ -12,19 +12,19 @@ import (
 )
 
 // grantor is node 1 in boot 7, which gives lease grants to node 2.
-type promiser struct {
+type grantor struct {
 	t     *testing.T
 	watch *liveness.Watch
 }
 
-func newPromiser(t *testing.T, firm bool) *promiser {
+func newGrantor(t *testing.T, firm bool) *grantor {
 	w := liveness.New(liveness.Config{Boot: 7, Firm: firm})
 	w.SetPeers(0, []katakv.NodeID{2}, []katakv.NodeID{2})
-	return &promiser{t: t, watch: w}
+	return &grantor{t: t, watch: w}
 }
 
 // probe lets a probe of node 2 arrive and returns the answer.
-func (p *promiser) probe(now time.Duration, boot katakv.BootID) *wire.ProbeAnswer {
+func (p *grantor) probe(now time.Duration, boot katakv.BootID) *wire.ProbeAnswer {
 	p.t.Helper()
 	p.watch.Probe(now, 2, &wire.Probe{Boot: boot, Sent: 42})
 	for _, f := range p.effects().Frames {
@@ -35,20 +35,20 @@ func (p *promiser) probe(now time.Duration, boot katakv.BootID) *wire.ProbeAnswe
 	return nil
 }
 
-func (p *promiser) effects() liveness.Effects { return p.watch.Effects() }
+func (p *grantor) effects() liveness.Effects { return p.watch.Effects() }
 
 // holds lets something happen and wants what the cores are told.
-func (p *promiser) holds(do func(), want ...liveness.PromiseChange) {
+func (p *grantor) holds(do func(), want ...liveness.GrantChange) {
 	p.t.Helper()
 	p.effects()
 	do()
-	if got := p.effects().PromiseChanges; !slices.Equal(got, want) {
+	if got := p.effects().GrantChanges; !slices.Equal(got, want) {
 		p.t.Errorf("the cores are told %v, want %v", got, want)
 	}
 }
 
 // idle lets time pass without any probe, and wants nothing to be told to the cores before its end.
-func (p *promiser) idle(from, to time.Duration) {
+func (p *grantor) idle(from, to time.Duration) {
 	p.t.Helper()
 	for now := from; now < to; now = p.watch.Next() {
 		p.holds(func() { p.watch.Tick(now) })
@@ -57,10 +57,10 @@ func (p *promiser) idle(from, to time.Duration) {
 
 func session(count uint64) wire.Session { return wire.Session{Boot: 7, Count: count} }
 
-func TestPromisesBeginAnewWithEachProbe(t *testing.T) {
-	p := newPromiser(t, true)
-	want := wire.ProbeAnswer{Session: session(1), Boot: 3, Sent: 42, Promise: liveness.FirmPromise}
-	p.holds(func() { p.watch.Probe(10, 2, &wire.Probe{Boot: 3, Sent: 42}) }, liveness.PromiseChange{Node: 2, Session: session(1)})
+func TestEachProbeRenewsTheGrant(t *testing.T) {
+	p := newGrantor(t, true)
+	want := wire.ProbeAnswer{Session: session(1), Boot: 3, Sent: 42, Grant: liveness.FirmGrant}
+	p.holds(func() { p.watch.Probe(10, 2, &wire.Probe{Boot: 3, Sent: 42}) }, liveness.GrantChange{Node: 2, Session: session(1)})
 	late := 10 + liveness.DefaultTimeout - 1
 	if got := p.probe(late, 3); *got != want {
 		t.Errorf("got %+v, want %+v", *got, want)
@@ -69,27 +69,27 @@ func TestPromisesBeginAnewWithEachProbe(t *testing.T) {
 	p.holds(func() { p.watch.Tick(10 + liveness.DefaultTimeout) })
 	end := late + liveness.DefaultTimeout
 	p.idle(late, end)
-	p.holds(func() { p.watch.Tick(end) }, liveness.PromiseChange{Node: 2, Suspect: true})
+	p.holds(func() { p.watch.Tick(end) }, liveness.GrantChange{Node: 2, Suspect: true})
 	if got := p.probe(end, 3); got.Session != session(2) {
 		t.Errorf("after the end of a grant: session %v, want a new one", got.Session)
 	}
 }
 
 func TestSessionEndsBeforeALateProbeIsAnswered(t *testing.T) {
-	p := newPromiser(t, true)
+	p := newGrantor(t, true)
 	p.probe(0, 3)
 	p.holds(func() { p.watch.Probe(liveness.DefaultTimeout, 2, &wire.Probe{Boot: 3}) },
-		liveness.PromiseChange{Node: 2}, liveness.PromiseChange{Node: 2, Session: session(2)})
+		liveness.GrantChange{Node: 2}, liveness.GrantChange{Node: 2, Session: session(2)})
 }
 
-func TestRefusalEndsWhatIsLooseOfAPromise(t *testing.T) {
-	p := newPromiser(t, true)
+func TestRefusalEndsAGrantAfterItsFirmPeriod(t *testing.T) {
+	p := newGrantor(t, true)
 	p.probe(0, 3)
 	p.holds(func() { p.watch.Refused(1, 2) })
-	p.idle(1, liveness.FirmPromise)
-	p.holds(func() { p.watch.Tick(liveness.FirmPromise) }, liveness.PromiseChange{Node: 2, Suspect: true})
+	p.idle(1, liveness.FirmGrant)
+	p.holds(func() { p.watch.Tick(liveness.FirmGrant) }, liveness.GrantChange{Node: 2, Suspect: true})
 
-	at := liveness.FirmPromise + 10
+	at := liveness.FirmGrant + 10
 	p.probe(at, 3)
 	p.holds(func() { p.watch.Refused(at+1, 2) })
 	p.probe(at+2, 3) // it lives all the same
@@ -97,8 +97,8 @@ func TestRefusalEndsWhatIsLooseOfAPromise(t *testing.T) {
 
 	at += 3 + liveness.DefaultTimeout
 	p.probe(at, 3)
-	p.idle(at, at+liveness.FirmPromise)
-	p.holds(func() { p.watch.Refused(at+liveness.FirmPromise, 2) }, liveness.PromiseChange{Node: 2, Suspect: true})
+	p.idle(at, at+liveness.FirmGrant)
+	p.holds(func() { p.watch.Refused(at+liveness.FirmGrant, 2) }, liveness.GrantChange{Node: 2, Suspect: true})
 }
 
 func TestOnlyRecurringDelaysExtendTheTimeout(t *testing.T) {
@@ -125,14 +125,14 @@ func TestOnlyRecurringDelaysExtendTheTimeout(t *testing.T) {
 		{"starved from one moment to the next", often(1000 * ms), 6 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := newPromiser(t, true)
+			p := newGrantor(t, true)
 			now := time.Duration(1)
 			wants := func(timeout time.Duration) {
 				t.Helper()
 				p.probe(now, 3)
 				p.idle(now, now+timeout)
 				now += timeout
-				p.holds(func() { p.watch.Tick(now) }, liveness.PromiseChange{Node: 2, Suspect: true})
+				p.holds(func() { p.watch.Tick(now) }, liveness.GrantChange{Node: 2, Suspect: true})
 			}
 			p.watch.Tick(now)
 			for _, late := range c.delays {
@@ -150,70 +150,70 @@ func TestOnlyRecurringDelaysExtendTheTimeout(t *testing.T) {
 	}
 }
 
-func TestOnlyANewBootEndsAFirmPromise(t *testing.T) {
-	p := newPromiser(t, true)
+func TestOnlyANewBootEndsAFirmGrant(t *testing.T) {
+	p := newGrantor(t, true)
 	p.probe(0, 3)
 	p.holds(func() { p.watch.Refused(1, 2) })
 	p.holds(func() { p.watch.Probe(2, 2, &wire.Probe{Boot: 4}) },
-		liveness.PromiseChange{Node: 2, Suspect: true}, liveness.PromiseChange{Node: 2, Session: session(2)})
+		liveness.GrantChange{Node: 2, Suspect: true}, liveness.GrantChange{Node: 2, Session: session(2)})
 	if got := p.probe(3, 3); got != nil {
 		t.Errorf("the probe of a process that has ended is answered: %v", got)
 	}
 }
 
-func TestRefusalEndsALoosePromise(t *testing.T) {
-	p := newPromiser(t, false)
-	if got := p.probe(0, 3); got.Promise != 0 {
-		t.Errorf("a lease may rest on a grant that is not firm for %v", got.Promise)
+func TestRefusalEndsAGrantThatIsNotFirm(t *testing.T) {
+	p := newGrantor(t, false)
+	if got := p.probe(0, 3); got.Grant != 0 {
+		t.Errorf("a lease may rest on a grant that is not firm for %v", got.Grant)
 	}
-	p.holds(func() { p.watch.Refused(1, 2) }, liveness.PromiseChange{Node: 2, Suspect: true})
+	p.holds(func() { p.watch.Refused(1, 2) }, liveness.GrantChange{Node: 2, Suspect: true})
 }
 
 func TestPausedProcessSuspectsLater(t *testing.T) {
-	p := newPromiser(t, true)
+	p := newGrantor(t, true)
 	p.watch.Tick(1)
 	p.probe(1, 3)
 	after := 10 * time.Second
-	p.holds(func() { p.watch.Tick(after) }, liveness.PromiseChange{Node: 2})
+	p.holds(func() { p.watch.Tick(after) }, liveness.GrantChange{Node: 2})
 	if next := p.watch.Next(); next > after+liveness.ProbeInterval {
 		t.Errorf("the next tick is at %v, later than the next probe", next)
 	}
 	p.holds(func() { p.watch.Tick(after + 40*time.Millisecond) })
-	p.holds(func() { p.watch.Tick(after + 60*time.Millisecond) }, liveness.PromiseChange{Node: 2, Suspect: true})
+	p.holds(func() { p.watch.Tick(after + 60*time.Millisecond) }, liveness.GrantChange{Node: 2, Suspect: true})
 
 	p.probe(after+61*time.Millisecond, 3)
 	after += 10 * time.Second
-	p.holds(func() { p.watch.Tick(after) }, liveness.PromiseChange{Node: 2})
-	p.holds(func() { p.watch.Tick(after + 100*time.Millisecond) }, liveness.PromiseChange{Node: 2, Suspect: true}) // late again
+	p.holds(func() { p.watch.Tick(after) }, liveness.GrantChange{Node: 2})
+	p.holds(func() { p.watch.Tick(after + 100*time.Millisecond) }, liveness.GrantChange{Node: 2, Suspect: true}) // late again
 
 	p.probe(after+101*time.Millisecond, 3)
-	p.holds(func() { p.watch.Tick(2 * after) }, liveness.PromiseChange{Node: 2})
+	p.holds(func() { p.watch.Tick(2 * after) }, liveness.GrantChange{Node: 2})
 	p.probe(2*after+time.Millisecond, 3) // it had waited: node 2 lives
 	p.holds(func() { p.watch.Tick(2*after + 60*time.Millisecond) })
 }
 
 func TestLeasesCountFromTheProbe(t *testing.T) {
-	p := newPromiser(t, true)
-	answer := func(now, sent time.Duration, s wire.Session, promise time.Duration) {
-		p.watch.Answer(now, 2, &wire.ProbeAnswer{Session: s, Boot: 7, Sent: sent, Promise: promise})
+	p := newGrantor(t, true)
+	answer := func(now, sent time.Duration, s wire.Session, grant time.Duration) {
+		p.watch.Answer(now, 2, &wire.ProbeAnswer{Session: s, Boot: 7, Sent: sent, Grant: grant})
 	}
 	want := func(s wire.Session, until time.Duration) {
 		t.Helper()
-		if got := p.watch.Promises()[2]; got != (replica.Promise{Session: s, Until: until}) {
+		if got := p.watch.Grants()[2]; got != (replica.Grant{Session: s, Until: until}) {
 			t.Errorf("got %v, want %v until %v", got, s, until)
 		}
 	}
 	const length = 138 * time.Millisecond // by a clock that differs by 1/100 from one that counts 140
 	first, second := wire.Session{Boot: 5, Count: 1}, wire.Session{Boot: 5, Count: 2}
-	answer(time.Second, 100, first, liveness.FirmPromise)
+	answer(time.Second, 100, first, liveness.FirmGrant)
 	want(first, 100+length)
-	answer(time.Second, 90, first, liveness.FirmPromise) // late
+	answer(time.Second, 90, first, liveness.FirmGrant) // late
 	want(first, 100+length)
 	answer(time.Second, 300, first, time.Hour) // longer than any that this program gives
 	want(first, 300+length)
-	answer(time.Second, 200, second, liveness.FirmPromise)
+	answer(time.Second, 200, second, liveness.FirmGrant)
 	want(second, 200+length)
-	answer(time.Second, 400, first, liveness.FirmPromise) // of a session that is over
+	answer(time.Second, 400, first, liveness.FirmGrant) // of a session that is over
 	want(second, 200+length)
 	answer(time.Second, 500, second, 0) // not firm
 	want(second, 200+length)

@@ -1,0 +1,24 @@
+package replica
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/raft/wire"
+)
+
+// noGrants is used where no node gives lease grants.
+type noGrants struct{}
+
+// Given returns none.
+func (noGrants) Given(katakv.ReplicaID) wire.Session { return wire.Session{} }
+
+// Received returns none.
+func (noGrants) Received() map[katakv.NodeID]Grant { return nil }
+
+// Node returns zero.
+func (noGrants) Node(katakv.ReplicaID) katakv.NodeID { return 0 }
+
+// Suspects returns false.
+func (noGrants) Suspects(katakv.ReplicaID) bool { return false }
+
+// Quiet returns false.
+func (noGrants) Quiet() bool { return false }
