@@ -25,7 +25,7 @@ func (c *Controller) Audit(wall time.Duration) {
 }
 
 // replaceQuarantined begins the moves that replace quarantined replicas, before all other moves.
-func (c *Controller) replaceQuarantined(d *draft) {
+func (c *Controller) replaceQuarantined(d *pendingChanges) {
 	if !d.m.Settings.Hold {
 		c.beginMoves(d, placement.PlanRebuilds(d.m))
 	}

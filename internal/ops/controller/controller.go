@@ -130,7 +130,7 @@ func (c *Controller) Effects() Effects {
 
 // propose collects the changes that are due, and has them proposed.
 func (c *Controller) propose() {
-	d := &draft{m: c.m}
+	d := &pendingChanges{m: c.m}
 	c.updateNodeStates(d)
 	if raise := placement.PlanLevel(d.m); raise != nil {
 		d.add(placement.Change{RaiseFeatureLevel: raise})
@@ -166,14 +166,14 @@ func (c *Controller) nothingDue() bool {
 }
 
 // pendingChanges collects map changes to be proposed together. m is the map with all of them applied.
-type draft struct {
+type pendingChanges struct {
 	m       *placement.Map
 	changes []placement.Change
 }
 
 // add appends a change and reports whether it did. It leaves out a change that does not fit the map: it will be planned
 // anew for a later map.
-func (d *draft) add(change placement.Change) bool {
+func (d *pendingChanges) add(change placement.Change) bool {
 	if len(d.changes) == maxChanges {
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 
 // advanceMoves takes the next step of every move and split whose leader has reported that the previous step is
 // complete.
-func (c *Controller) advanceMoves(d *draft) {
+func (c *Controller) advanceMoves(d *pendingChanges) {
 	for _, cancel := range placement.PlanCancels(d.m) {
 		d.add(placement.Change{CancelMove: &cancel})
 	}

@@ -74,7 +74,7 @@ func (c *Controller) countHeard(m *placement.Map) int {
 
 // updateNodeStates declares nodes dead that this node has not heard for too long and that a majority does not hear
 // either. It declares dead nodes active that are heard again.
-func (c *Controller) updateNodeStates(d *draft) {
+func (c *Controller) updateNodeStates(d *pendingChanges) {
 	if c.m.Settings.Hold {
 		return
 	}

@@ -43,7 +43,7 @@ func (p *plannedMoves) plan(m *placement.Map) []placement.BeginMove {
 
 // beginPlanned begins as many of the planned moves as the limits allow. Once all moves have finished, it balances
 // leaders.
-func (c *Controller) beginPlanned(d *draft) {
+func (c *Controller) beginPlanned(d *pendingChanges) {
 	if d.m.Settings.Hold {
 		return
 	}
@@ -55,7 +55,7 @@ func (c *Controller) beginPlanned(d *draft) {
 }
 
 // beginMoves begins as many of the moves as the limits allow, and returns the others.
-func (c *Controller) beginMoves(d *draft, moves []placement.BeginMove) (left []placement.BeginMove) {
+func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) (left []placement.BeginMove) {
 	active, limit := countActiveMoves(d.m), cmp.Or(d.m.Settings.Moves, c.limits.Moves)
 	for i, move := range moves {
 		if active.total >= limit || len(d.changes) == maxChanges {
@@ -76,7 +76,7 @@ func (c *Controller) beginMoves(d *draft, moves []placement.BeginMove) (left []p
 }
 
 // balanceLeaders proposes better leaders, once all replicas are where they belong.
-func (c *Controller) balanceLeaders(d *draft) {
+func (c *Controller) balanceLeaders(d *pendingChanges) {
 	if c.plannedMoves.idleEpoch == d.m.Epoch {
 		return
 	}
@@ -91,7 +91,7 @@ func (c *Controller) balanceLeaders(d *draft) {
 
 // moveLeadersAway proposes other leaders for shards that draining or dead nodes should lead. This does not wait for
 // moves.
-func (c *Controller) moveLeadersAway(d *draft) {
+func (c *Controller) moveLeadersAway(d *pendingChanges) {
 	if c.plannedMoves.leadersMovedEpoch == d.m.Epoch || !slices.ContainsFunc(d.m.Shards, func(s placement.Shard) bool {
 		return d.m.Node(s.Leader).State != placement.NodeActive
 	}) {

@@ -15,7 +15,7 @@ func (c *Controller) SetUsage(shards map[katakv.ShardID]placement.Usage) { c.usa
 // splitShards begins the most urgent split, if the settings allow automatic splits. It splits one shard at a time, and
 // only while no replica moves or should move: requests for the new shard wait for a moment, and its replicas may have
 // to move afterwards.
-func (c *Controller) splitShards(d *draft) {
+func (c *Controller) splitShards(d *pendingChanges) {
 	settings := &d.m.Settings
 	if slices.ContainsFunc(c.m.Shards, func(s placement.Shard) bool { return s.Splitting }) {
 		c.lastSplit = c.now
@@ -38,7 +38,7 @@ func (c *Controller) splitShards(d *draft) {
 // automatic splits. It reports whether such splits are under way: then no other move should begin, since there is less
 // to copy afterwards. It splits nothing while a node with one of these shards is not heard, because its replicas may
 // have to be rebuilt first.
-func (c *Controller) splitCoarseShards(d *draft) bool {
+func (c *Controller) splitCoarseShards(d *pendingChanges) bool {
 	if !d.m.Settings.AutoSplit || d.m.Settings.Hold || countActiveMoves(d.m).total > 0 {
 		return false
 	}

@@ -23,11 +23,11 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	if t.sandbox != nil {
 		t.sandbox.Demands.add(op)
 	}
-	if e.WriteRefusal != nil && e.draft.trial == nil && op.DeclaresWrites() {
+	if e.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
 		return e.WriteRefusal
 	}
-	if e.Shortage != nil && e.draft.trial == nil {
+	if e.Shortage != nil && e.pending.trial == nil {
 		if err := t.mayUseReserve(op); err != nil {
 			t.refuse(err)
 			return err
@@ -102,7 +102,7 @@ const (
 // they would not fit into any other entry either.
 func (t *tx) mustFit(alone *katakv.Error) {
 	t.mustFitReserve()
-	switch size, before := t.writer.draft.bytes, t.writer.before.bytes; {
+	switch size, before := t.writer.pending.bytes, t.writer.before.bytes; {
 	case size <= maxChangeBytes:
 	case size-before > maxChangeBytes:
 		t.refuse(alone)

@@ -31,7 +31,7 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 		apply()
 		return
 	}
-	d := &e.draft
+	d := &e.pending
 	applied := logical.AppliedParticipant{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
 	apply()
 	applied.To, d.sealed = d.count(), len(d.list)
@@ -42,7 +42,7 @@ func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= fea
 
 // wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
 func (e *Evaluator) wantsEdits(r *layout.Record) bool {
-	return e.journals() && r.HasEdits() && r.Creation.Index() != e.draft.index
+	return e.journals() && r.HasEdits() && r.Creation.Index() != e.pending.index
 }
 
 // Journal implements [collection.Journaled].
@@ -62,18 +62,18 @@ func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, 
 	if edits.Incomplete = true; j != nil {
 		edits.Journal, *j = *j, collection.Journal{}
 	}
-	a := &e.draft.annotations
+	a := &e.pending.annotations
 	a.Edits = append(a.Edits, edits)
 }
 
 // finalAnnotations returns the annotations of the pending entry, without edits if those would make it too large.
 func (e *Evaluator) finalAnnotations() logical.Annotations {
 	const overhead = 32
-	a, size := e.draft.annotations, 0
+	a, size := e.pending.annotations, 0
 	for i := range a.Edits {
 		size += overhead + len(a.Edits[i].Edits)
 	}
-	if a.Journaled = e.journals() && size <= maxEditsBytes && e.draft.bytes <= largeEntryBytes; !a.Journaled {
+	if a.Journaled = e.journals() && size <= maxEditsBytes && e.pending.bytes <= largeEntryBytes; !a.Journaled {
 		a.Edits = nil
 	}
 	return a

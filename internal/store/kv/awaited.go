@@ -32,26 +32,26 @@ func WaitedKey(database uint8, key []byte) string {
 // in that order. A key may be there several times. After [Evaluator.Entry] it also returns keys that the entry deletes
 // because they have expired.
 func (e *Evaluator) Changed() []Changed {
-	changed := make([]Changed, len(e.draft.changed))
-	for i, key := range e.draft.changed {
+	changed := make([]Changed, len(e.pending.changed))
+	for i, key := range e.pending.changed {
 		changed[i].Key = key
-		if at, ok := e.draft.find([]byte(key)); ok && e.draft.list[at].Record != nil {
-			changed[i].Type = e.draft.list[at].Record.ValueType()
+		if at, ok := e.pending.find([]byte(key)); ok && e.pending.list[at].Record != nil {
+			changed[i].Type = e.pending.list[at].Record.ValueType()
 		}
 	}
-	e.draft.changed = nil
+	e.pending.changed = nil
 	return changed
 }
 
 // MayHaveNewEntries reports whether readers who wait for entries of a changed key, named as by [WaitedKey], may find
 // something new. They cannot if the pending entry does not change the stream's last id, as with XACK and XDEL.
 func (e *Evaluator) MayHaveNewEntries(key string) bool {
-	at, ok := e.draft.find([]byte(key))
-	if !ok || e.draft.list[at].Record == nil || e.draft.list[at].Record.DataType().Grew == nil {
+	at, ok := e.pending.find([]byte(key))
+	if !ok || e.pending.list[at].Record == nil || e.pending.list[at].Record.DataType().Grew == nil {
 		return true
 	}
-	now := e.draft.list[at].Record
-	data, present := e.tx.view.readBeforeDraft([]byte(key), engine.Reader.GetShared)
+	now := e.pending.list[at].Record
+	data, present := e.tx.view.readBeforePending([]byte(key), engine.Reader.GetShared)
 	if !present {
 		return true
 	}

@@ -130,14 +130,14 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 		return nil, false
 	}
 	t.key = append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
-	p, ok := t.view.drafted(t.key)
+	p, ok := t.view.pendingWrite(t.key)
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has subkeys of a new collection
+	case t.writer != nil && r.Creation.Index() == t.writer.pending.index: // nobody else has subkeys of a new collection
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
-			value, found = t.view.readBeforeDraft(t.key, t.view.subkeyGetter())
+			value, found = t.view.readBeforePending(t.key, t.view.subkeyGetter())
 		}
 	}
 	if !t.meter.mayReadMore(len(value)) {
@@ -169,7 +169,7 @@ func (c *elements) Set(size int, head []byte) {
 		}
 		t.writer.deleteSubkeys(c.slot, &r)
 		t.writer.records.forgetExpiry(t.database, c.key, expireAt)
-		t.writer.draft.deleteRecord(t.database, c.key)
+		t.writer.pending.deleteRecord(t.database, c.key)
 		return
 	}
 	if r.Creation == 0 {
@@ -179,7 +179,7 @@ func (c *elements) Set(size int, head []byte) {
 	if !t.needs(&r) {
 		return
 	}
-	t.writer.draft.setRecord(t.database, c.key, r)
+	t.writer.pending.setRecord(t.database, c.key, r)
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
 		t.writer.records.expires(t.database, c.key, &r)
 	}
@@ -205,7 +205,7 @@ func (c *elements) SetSubkey(name, value []byte) {
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.writer.records.addsExtraKeys(c.slot)
 	t.meter.step()
-	t.writer.draft.set(c.draftKey(name), value)
+	t.writer.pending.set(c.engineKey(name), value)
 }
 
 // DeleteSubkey implements [collection.Store].
@@ -215,7 +215,7 @@ func (c *elements) DeleteSubkey(name []byte) {
 	}
 	c.changing = true
 	c.tx.meter.step()
-	c.tx.writer.draft.delete(c.draftKey(name))
+	c.tx.writer.pending.delete(c.engineKey(name))
 }
 
 // DeleteSubkeys implements [collection.Store].
@@ -226,7 +226,7 @@ func (c *elements) DeleteSubkeys(from, to []byte) {
 	}
 	if r.Written == layout.ManySubkeys {
 		c.changing = true
-		c.tx.writer.draft.deleteRange(c.draftKey(from), c.draftKey(to))
+		c.tx.writer.pending.deleteRange(c.engineKey(from), c.engineKey(to))
 		return
 	}
 	var names [][]byte
@@ -248,8 +248,8 @@ func (c *elements) ClearSubkeys() {
 }
 
 // engineKey returns the engine key of a subkey. It is valid until the pending entry is cleared.
-func (c *elements) draftKey(name []byte) []byte {
-	return c.tx.writer.draft.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
+func (c *elements) engineKey(name []byte) []byte {
+	return c.tx.writer.pending.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
 // creation returns a revision for a new collection or long string, which no other one has: the keys of its subkeys
@@ -292,7 +292,7 @@ func (c *elements) mayScan(r *layout.Record) bool {
 	}
 	// This look-up starts the index of pending subkeys. From then on a write replaces the earlier one of the same
 	// subkey, so the entry holds each tree node only once.
-	c.tx.view.drafted([]byte{layout.PrefixSubkey})
+	c.tx.view.pendingWrite([]byte{layout.PrefixSubkey})
 	return true
 }
 
@@ -319,7 +319,7 @@ func (c *elements) cache() *partcache.Cache {
 	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
 		return nil
 	}
-	return c.tx.writer.draft.cache
+	return c.tx.writer.pending.cache
 }
 
 // scanView is a [partcache.Source].

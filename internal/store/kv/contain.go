@@ -19,7 +19,7 @@ var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
 	if t.writer != nil {
-		changes = t.writer.draft.changes
+		changes = t.writer.pending.changes
 	}
 	defer func() {
 		if returned || t.writer != nil && !t.writer.mayAbandon(op, changes) {
@@ -39,14 +39,14 @@ func (t *tx) call(op *command.Operation) command.Reply {
 // entry's count of writes when the command began.
 func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 	switch {
-	case e.draft.trial != nil: // its transaction is committed, and the other participants apply it too
+	case e.pending.trial != nil: // its transaction is committed, and the other participants apply it too
 		return false
 	case op.Spec.Group == "" && txn.Of(op) == nil: // commands between nodes also change locks and clocks
 		return false
 	case e.undoable:
 		return e.before.changes <= changes
 	}
-	return e.draft.changes == changes
+	return e.pending.changes == changes
 }
 
 // refuseDamaged refuses the current command because the data of its key cannot be decoded. The node continues: if it
@@ -64,6 +64,6 @@ func (t *tx) refuseDamaged(key []byte, err error) {
 // finds that, and the replica is replaced.
 func (e *Evaluator) auditDamage() {
 	if !e.damageAudited {
-		e.draft.audit, e.draft.auditsDamage = true, true
+		e.pending.audit, e.pending.auditsDamage = true, true
 	}
 }

@@ -107,8 +107,8 @@ func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record,
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
-		copied := t.writer.draft.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
-		t.writer.draft.set(copied, bytes.Clone(value))
+		copied := t.writer.pending.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
+		t.writer.pending.set(copied, bytes.Clone(value))
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 		return t.meter.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
@@ -120,7 +120,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return
 	}
-	d, s := &t.writer.draft, slot.In(t.database, key)
+	d, s := &t.writer.pending, slot.In(t.database, key)
 	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
@@ -153,7 +153,7 @@ func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, 
 	}
 	t.detach(staged, &f.record)
 	// The copy was read from the shard, so it lacks what the sandbox has changed in the source.
-	d, prefix, s := &t.writer.draft, source.Span().Start, slot.In(t.database, to)
+	d, prefix, s := &t.writer.pending, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
 			change.Key = d.subkeyKey(t.database, s, f.record.Creation, name)

@@ -31,7 +31,7 @@ import (
 type Evaluator struct {
 	shard       *ShardState
 	overlay     overlay
-	draft       draft
+	pending     pendingEntry
 	tx          tx
 	records     recordWriter
 	requests    requestTable
@@ -93,7 +93,7 @@ type Evaluator struct {
 
 // pendingEntry is the log entry that the evaluator is building: the writes of all commands since [Evaluator.Begin].
 // Once proposed, it becomes a layer of the overlay.
-type draft struct {
+type pendingEntry struct {
 	writes
 	index katakv.Index
 	// state is the shard's state besides its keys after the entry, and before is that state before the entry.
@@ -121,7 +121,7 @@ func (t *tx) needs(r *layout.Record) (ok bool) {
 		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))
 		return false
 	}
-	t.writer.draft.level = max(t.writer.draft.level, byte(level))
+	t.writer.pending.level = max(t.writer.pending.level, byte(level))
 	return true
 }
 
@@ -141,8 +141,8 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 		writer: e, random: m.newRandom(), view: view{reader: r, overlay: &e.overlay},
 		meter: meter{busy: &e.Busy}, locks: lockGuard{reservations: &e.reservations},
 	}
-	e.tx.bind(m, &m.recent, &e.draft)
-	e.draft.view = &e.tx.view
+	e.tx.bind(m, &m.recent, &e.pending)
+	e.pending.view = &e.tx.view
 	e.records = recordWriter{view: &e.tx.view, shard: m}
 	e.requests = requestTable{view: &e.tx.view, shard: m.shard}
 	e.participant = participant{view: &e.tx.view, requests: &e.requests, executor: &e.tx}
@@ -151,13 +151,13 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 
 // CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
 func (e *Evaluator) CacheSubkeys(pool *partcache.Pool) {
-	e.draft.cache = pool.NewCache()
+	e.pending.cache = pool.NewCache()
 }
 
 // Begin starts the entry at index and discards an entry that was not proposed. The shard's clocks advance to stamp,
 // unless they are ahead of it.
 func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
-	d := &e.draft
+	d := &e.pending
 	// Proposed clears the pending entry, so any writes that are left will never reach the log. The subkey cache is
 	// write-through and has them already: later commands would read values that no replica has.
 	if !d.empty() {
@@ -202,7 +202,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 	e.expiries.busy = e.expiries.busy || len(ops) > 0
 	for i := range ops {
 		// These limits never stop the first operation, so that a request makes progress.
-		if i > 0 && (e.Full() || e.draft.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
+		if i > 0 && (e.Full() || e.pending.bytes > largeEntryBytes || e.Yields && e.Exhausted() || e.overdraws()) {
 			break
 		}
 		var reply command.Reply
@@ -212,7 +212,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 			reply = e.tx.execute(&ops[i])
 		}
 		if e.Shortage != nil {
-			e.draft.footprint = footprint{}
+			e.pending.footprint = footprint{}
 			e.refusedForSpace = e.refusedForSpace || reply.Err != nil && reply.Err.Code == katakv.CodeReadOnly
 		}
 		if e.tx.failure != nil {
@@ -225,7 +225,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 			break
 		}
 		replies = append(replies, reply)
-		e.draft.operations++
+		e.pending.operations++
 		if reply.LacksSlots() { // it is repeated across shards, and later operations must not overtake it
 			break
 		}
@@ -242,10 +242,10 @@ func (e *Evaluator) TakeExpired() int {
 }
 
 // Bytes returns the approximate size of the entry so far.
-func (e *Evaluator) Bytes() int { return e.draft.bytes }
+func (e *Evaluator) Bytes() int { return e.pending.bytes }
 
 // Full reports whether the entry has so many writes that it should take no further command.
-func (e *Evaluator) Full() bool { return e.draft.position > fullPosition }
+func (e *Evaluator) Full() bool { return e.pending.position > fullPosition }
 
 // maxOverlaidWrites is the size of the largest unapplied entry behind which further commands are executed.
 const maxOverlaidWrites = 1 << 16
@@ -260,7 +260,7 @@ func (e *Evaluator) Congested() bool {
 // Entry returns the payload of the entry, or nil if no entry is needed. It first adds the deletion of some expired
 // records and forgotten requests. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
-	d := &e.draft
+	d := &e.pending
 	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
 	if sweeps && e.expiryDue(d.state.Time) {
 		e.expire()
@@ -324,7 +324,7 @@ const entryHeadBytes = 48
 func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	head, err := layout.DecodeEntry(data)
 	invariant.Check(err == nil, "%v: the entry just made: %v", e.shard.shard, err)
-	d := &e.draft
+	d := &e.pending
 	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
 	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
 	// come last: those records count as absent either way.
@@ -376,11 +376,11 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 	// Revisions contain the index that the leader has predicted for the entry. They stay unique because the node stops
 	// if Raft assigns another one. Records beyond MaxPosition share a revision, so mayCreate refuses values with
 	// subkeys there: two of them would have the same engine keys.
-	creation = katakv.NewRevision(e.draft.index, e.draft.position)
-	if e.draft.position < layout.MaxPosition {
-		e.draft.position++
+	creation = katakv.NewRevision(e.pending.index, e.pending.position)
+	if e.pending.position < layout.MaxPosition {
+		e.pending.position++
 	}
-	if t := e.draft.trial; t != nil {
+	if t := e.pending.trial; t != nil {
 		revision = katakv.NewRevision(t.Index, t.Position)
 		t.Position = min(t.Position+1, layout.MaxPosition)
 		return creation, revision
@@ -421,11 +421,11 @@ func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 		if e.limited != nil && !r.IsLarge() {
 			e.limited.markSmall(r.ValueID(e.tx.database, s))
 		}
-		e.draft.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
+		e.pending.deleteRange(layout.AppendSubkeyPrefix(nil, e.tx.database, s, r.Creation), end)
 		return
 	}
 	for _, key := range subkeys {
-		e.draft.delete(key)
+		e.pending.delete(key)
 	}
 }
 

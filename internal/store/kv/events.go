@@ -20,7 +20,7 @@ const expiredRest = 100
 // Event implements [command.Tx].
 func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
 	if t.writer != nil && t.writer.Events&class != 0 && !slot.Internal(t.database) && !command.IsStaging(key) {
-		w := &t.writer.draft.writes
+		w := &t.writer.pending.writes
 		w.events = append(w.events, keyevent.Event{
 			Class: class, Name: name, Database: t.database, Key: bytes.Clone(key),
 		})

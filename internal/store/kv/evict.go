@@ -121,7 +121,7 @@ func (e *Evaluator) StopShedding() {
 
 // evict adds to the entry the deletion of keys from databases that exceed their limit.
 func (e *Evaluator) evict() {
-	l, d := e.limited, &e.draft
+	l, d := e.limited, &e.pending
 	if e.countGrowth(); l.recount { // the entry frees more than was counted
 		return
 	}
@@ -171,7 +171,7 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	}
 	slices.SortFunc(group, func(a, b candidate) int { return cmp.Compare(b.rank, a.rank) })
 	for _, c := range group[:worst] {
-		if e.limited.size(int(database)) <= goal || e.draft.bytes >= maxSweptBytes {
+		if e.limited.size(int(database)) <= goal || e.pending.bytes >= maxSweptBytes {
 			return
 		}
 		e.evictKey(c.database, c.key)
@@ -184,7 +184,7 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t := &e.tx
 	t.begin()
 	t.database = database
-	if e.draft.hasRecord(database, key) {
+	if e.pending.hasRecord(database, key) {
 		return
 	}
 	f := t.lookupEvenDamaged(key)
@@ -227,7 +227,7 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 	e.tx.fail(err, "look for keys to evict")
 	h.found = h.found || len(group) > before
 	if ended {
-		h.barren, h.rest = !h.found, e.draft.state.Time+barrenRest
+		h.barren, h.rest = !h.found, e.pending.state.Time+barrenRest
 		h.at, h.found = nil, false
 	} else if h.found {
 		h.barren = false
@@ -260,11 +260,11 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 	switch policy := e.limited.limits[database].Eviction; {
 	case policy.Random(): // an order that favors neither a database nor, over time, a key
-		return uint64(traces.Hash(database, key) * (2*uint32(e.draft.index) + 1))
+		return uint64(traces.Hash(database, key) * (2*uint32(e.pending.index) + 1))
 	case policy == placement.VolatileTTL:
 		return math.MaxUint64 - uint64(expireAt)
 	default:
-		use, _ := e.shard.traces.Of(traces.Hash(database, key), e.draft.state.Time)
+		use, _ := e.shard.traces.Of(traces.Hash(database, key), e.pending.state.Time)
 		if policy == placement.AllKeysLRU || policy == placement.VolatileLRU {
 			return uint64(use.Idle)
 		}

@@ -144,7 +144,7 @@ func (e *Evaluator) expiryDue(now int64) bool {
 
 // expire adds a portion of deletions of expired records to the entry.
 func (e *Evaluator) expire() {
-	x, now, left := &e.expiries, e.draft.state.Time, expireSteps
+	x, now, left := &e.expiries, e.pending.state.Time, expireSteps
 	x.prepare(e.shard)
 	x.visited = make([]visited, 0, expireSteps/placeSteps)
 	e.tx.begin()
@@ -167,7 +167,7 @@ func (e *Evaluator) expire() {
 			e.expireIn(x.turn, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
-			e.draft.clocked = true
+			e.pending.clocked = true
 		}
 		x.turn = (x.turn + 1) % len(x.places)
 	}
@@ -252,7 +252,7 @@ func (e *Evaluator) findExpiries(left *int) {
 // expireIn deletes the expired records of a place, up to the steps that are left, and records when the next one
 // expires.
 func (e *Evaluator) expireIn(at int, left *int) {
-	t, x, now := &e.tx, &e.expiries, e.draft.state.Time
+	t, x, now := &e.tx, &e.expiries, e.pending.state.Time
 	from, before := x.places[at].first, *left
 	next := visited{at: at}
 	var locked int64 // when the first of the records expired that are locked
@@ -262,12 +262,12 @@ func (e *Evaluator) expireIn(at int, left *int) {
 		if err != nil {
 			return false
 		}
-		if expireAt > now || *left <= 0 || e.draft.bytes+e.draft.expired.Size() > maxSweptBytes {
+		if expireAt > now || *left <= 0 || e.pending.bytes+e.pending.expired.Size() > maxSweptBytes {
 			next.first = cmp.Or(locked, expireAt)
 			return false
 		}
 		*left--
-		if len(e.draft.locks) > 0 && e.draft.locks.OfKey(database, key) != nil ||
+		if len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil ||
 			bytes.Equal(value, []byte{fieldsNote}) && e.isReserved(database, key) {
 			locked = cmp.Or(locked, expireAt)
 			return true
@@ -305,7 +305,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 	if e.tx.refusal != nil { // an earlier record was damaged
 		e.tx.begin()
 	}
-	p, written := e.tx.view.drafted(note)
+	p, written := e.tx.view.pendingWrite(note)
 	if !written {
 		p, written = e.tx.view.proposed(note)
 	}
@@ -324,7 +324,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 		e.tx.Delete(bytes.Clone(key))
 		return true
 	}
-	e.draft.expired.Add(database, key, note)
+	e.pending.expired.Add(database, key, note)
 	e.tx.database = database
 	e.tx.Event(keyevent.Expired, "expired", key)
 	return true
@@ -359,21 +359,21 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 	t := &e.tx
 	t.begin()
 	t.database = database
-	e.draft.delete(note)
+	e.pending.delete(note)
 	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return true
 	} else if !f.present {
 		t.Delete(key)
 		return true
 	}
-	before := e.draft.mark()
+	before := e.pending.mark()
 	hash := &elements{tx: t, key: key, kind: layout.KindHash, slot: slot.In(database, key), changes: -1}
 	m := collection.OpenMap(hash)
 	purged := m.Purge(*left+1, maxPurgedBytes)
 	*left -= purged
 	m.Save()
-	e.draft.decide(before, t.refusal == nil)
-	e.draft.settle()
+	e.pending.decide(before, t.refusal == nil)
+	e.pending.settle()
 	if t.refusal != nil { // the hash is damaged: do not try again
 		return true
 	}
@@ -392,5 +392,5 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 	}
 	t.writer.records.noteFields(t.database, key, &f.record)
 	next := layout.NextFieldExpiry(&f.record)
-	return next == 0 || next > e.draft.state.Time
+	return next == 0 || next > e.pending.state.Time
 }

@@ -4,8 +4,8 @@ import "github.com/katakv/katakv/internal/store/kv/layout"
 
 // expiryClock decides whether keys and fields have expired for a command.
 type expiryClock struct {
-	meta  *layout.Meta
-	draft *draft // nil outside an evaluator
+	meta    *layout.Meta
+	pending *pendingEntry // nil outside an evaluator
 	// latest is the highest time that the shard's leader may have reached by now; zero means that the command is
 	// answered by the time in the state. needsLater is set once the command has met a key that expires between the
 	// two: then only the leader can answer.
@@ -22,8 +22,8 @@ func (e *Evaluator) SetLoadTime(at int64) { e.tx.clock.loadTime = at }
 
 // time returns the shard's time, which decides whether keys have expired.
 func (c *expiryClock) time() int64 {
-	if c.draft != nil {
-		return c.draft.state.Time
+	if c.pending != nil {
+		return c.pending.state.Time
 	}
 	return c.meta.Time
 }
@@ -34,10 +34,10 @@ func (c *expiryClock) expired(r *layout.Record) bool { return r.ExpireAt != 0 &&
 // reached reports whether the shard's time has reached at, when something expires.
 func (c *expiryClock) reached(at int64) bool {
 	over := at <= c.time()
-	if over && c.draft != nil && at > c.draft.before.Time {
+	if over && c.pending != nil && at > c.pending.before.Time {
 		// What a client has seen expire must stay expired on every replica. So this time must reach the log, even if
 		// the entry has no effects.
-		c.draft.clocked = true
+		c.pending.clocked = true
 	}
 	c.needsLater = c.needsLater || !over && at <= c.latest
 	return over

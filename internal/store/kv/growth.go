@@ -37,7 +37,7 @@ func (l *limited) markSmall(of layout.ValueID) {
 
 // countGrowth looks at the writes that were added to the pending entry since the last call.
 func (e *Evaluator) countGrowth() {
-	l, d := e.limited, &e.draft
+	l, d := e.limited, &e.pending
 	if l.counter.counted == 0 && d.deletedSubkeys > maxSummedSubkeys {
 		l.recount = true
 		return
@@ -80,7 +80,7 @@ func (e *Evaluator) countCleared() {
 			continue
 		}
 		all := layout.DatabaseIn(*e.shard.meta.Slots, layout.PrefixRecord, database)
-		for _, span := range e.draft.cleared {
+		for _, span := range e.pending.cleared {
 			switch {
 			case bytes.Compare(span.Start, all.Start) <= 0 && bytes.Compare(span.End, all.End) >= 0:
 				l.growth.flushed[database] = true
@@ -95,7 +95,7 @@ func (e *Evaluator) countCleared() {
 func (e *Evaluator) countRecord(w *layout.Write) {
 	l, database := e.limited, layout.DatabaseOf(w.Key)
 	var was layout.Record
-	if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.GetShared); present {
+	if old, present := e.tx.view.readBeforePending(w.Key, engine.Reader.GetShared); present {
 		l.growth.bytes[database] -= int64(len(w.Key) + len(old))
 		l.growth.keys[database]--
 		was, _ = layout.DecodeRecord(old) // of a damaged record nothing is known
@@ -125,8 +125,8 @@ func (e *Evaluator) countSubkey(w *layout.Write) {
 	if w.Effect == layout.EffectPut {
 		change = int64(len(w.Key) + len(w.Value))
 	}
-	if of.Creation.Index() != e.draft.index { // else nobody has written the subkey before
-		if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.Get); present {
+	if of.Creation.Index() != e.pending.index { // else nobody has written the subkey before
+		if old, present := e.tx.view.readBeforePending(w.Key, engine.Reader.Get); present {
 			change -= int64(len(w.Key) + len(old))
 		}
 	}
@@ -164,7 +164,7 @@ func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum i
 	var earlier []engine.Span
 	span := engine.Span{Start: from, End: to}
 	if from != nil {
-		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
+		earlier = e.pending.ranges[:e.limited.counter.ranges-1]
 	} else {
 		span = of.Span()
 	}
@@ -190,9 +190,9 @@ func (e *Evaluator) endGrowth() *growth {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}
 	}
-	for _, key := range e.draft.expired.Records {
+	for _, key := range e.pending.expired.Records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
-			if old, present := e.tx.view.readBeforeDraft(key, engine.Reader.Get); present {
+			if old, present := e.tx.view.readBeforePending(key, engine.Reader.Get); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))
 				l.growth.keys[database]--
 			}

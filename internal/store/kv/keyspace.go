@@ -193,7 +193,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		}
 	}
 	t.last = found{}
-	t.writer.draft.clearRanges(spans)
+	t.writer.pending.clearRanges(spans)
 	return int(slots.Last) + 1
 }
 

@@ -83,7 +83,7 @@ func (s *Sandbox) LegacyRestore(
 	if reply := e.tx.execute(restore); reply.Kind == command.ReplyError {
 		return nil, nil, reply.Err
 	}
-	patches, records, err := logical.DraftPatches(index, e.draft.list, logical.Annotations{})
+	patches, records, err := logical.PendingPatches(index, e.pending.list, logical.Annotations{})
 	if err != nil {
 		return nil, nil, katakv.Errorf(katakv.CodeInternal, "convert a dumped key: %v", err)
 	}

@@ -27,7 +27,7 @@ var errLocked = &katakv.Error{
 type lockGuard struct {
 	*verdict
 	recent       *Recent
-	draft        *draft // nil outside an evaluator, like reservations
+	pending      *pendingEntry // nil outside an evaluator, like reservations
 	reservations *reservations
 
 	// inParticipant is set while the commands of a transaction participant are executed, on trial or for good. Database
@@ -47,12 +47,12 @@ type lockGuard struct {
 // held returns the locks that the present command must not pass.
 func (g *lockGuard) held() locks.Table {
 	switch {
-	case g.draft == nil:
+	case g.pending == nil:
 		return g.recent.locks
-	case g.draft.trial != nil:
+	case g.pending.trial != nil:
 		return nil // a participant is being applied, and its keys are its own
 	}
-	return g.draft.locks
+	return g.pending.locks
 }
 
 // mayUse must be called before a key is read or written. It refuses the command if the shard does not have the key's

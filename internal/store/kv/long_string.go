@@ -71,6 +71,6 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	t.last.key = nil
 	next := layout.LongRecord(t.writer.revision(), old.Creation, size)
 	next.ExpireAt = old.ExpireAt
-	t.writer.draft.setRecord(t.database, key, next)
+	t.writer.pending.setRecord(t.database, key, next)
 	t.writer.records.writeChunks(t.database, s, old.Creation, first, changed)
 }

@@ -31,7 +31,7 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	case refusal != nil:
 		return command.ErrorReply(refusal)
 	case next != nil:
-		t.writer.draft.set(key, next)
+		t.writer.pending.set(key, next)
 	}
 	return command.IntReply(int64(epoch))
 }

@@ -42,7 +42,7 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 // abortedBy reports whether the reply to one of its commands aborts a transaction, and if so refuses the transaction. A
 // participant that is being applied is committed already.
 func (t *tx) abortedBy(reply *command.Reply) bool {
-	if !reply.HitsLimitation() || t.writer.draft.trial != nil {
+	if !reply.HitsLimitation() || t.writer.pending.trial != nil {
 		return false
 	}
 	t.refuse(command.Aborted(reply.Err))
@@ -78,7 +78,7 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	t.allowRollback()
 	var before savepoint
 	if t.writer != nil {
-		before = t.writer.draft.mark()
+		before = t.writer.pending.mark()
 	}
 	outer := t.meter.replySize
 	t.meter.replySize = replySize{most: maxOperationReplyBytes, tooMuch: errTooMuch}
@@ -87,7 +87,7 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	t.meter.addToReply(valueBytes(&reply))
 	t.last, t.opened = found{}, false
 	if t.writer != nil {
-		t.writer.draft.decide(before, counts)
+		t.writer.pending.decide(before, counts)
 	}
 	return reply
 }

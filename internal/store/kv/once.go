@@ -51,7 +51,7 @@ const (
 
 // executeIdempotent executes an operation with a request id, or returns the stored reply if it was executed before.
 func (e *Evaluator) once(op *command.Operation) command.Reply {
-	t, d := &e.tx, &e.draft
+	t, d := &e.tx, &e.pending
 	e.recalled = false
 	t.begin()
 	// A stored reply moves with its slot. That none is found here says nothing unless the shard owns the slot.
@@ -155,7 +155,7 @@ func tooManyReplies(replies []command.Reply) bool {
 // out. The operation must just have been executed. reply is then remembered, so that a late retry does not take an
 // element that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
-	if !op.Once.MayHaveOtherAttempts() || e.draft.state.Remembered > e.requests.budget.forTimeouts() {
+	if !op.Once.MayHaveOtherAttempts() || e.pending.state.Remembered > e.requests.budget.forTimeouts() {
 		return
 	}
 	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
@@ -213,7 +213,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 		return
 	}
 	e := t.writer
-	d, id := &e.draft, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
+	d, id := &e.pending, layout.RequestID{Database: t.database, Slot: slot.In(t.database, key), ID: r.ID}
 	seq := t.sequenceOf(id.ID)
 	known, found := t.view.recall(&seq, id)
 	// These checks refuse only before the commit. Once a transaction is committed, every participant must apply it,

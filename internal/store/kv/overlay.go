@@ -14,7 +14,7 @@ type overlay struct {
 	layers []layer // by ascending index
 	bytes  int     // of their effects
 	// subkeys holds the effects on subkeys, and others all other effects.
-	subkeys, others pendings
+	subkeys, others effectIndex
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
 	// unapplied holds the subkeys that the first inOrder layers write, sorted.
@@ -24,8 +24,8 @@ type overlay struct {
 
 // effectIndex maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
 // entries are applied before anybody looks for a key.
-type pendings struct {
-	byKey keytable.Table[pending]
+type effectIndex struct {
+	byKey keytable.Table[keyEffect]
 	upTo  int
 }
 
@@ -50,7 +50,7 @@ type layer struct {
 }
 
 // keyEffect is the effect of an entry on a key: a new value, or a deletion if present is false.
-type pending struct {
+type keyEffect struct {
 	index   katakv.Index
 	present bool
 	value   []byte
@@ -79,11 +79,11 @@ func (o *overlay) showExpired() {
 		l := &o.layers[i]
 		l.effects, l.hidden = l.effects[:len(l.effects)+l.hidden], 0
 	}
-	o.subkeys, o.others = pendings{}, pendings{}
+	o.subkeys, o.others = effectIndex{}, effectIndex{}
 }
 
 // effectsOn returns the map that is responsible for a key.
-func (o *overlay) effectsOn(key []byte) *pendings {
+func (o *overlay) effectsOn(key []byte) *effectIndex {
 	if layout.IsSubkey(key) {
 		return &o.subkeys
 	}
@@ -91,23 +91,23 @@ func (o *overlay) effectsOn(key []byte) *pendings {
 }
 
 // find returns the newest effect on a key, or false if no entry in the overlay changes it.
-func (o *overlay) find(key []byte) (pending, bool) {
+func (o *overlay) find(key []byte) (keyEffect, bool) {
 	if len(o.layers) == 0 {
-		return pending{}, false
+		return keyEffect{}, false
 	}
 	x := o.effectsOn(key)
 	for ; x.upTo < len(o.layers); x.upTo++ {
 		l := &o.layers[x.upTo]
 		l.each(func(kind layout.Effect, key, value []byte) {
 			if o.effectsOn(key) == x {
-				x.byKey.Add(key, pending{index: l.index, present: kind == layout.EffectPut, value: value})
+				x.byKey.Add(key, keyEffect{index: l.index, present: kind == layout.EffectPut, value: value})
 			}
 		})
 	}
 	p, ok := x.byKey.Get(key)
 	for _, c := range o.cleared {
 		if c.index > p.index && within(c.spans, key) { // an entry's own writes follow its range deletions
-			p, ok = pending{index: c.index}, true
+			p, ok = keyEffect{index: c.index}, true
 		}
 	}
 	return p, ok
@@ -147,7 +147,7 @@ func (o *overlay) drop(index katakv.Index) {
 	}
 	// Only applied effects may go. If a later entry writes the same key, its effect must go on hiding the engine's
 	// value.
-	applied := func(p pending) bool { return p.index <= index }
+	applied := func(p keyEffect) bool { return p.index <= index }
 	o.subkeys.byKey.DropWhile(applied)
 	o.others.byKey.DropWhile(applied)
 	rest := copy(o.layers, o.layers[n:])

@@ -39,12 +39,12 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	// because a stored commit is looked at first, and only the primary participant decides.
 	if made, found := x.decision(id, s); found {
 		// After the retention time, the coordinator cannot ask for the decision any more.
-		old := x.draft.state.Clock >= made.Clock+txn.Retention.Milliseconds()
+		old := x.pending.state.Clock >= made.Clock+txn.Retention.Milliseconds()
 		// A primary that has already forgotten its commit answers Aborted, so StepDrop ends an applied record too.
 		primaryDecided := made.Primary(s) != s && (step == txn.StepApply || step == txn.StepDrop)
 		if step == txn.StepForget || step == txn.StepForgetOld && old || primaryDecided {
-			x.draft.delete(locks.TransactionKey(locks.SubDecision, s, id))
-			x.draft.transactions--
+			x.pending.delete(locks.TransactionKey(locks.SubDecision, s, id))
+			x.pending.transactions--
 			return txn.State{}
 		}
 		return txn.State{Outcome: txn.Committed, Slots: made.Slots}
@@ -90,7 +90,7 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 // decision to commit.
 func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
-	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.draft.state.Clock < r.Until {
+	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.pending.state.Clock < r.Until {
 		return aborted
 	}
 	if step != txn.StepAsk && step != txn.StepAbort {
@@ -120,22 +120,22 @@ func (x *participant) decide(
 
 // recordCommit stores the primary participant's decision, or the applied record of another participant.
 func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot) {
-	made := locks.Decision{Clock: x.draft.state.Clock, Slots: slots}
-	x.draft.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
-	x.draft.transactions++
+	made := locks.Decision{Clock: x.pending.state.Clock, Slots: slots}
+	x.pending.set(locks.TransactionKey(locks.SubDecision, s, id), made.Encode())
+	x.pending.transactions++
 }
 
 // refusePrepare remembers that the transaction was aborted, so that the slot rejects a late request to prepare it.
 func (x *participant) refusePrepare(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
-	if x.draft.state.Remembered >= x.requests.budget.forNodes() {
+	if x.pending.state.Remembered >= x.requests.budget.forNodes() {
 		x.refuse(errFull)
 		return
 	}
-	now := x.draft.state.Clock
+	now := x.pending.state.Clock
 	x.requests.remember(id, &layout.Request{
-		Made: now, Until: now + txn.Retention.Milliseconds(), Index: x.draft.index,
+		Made: now, Until: now + txn.Retention.Milliseconds(), Index: x.pending.index,
 	})
 }
 
@@ -164,7 +164,7 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 // logPrepared adds the prepared participant to the pending entry, which locks its keys. changed is about how many bytes
 // its commands write.
 func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
-	d := x.draft
+	d := x.pending
 	if p.Once != nil {
 		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
@@ -204,9 +204,9 @@ func (x *participant) endPrepared(s katakv.Slot, id txn.ID, logged *locks.Prepar
 		}
 	}
 	// The locks go in the entry that has the writes, so no command sees the keys unlocked with their old values.
-	x.draft.delete(locks.TransactionKey(locks.SubPrepared, s, id))
-	x.draft.locks = x.draft.locks.Without(s, id)
-	x.draft.transactions--
+	x.pending.delete(locks.TransactionKey(locks.SubPrepared, s, id))
+	x.pending.locks = x.pending.locks.Without(s, id)
+	x.pending.transactions--
 	x.releases++
 }
 
@@ -259,7 +259,7 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 		}
 		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Once.ID})
 		switch {
-		case !found || x.draft.state.Clock >= r.Until:
+		case !found || x.pending.state.Clock >= r.Until:
 			continue
 		case r.Fingerprint != share.fingerprint:
 			x.refuse(errOtherRequest)
@@ -275,7 +275,7 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 	switch {
 	case known > 0 && known < len(shares):
 		x.refuse(errOtherRequest)
-	case known == 0 && x.draft.state.Remembered >= x.requests.budget.forClient(&seq):
+	case known == 0 && x.pending.state.Remembered >= x.requests.budget.forClient(&seq):
 		x.refuse(errFull)
 	}
 	return answer, known > 0 && x.refusal == nil

@@ -79,7 +79,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
 	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
-		t.writer.draft.setRecord(t.database, p.Key, r)
+		t.writer.pending.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}
 	t.writer.records.forgetExpiry(t.database, p.Key, was.ExpireAt)
@@ -170,7 +170,7 @@ func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 	t.last = found{}
 	r.Revision, r.ExpireAt = t.writer.revision(), layout.Unfinished
 	p.Each(func(name, value []byte) {
-		t.writer.draft.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
+		t.writer.pending.set(append(layout.AppendSubkeyPrefix(nil, t.database, s, r.Creation), name...), value)
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
 	t.writer.records.addsExtraKeys(s)
@@ -183,5 +183,5 @@ func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 		t.writer.records.put(t.database, key, r)
 		return
 	}
-	t.writer.draft.setRecord(t.database, key, r)
+	t.writer.pending.setRecord(t.database, key, r)
 }

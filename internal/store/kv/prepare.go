@@ -62,7 +62,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
 	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
 	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
-		e.draft.locks.Position(p.Slot, p.Transaction) >= 0 {
+		e.pending.locks.Position(p.Slot, p.Transaction) >= 0 {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
 	}
 	if e.RefuseParticipants {
@@ -76,7 +76,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// Whatever the commands depend on besides their keys is saved with them, and everything that could refuse them is
 	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
 	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
-		Index: e.draft.index, Position: e.draft.position, Time: e.draft.state.Time, Random: uint64(t.random),
+		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
 		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.TrialLevel,
 	}}
 	for i := range p.Commands {
@@ -87,12 +87,12 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		}
 	}
 	logged.Lock = &locks.Lock{
-		Holder: p.Transaction, Home: p.Slot, Index: e.draft.index, Repeats: p.Repeats,
+		Holder: p.Transaction, Home: p.Slot, Index: e.pending.index, Repeats: p.Repeats,
 		Slots: slot.Range{First: p.Slot, Last: p.Slot},
 	}
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.taking = logged.Lock
-	before, changes := e.draft.mark(), t.changes
+	before, changes := e.pending.mark(), t.changes
 	if p.Once != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
@@ -101,9 +101,9 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if p.Once != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
 		t.refuse(errLargeReply)
 	}
-	changed := e.draft.bytes - before.bytes
-	logged.Changes = t.changes - changes + e.draft.changes - before.changes + len(e.draft.events) - len(before.events)
-	e.draft.decide(before, false)
+	changed := e.pending.bytes - before.bytes
+	logged.Changes = t.changes - changes + e.pending.changes - before.changes + len(e.pending.events) - len(before.events)
+	e.pending.decide(before, false)
 	t.last, t.locks.taking = found{}, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
@@ -164,7 +164,7 @@ func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 // unchanged since, so it writes what the client was told, also on another leader.
 func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
 	e := t.writer
-	d := &e.draft
+	d := &e.pending
 	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
 	// commands. The present time is restored below, so the entry's stamp does not go back.
 	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes

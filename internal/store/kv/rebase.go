@@ -49,8 +49,8 @@ func (e *Evaluator) rebase() rebaseProgress {
 		t.fail(t.view.reader.Scan(span, func(note, value []byte) bool {
 			database, at, key, err := layout.SplitExpiryKey(note)
 			t.fail(err, "convert expiry times")
-			locked := len(e.draft.locks) > 0 && e.draft.locks.OfKey(database, key) != nil
-			if err != nil || locked || left == 0 || e.draft.bytes > maxSweptBytes {
+			locked := len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil
+			if err != nil || locked || left == 0 || e.pending.bytes > maxSweptBytes {
 				progress = rebaseProgress{next: bytes.Clone(note)}
 				return false
 			}
@@ -68,10 +68,10 @@ func (e *Evaluator) rebase() rebaseProgress {
 // rebaseKey stores the converted record of a key and moves its expiry markers, unless that is done or not needed. It
 // changes nothing that a command can see.
 func (e *Evaluator) rebaseKey(database uint8, key []byte) {
-	if e.draft.hasRecord(database, key) {
+	if e.pending.hasRecord(database, key) {
 		return
 	}
-	data, present := e.tx.view.readBeforeDraft(layout.AppendRecordKey(nil, database, key), engine.Reader.Get)
+	data, present := e.tx.view.readBeforePending(layout.AppendRecordKey(nil, database, key), engine.Reader.Get)
 	if !present {
 		return
 	}
@@ -83,7 +83,7 @@ func (e *Evaluator) rebaseKey(database uint8, key []byte) {
 	e.records.forgetExpiry(database, key, stored.ExpireAt)
 	e.records.forgetFields(database, key, &stored)
 	e.records.put(database, key, converted)
-	e.draft.level = max(e.draft.level, byte(feature.ClockSteps))
+	e.pending.level = max(e.pending.level, byte(feature.ClockSteps))
 }
 
 // dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such

@@ -84,9 +84,9 @@ func (r *Recent) absentSince(s katakv.Slot) katakv.Index {
 
 // dating determines the versions of the shard for which a dated read is valid.
 type dating struct {
-	clock  *expiryClock
-	recent *Recent
-	draft  *draft // nil outside an evaluator
+	clock   *expiryClock
+	recent  *Recent
+	pending *pendingEntry // nil outside an evaluator
 	// since is the version from which on the keys that the read has looked up are as it has found them.
 	since command.Version
 }
@@ -100,8 +100,8 @@ func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 		return command.Version{Index: f.record.Revision.Index(), Time: f.record.ExpireAt}
 	case f.stored: // all its fields have expired
 		return command.Version{Index: f.record.Revision.Index(), Time: d.clock.time()}
-	case d.draft != nil: // an entry that is not applied yet may have deleted it
-		return command.Version{Index: d.draft.index}
+	case d.pending != nil: // an entry that is not applied yet may have deleted it
+		return command.Version{Index: d.pending.index}
 	case f.damage != nil:
 		return command.Version{Index: d.recent.applied}
 	}
@@ -113,10 +113,10 @@ func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 func (d *dating) settled() command.Version {
 	var v command.Version
 	var open locks.Table
-	if d.draft == nil {
+	if d.pending == nil {
 		v, open = command.Version{Index: d.recent.applied, Time: d.clock.time()}, d.recent.locks
 	} else {
-		v, open = command.Version{Index: d.draft.index - 1, Time: d.draft.before.Time}, d.draft.before.locks
+		v, open = command.Version{Index: d.pending.index - 1, Time: d.pending.before.Time}, d.pending.before.locks
 	}
 	for _, l := range open { // the writes of a participant will have the revisions of its trial
 		v.Index = min(v.Index, l.Index-1)

@@ -71,7 +71,7 @@ func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
 
 // put writes a record and its expiry markers.
 func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
-	if w.draft.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
+	if w.pending.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
 		return
 	}
 	if r.ExpireAt != 0 {
@@ -87,14 +87,14 @@ func (w *recordWriter) noteFields(database uint8, key []byte, r *layout.Record) 
 	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its subkeys may be incomplete
 		return
 	}
-	w.draft.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsNote})
-	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), at})
+	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsNote})
+	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at})
 }
 
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
 func (w *recordWriter) forgetExpiry(database uint8, key []byte, expireAt int64) {
 	if expireAt != 0 {
-		w.draft.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
+		w.pending.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
 	}
 }
 
@@ -112,7 +112,7 @@ func (w *recordWriter) writeChunks(database uint8, s katakv.Slot, creation katak
 	w.addsExtraKeys(s)
 	for len(value) > 0 {
 		n := min(layout.ChunkBytes, len(value))
-		w.draft.set(layout.AppendChunkKey(nil, database, s, creation, uint32(at/layout.ChunkBytes)), value[:n:n])
+		w.pending.set(layout.AppendChunkKey(nil, database, s, creation, uint32(at/layout.ChunkBytes)), value[:n:n])
 		value, at = value[n:], at+n
 	}
 }
@@ -138,13 +138,13 @@ func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
 	if r.MayHaveSubkeys() {
 		n.Value = []byte{besideNote}
 	}
-	w.draft.put(n)
-	w.draft.expiring = append(w.draft.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
+	w.pending.put(n)
+	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})
 }
 
 // mayCreate reports whether the entry has a revision left that no other write has, and refuses the command if not.
 func (w *recordWriter) mayCreate() bool {
-	if w.draft.position >= layout.MaxPosition {
+	if w.pending.position >= layout.MaxPosition {
 		w.refuse(errManyWrites)
 	}
 	return w.refusal == nil

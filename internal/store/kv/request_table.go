@@ -27,7 +27,7 @@ func (q *requestTable) discard(id layout.RequestID) {
 func (q *requestTable) rememberReply(
 	id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply,
 ) {
-	d := q.draft
+	d := q.pending
 	q.remember(id, &layout.Request{
 		Until: q.endOfRetention(once.Retention), Made: d.state.Clock, Index: d.index,
 		Fingerprint: fingerprint, Reply: *reply,
@@ -36,7 +36,7 @@ func (q *requestTable) rememberReply(
 
 // endOfRetention returns until when a request that is executed now is remembered: at least beyond this entry.
 func (q *requestTable) endOfRetention(retention time.Duration) int64 {
-	return q.draft.state.Clock + max(retention.Milliseconds(), 1)
+	return q.pending.state.Clock + max(retention.Milliseconds(), 1)
 }
 
 // remember adds a request to the remembered ones.
@@ -47,9 +47,9 @@ func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	cost := id.Cost(len(data))
 	// Invariant: a request has exactly one forget key, and Remembered is the sum of the costs in those keys. An older
 	// record under the same id must be forgotten first, or its forget key would delete this one early.
-	q.draft.set(key, data)
-	q.draft.set(forget, layout.EncodeCost(cost))
-	q.draft.state.Remembered += cost
+	q.pending.set(key, data)
+	q.pending.set(forget, layout.EncodeCost(cost))
+	q.pending.state.Remembered += cost
 }
 
 // forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it
@@ -62,11 +62,11 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 	}
 	cost, err := layout.DecodeCost(value)
 	q.fail(err, fmt.Sprintf("forget request %q", id.ID))
-	q.draft.delete(id.Key())
-	q.draft.delete(key)
-	q.draft.state.Remembered -= cost
-	invariant.Check(q.draft.state.Remembered >= 0,
-		"%v remembers %d bytes of requests", q.shard, q.draft.state.Remembered)
+	q.pending.delete(id.Key())
+	q.pending.delete(key)
+	q.pending.state.Remembered -= cost
+	invariant.Check(q.pending.state.Remembered >= 0,
+		"%v remembers %d bytes of requests", q.shard, q.pending.state.Remembered)
 	return true
 }
 
@@ -75,19 +75,19 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
-		size <= katakv.MaxRememberedReplyBytes && q.draft.state.Remembered < q.budget.forOwnReplies()
+		size <= katakv.MaxRememberedReplyBytes && q.pending.state.Remembered < q.budget.forOwnReplies()
 }
 
 // sweepDue reports whether the pending entry should delete forgotten requests.
 func (q *requestTable) sweepDue() bool {
-	s := &q.draft.state
+	s := &q.pending.state
 	return s.Remembered > 0 && q.meta.Slots != nil && s.Clock >= s.SweepAt
 }
 
 // sweep continues the round through the slots for so many steps.
 func (q *requestTable) sweep(steps int) {
-	s := &q.draft.state
-	for steps > 0 && q.failure == nil && q.draft.bytes <= maxSweptBytes {
+	s := &q.pending.state
+	for steps > 0 && q.failure == nil && q.pending.bytes <= maxSweptBytes {
 		if !q.sweepFrom(&steps) {
 			continue
 		}
@@ -103,7 +103,7 @@ func (q *requestTable) sweep(steps int) {
 // sweepFrom deletes the forgotten requests of the next slot that remembers any. It returns true at the end of a half of
 // the round: the slots of database 0, or those of the others.
 func (q *requestTable) sweepFrom(steps *int) (done bool) {
-	s, slots := &q.draft.state, *q.meta.Slots
+	s, slots := &q.pending.state, *q.meta.Slots
 	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
 	if s.SweepSlot >= katakv.SlotCount {
 		prefix, half = layout.PrefixForget-layout.Capital, katakv.SlotCount

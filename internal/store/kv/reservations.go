@@ -83,16 +83,16 @@ func (all *reservations) of(database uint8, key []byte, now int64) (reservation,
 }
 
 func (e *Evaluator) isReserved(database uint8, key []byte) bool {
-	_, found := e.reservations.of(database, key, e.draft.state.Clock)
+	_, found := e.reservations.of(database, key, e.pending.state.Clock)
 	return found
 }
 
 // reserved reports whether an operation must not use a key because it is reserved, and refuses it if so.
 func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) bool {
-	if g.draft == nil || len(g.reservations.byKey) == 0 || g.draft.trial != nil || op == nil || !op.Writes() {
+	if g.pending == nil || len(g.reservations.byKey) == 0 || g.pending.trial != nil || op == nil || !op.Writes() {
 		return false
 	}
-	r, found := g.reservations.of(database, key, g.draft.state.Clock)
+	r, found := g.reservations.of(database, key, g.pending.state.Clock)
 	if !found || g.passed == r.Reservation {
 		return false
 	}
@@ -106,7 +106,7 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 
 // Reserve implements [command.Tx].
 func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
-	all, now := &t.writer.reservations, t.writer.draft.state.Clock
+	all, now := &t.writer.reservations, t.writer.pending.state.Clock
 	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
 	if wanted.Priority >= txn.LongReservation {
 		r.until = now + longReservationLife
@@ -128,7 +128,7 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 // Unreserve implements [command.Tx].
 func (t *tx) Unreserve(key []byte, holder txn.ID) {
 	e, id := t.writer, UsedKey{t.database, string(key)}
-	if !t.ownsSlot(slot.In(t.database, key)) || e.draft.trial != nil { // the participant's trial has released the key
+	if !t.ownsSlot(slot.In(t.database, key)) || e.pending.trial != nil { // the participant's trial has released the key
 		return
 	}
 	if r, found := e.reservations.byKey[id]; found && r.Holder == holder {

@@ -98,7 +98,7 @@ func (s *Sandbox) Begin(index katakv.Index) {
 func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katakv.Error) {
 	t, demands := &s.e.tx, s.Demands
 	t.begin()
-	s.e.draft.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
+	s.e.pending.state.Time, t.meter.used, t.failure, t.random = now, 0, nil, seeded(seed, number)
 	t.allowRollback()
 	do()
 	t.endSavepoint()
@@ -126,15 +126,17 @@ func (s *Sandbox) Revision(database uint8, key []byte) katakv.Revision {
 }
 
 // Written reports whether a key was written or deleted since Begin.
-func (s *Sandbox) Written(database uint8, key []byte) bool { return s.e.draft.hasRecord(database, key) }
+func (s *Sandbox) Written(database uint8, key []byte) bool {
+	return s.e.pending.hasRecord(database, key)
+}
 
 // Bytes returns the approximate size of the changes.
 func (s *Sandbox) Bytes() int { return s.e.Bytes() }
 
 // Patches returns the changes as [logical.PendingPatches] does, and their key events.
 func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.Event, error) {
-	patches, records, err := logical.DraftPatches(s.e.draft.index, s.e.draft.list, s.e.finalAnnotations())
-	return patches, records, s.e.draft.events, err
+	patches, records, err := logical.PendingPatches(s.e.pending.index, s.e.pending.list, s.e.finalAnnotations())
+	return patches, records, s.e.pending.events, err
 }
 
 var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
@@ -145,9 +147,9 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
 		return t.next(t.mayExecute(op), op)
 	}
-	before := t.writer.draft.mark()
+	before := t.writer.pending.mark()
 	reply, ok := t.next(t.mayExecute(op), op)
-	t.writer.draft.decide(before, ok || !op.Writes()) // later commands must not see half a write
+	t.writer.pending.decide(before, ok || !op.Writes()) // later commands must not see half a write
 	if guess, found := t.sandbox.host.Guess(op, reply); found {
 		t.refusal, t.failure = nil, nil // the host refuses the run at its end
 		return guess, true
@@ -181,7 +183,7 @@ func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInf
 	if t.sandbox == nil {
 		return
 	}
-	d := &t.writer.draft
+	d := &t.writer.pending
 	for i := range d.list {
 		engineKey := d.list[i].Key
 		if !layout.IsRecordKey(engineKey) || layout.DatabaseOf(engineKey) != t.database {

@@ -113,7 +113,7 @@ func (s *sequence) accepts(replies []layout.SlotReply) bool {
 
 // advance raises the watermark of a sequence to its request, and stores replies to that.
 func (q *requestTable) advance(s *sequence, retention time.Duration, replies []layout.SlotReply) {
-	d, old := q.draft, &s.record
+	d, old := q.pending, &s.record
 	next := layout.Sequence{Until: old.Until, Number: s.number}
 	// Replies of other slots to the same request stay. Those to an earlier request can go: the client sends one request
 	// of a sequence at a time, and the watermark rejects late attempts.

@@ -106,7 +106,7 @@ func (h *hand) rests(now int64) bool { return h.barren && h.rest > now }
 
 // evictShared adds to the entry the deletion of this shard's excess.
 func (e *Evaluator) evictShared(steps *int) {
-	l, d := e.limited, &e.draft
+	l, d := e.limited, &e.pending
 	if l.shared().MaxBytes == 0 {
 		return
 	}
@@ -135,7 +135,7 @@ func (e *Evaluator) evictShared(steps *int) {
 func (e *Evaluator) evictableDatabases() (databases []uint8) {
 	l := e.limited
 	for database := range layout.Databases {
-		if l.size(database) > 0 && !l.hands[database].rests(e.draft.state.Time) {
+		if l.size(database) > 0 && !l.hands[database].rests(e.pending.state.Time) {
 			databases = append(databases, uint8(database))
 		}
 	}

@@ -65,7 +65,7 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 		return e.Shortage.Refusal
 	}
 	t.allowRollback()
-	f := &e.draft.footprint
+	f := &e.pending.footprint
 	f.measured, f.adds = true, f.adds || denyOOM || op.DB == slot.Indexes
 	return nil
 }
@@ -73,11 +73,11 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 // mustFitReserve refuses the current command if what it has written so far needs space that the shard does not have.
 func (t *tx) mustFitReserve() {
 	e := t.writer
-	switch f := &e.draft.footprint; {
+	switch f := &e.pending.footprint; {
 	case !f.measured:
 	case f.growth > 0 && (f.adds || e.Shortage.OnlyDeletions):
 		t.refuse(e.Shortage.Refusal)
-	case int64(e.draft.bytes-e.before.bytes) > e.Shortage.CommandBytes:
+	case int64(e.pending.bytes-e.before.bytes) > e.Shortage.CommandBytes:
 		t.refuse(errExceedsReserve)
 	}
 }
@@ -125,7 +125,7 @@ func (w *writes) storedBytes(key []byte) int {
 		}
 		return putBytes(&w.list[at])
 	}
-	if value, present := w.view.readBeforeDraft(key, engine.Reader.Get); present {
+	if value, present := w.view.readBeforePending(key, engine.Reader.Get); present {
 		return len(key) + len(value)
 	}
 	return 0
@@ -140,5 +140,5 @@ func putBytes(w *layout.Write) int {
 
 // overdraws reports whether the entry is so large that the rest of a pipeline should wait for the throttle.
 func (e *Evaluator) overdraws() bool {
-	return e.Shortage != nil && e.Yields && !e.refusedForSpace && int64(e.draft.bytes) > e.Shortage.CommandBytes
+	return e.Shortage != nil && e.Yields && !e.refusedForSpace && int64(e.pending.bytes) > e.Shortage.CommandBytes
 }

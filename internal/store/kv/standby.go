@@ -56,11 +56,11 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 // hideExpired takes the place of the expiry sweep in a standby. It only advances the shard's time, by which KEYS and
 // DBSIZE leave out expired keys.
 func (e *Evaluator) hideExpired() {
-	x, now := &e.expiries, e.draft.state.Time
+	x, now := &e.expiries, e.pending.state.Time
 	look := expireSteps
 	e.findExpiries(&look)
 	for i := range x.places {
-		e.draft.clocked = e.draft.clocked || x.places[i].first != 0 && x.places[i].first <= now
+		e.pending.clocked = e.pending.clocked || x.places[i].first != 0 && x.places[i].first <= now
 	}
 	if x.unseen == e.shard.meta.Slots.Len() {
 		x.rest, x.alone = now+expireInterval, now+expireInterval
@@ -96,12 +96,12 @@ func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 		if !applier.applyStep(&step, &s) {
 			break
 		}
-		if s.position.Step = number; e.Full() || e.draft.bytes > largeEntryBytes {
+		if s.position.Step = number; e.Full() || e.pending.bytes > largeEntryBytes {
 			break
 		}
 	}
-	e.draft.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
-	e.draft.level = max(e.draft.level, byte(feature.PatchStandby))
+	e.pending.set(layout.MetaKey(t.shard.shard, layout.SubStandby), s.encode())
+	e.pending.level = max(e.pending.level, byte(feature.PatchStandby))
 	return internode.StandbyApplied{Slots: a.Slots, Position: s.position}.Reply()
 }
 
@@ -126,7 +126,7 @@ func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord
 		a.applyPatch(step.Data, slots)
 	case step.Kind == internode.StandbyBeginCopy:
 		if s.stale, s.sweep = 0, nil; a.hasRecords(slots) {
-			s.stale = a.draft.index
+			s.stale = a.pending.index
 		}
 	case s.stale != 0:
 		s.sweep = a.deleteStale(slots, s, step.Data[0])
@@ -154,7 +154,7 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 			continue
 		}
 		a.fail(a.reader.Scan(span, func(at, value []byte) bool {
-			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && a.draft.bytes > largeEntryBytes {
+			if keys >= maxBriefKeys || size > maxBriefBytes || keys > 0 && a.pending.bytes > largeEntryBytes {
 				next = bytes.Clone(at)
 				return false
 			}

@@ -83,12 +83,12 @@ var (
 )
 
 // bind connects the components of t for a shard. t must not be copied afterwards. d is nil if commands may only read.
-func (t *tx) bind(m *ShardState, recent *Recent, d *draft) {
+func (t *tx) bind(m *ShardState, recent *Recent, d *pendingEntry) {
 	t.shard, t.meter.verdict = m, &t.verdict
-	t.view.verdict, t.view.meta, t.view.draft = &t.verdict, &m.meta, d
-	t.clock.meta, t.clock.draft, t.clock.needsLater = &m.meta, d, false
-	t.locks.verdict, t.locks.recent, t.locks.draft = &t.verdict, recent, d
-	t.dating.clock, t.dating.recent, t.dating.draft = &t.clock, recent, d
+	t.view.verdict, t.view.meta, t.view.pending = &t.verdict, &m.meta, d
+	t.clock.meta, t.clock.pending, t.clock.needsLater = &m.meta, d, false
+	t.locks.verdict, t.locks.recent, t.locks.pending = &t.verdict, recent, d
+	t.dating.clock, t.dating.recent, t.dating.pending = &t.clock, recent, d
 }
 
 // begin resets what belongs to the previous command.
@@ -113,7 +113,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
 	// more than the largest value, which always fits into a small entry.
 	if e := t.writer; e != nil &&
-		(op.NumKeys() > 1 || e.draft.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
+		(op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
 		t.allowRollback()
 	}
 	reply := command.Reply{Kind: command.ReplyError, Err: t.mayExecute(op)}
@@ -145,7 +145,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 // allowRollback prepares to roll back what the current command writes from now on, in case it is refused.
 func (t *tx) allowRollback() {
 	if e := t.writer; e != nil && !e.undoable {
-		e.undoable, e.before, e.memoryBefore = true, e.draft.mark(), e.draft.state.Memory
+		e.undoable, e.before, e.memoryBefore = true, e.pending.mark(), e.pending.state.Memory
 	}
 }
 
@@ -157,10 +157,10 @@ func (t *tx) endSavepoint() {
 	// includes the cached record and the size of the request table, which the savepoint does not hold.
 	if t.refusal != nil {
 		t.last = found{}
-		e.draft.decide(e.before, false)
-		e.draft.state.Memory = e.memoryBefore
+		e.pending.decide(e.before, false)
+		e.pending.state.Memory = e.memoryBefore
 	}
-	e.draft.settle()
+	e.pending.settle()
 	e.undoable, e.before = false, savepoint{}
 }
 
@@ -199,8 +199,8 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
 	// layer would lose updates, as of two INCRs in one entry.
 	if t.writer != nil {
-		if at, ok := t.writer.draft.find(t.key); ok {
-			w := &t.writer.draft.list[at]
+		if at, ok := t.writer.pending.find(t.key); ok {
+			w := &t.writer.pending.list[at]
 			if t.last.borrowed = true; w.Record != nil {
 				t.last.record, t.last.stored, t.last.present = *w.Record, true, !t.gone(key, s, w.Record)
 			}
@@ -212,7 +212,7 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 
 // readStored fills in t.last with the record under an engine key before the pending entry.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
-	data, present := t.view.readBeforeDraft(engineKey, engine.Reader.GetShared)
+	data, present := t.view.readBeforePending(engineKey, engine.Reader.GetShared)
 	if !present {
 		return
 	}
@@ -343,7 +343,7 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	t.addNewEvent(key)
 	t.last = found{}
 	if expireAt != 0 && expireAt <= t.Now() {
-		e.draft.deleteRecord(t.database, key)
+		e.pending.deleteRecord(t.database, key)
 		return revision
 	}
 	r := layout.StringRecord(revision, value)
@@ -382,7 +382,7 @@ func (t *tx) Delete(key []byte) {
 	}
 	t.clear(key, t.lookupEvenDamaged(key))
 	t.last, t.deleted, t.deletes = found{}, key, true
-	t.writer.draft.deleteRecord(t.database, key)
+	t.writer.pending.deleteRecord(t.database, key)
 }
 
 // clear deletes what belongs to the old record of a key, such as subkeys and the expiry marker. The caller then deletes
@@ -406,7 +406,7 @@ func (t *tx) clear(key []byte, old *found) {
 }
 
 // BeginAudit implements [command.Tx].
-func (t *tx) BeginAudit() { t.writer.draft.audit = true }
+func (t *tx) BeginAudit() { t.writer.pending.audit = true }
 
 // MaxValueBytes implements [command.Tx].
 func (t *tx) MaxValueBytes() int { return t.writer.MaxValueBytes }

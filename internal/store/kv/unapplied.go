@@ -55,24 +55,24 @@ func (o *overlay) forget(l *layer) {
 // must lie within one collection, which was created at the index created. The deletion of a whole collection needs no
 // attention: nobody reads its subkeys again.
 func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
-	if v.draft == nil {
+	if v.pending == nil {
 		if down {
 			return v.reader.ScanDown(span, visit)
 		}
 		return v.reader.Scan(span, visit)
 	}
-	drafted, known := v.draft.ordered(), &v.draft.gaps
+	pending, known := v.pending.ordered(), &v.pending.gaps
 	rest, passed, found := known.Trim(span, down), known.Passed, false
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
 		return nil
 	}
-	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
+	return v.mergeAhead(rest, down, created, v.pending.ranges, func(key, value []byte) bool {
 		if !found && known.Passed-passed >= parttree.MinGapSubkeys && v.refusal == nil { // else subkeys may be missing
 			known.Add(span, down, key)
 		}
 		found = true
 		return visit(key, value)
-	}, parttree.NewCursor(drafted, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
+	}, parttree.NewCursor(pending, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
 // mergeAhead is merge with the given deleted ranges of the pending entry, and cursors over unapplied subkeys, the
@@ -91,9 +91,9 @@ func (v *view) mergeAhead(
 			return p
 		}
 		// The pending entry replaces writes in place, so its tree only has their positions.
-		w := &v.draft.list[p.At]
+		w := &v.pending.list[p.At]
 		if p.Present, p.Value = w.Effect == layout.EffectPut, w.Value; !p.Present {
-			v.draft.gaps.Passed++
+			v.pending.gaps.Passed++
 		}
 		return p
 	}
@@ -131,7 +131,7 @@ func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || withi
 type deletedRanges []clearing
 
 // deletedIn returns the ranges of proposed entries, and those among pendingRanges, that overlap a span.
-func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
+func (v *view) deletedIn(span engine.Span, pendingRanges []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {
 			if overlap(s, span) {
@@ -142,7 +142,7 @@ func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRa
 	for _, c := range v.overlay.cleared {
 		add(c)
 	}
-	add(clearing{v.draft.index, drafted})
+	add(clearing{v.pending.index, pendingRanges})
 	return all
 }
 

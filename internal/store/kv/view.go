@@ -42,7 +42,7 @@ func (v *verdict) fail(err error, doing string) {
 // view reads engine keys through three layers: the pending entry, the proposed entries, and the engine.
 type view struct {
 	*verdict
-	draft   *draft // nil outside an evaluator, like overlay
+	pending *pendingEntry // nil outside an evaluator, like overlay
 	overlay *overlay
 	reader  engine.Reader
 	meta    *layout.Meta // of the applied state
@@ -56,14 +56,14 @@ func (v *view) storesAny(span engine.Span) (found bool) {
 
 // raw returns the value under an engine key, including writes that are not applied yet.
 func (v *view) raw(key []byte) (value []byte, present bool) {
-	if p, ok := v.drafted(key); ok {
+	if p, ok := v.pendingWrite(key); ok {
 		return p.value, p.present
 	}
-	return v.readBeforeDraft(key, engine.Reader.Get)
+	return v.readBeforePending(key, engine.Reader.Get)
 }
 
 // readBeforePending is raw without the writes of the pending entry. get is the method that reads the engine.
-func (v *view) readBeforeDraft(
+func (v *view) readBeforePending(
 	key []byte, get func(engine.Reader, []byte) ([]byte, error),
 ) (value []byte, present bool) {
 	if p, ok := v.proposed(key); ok {
@@ -81,25 +81,25 @@ func (v *view) readBeforeDraft(
 
 // pendingWrite returns what the pending entry writes under an engine key, which must not be a record's. It returns
 // false if the entry does not write the key.
-func (v *view) drafted(key []byte) (pending, bool) {
-	if v.draft == nil {
-		return pending{}, false
+func (v *view) pendingWrite(key []byte) (keyEffect, bool) {
+	if v.pending == nil {
+		return keyEffect{}, false
 	}
-	d := v.draft
+	d := v.pending
 	if at, ok := d.find(key); ok {
-		return pending{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
+		return keyEffect{present: d.list[at].Effect == layout.EffectPut, value: d.list[at].Value}, true
 	}
-	return pending{}, d.hides(key)
+	return keyEffect{}, d.hides(key)
 }
 
 // proposed returns what proposed entries, which are not applied yet, write under an engine key. If the pending entry
 // deletes a range with the key, that counts instead. It returns false if the engine's value is up to date.
-func (v *view) proposed(key []byte) (pending, bool) {
-	if v.draft == nil {
-		return pending{}, false
+func (v *view) proposed(key []byte) (keyEffect, bool) {
+	if v.pending == nil {
+		return keyEffect{}, false
 	}
-	if v.draft.hides(key) {
-		return pending{}, true
+	if v.pending.hides(key) {
+		return keyEffect{}, true
 	}
 	return v.overlay.find(key)
 }
@@ -107,7 +107,7 @@ func (v *view) proposed(key []byte) (pending, bool) {
 // subkeyGetter returns the method that reads subkeys from the engine. What a command only reads may well be read again;
 // what it changes has another value then.
 func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
-	if v.draft == nil {
+	if v.pending == nil {
 		return engine.Reader.GetShared
 	}
 	return engine.Reader.Get
@@ -115,7 +115,7 @@ func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 
 // unapplied returns the engine keys in a span that have unapplied writes, ascending.
 func (v *view) unapplied(span engine.Span) []string {
-	if v.draft == nil {
+	if v.pending == nil {
 		return nil
 	}
 	var keys []string
@@ -127,8 +127,8 @@ func (v *view) unapplied(span engine.Span) []string {
 	for i := range v.overlay.layers {
 		v.overlay.layers[i].each(collect)
 	}
-	for i := range v.draft.list {
-		collect(0, v.draft.list[i].Key, nil)
+	for i := range v.pending.list {
+		collect(0, v.pending.list[i].Key, nil)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
@@ -136,7 +136,7 @@ func (v *view) unapplied(span engine.Span) []string {
 
 // cleared reports whether an unapplied range deletion includes a key.
 func (v *view) cleared(key []byte) bool {
-	return v.draft != nil && (within(v.draft.cleared, key) ||
+	return v.pending != nil && (within(v.pending.cleared, key) ||
 		slices.ContainsFunc(v.overlay.cleared, func(c clearing) bool { return within(c.spans, key) }))
 }
 

@@ -80,7 +80,7 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 	if expired {
 		t.Delete(key)
 	}
-	d := &t.writer.draft
+	d := &t.writer.pending
 	if d.hasRecord(t.database, key) {
 		return d.index
 	}
@@ -93,8 +93,8 @@ func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	if t.writer == nil {
 		return t.dating.recent.writes.mayHaveWritten(record, index)
 	}
-	_, drafted := t.writer.draft.find(record)
-	return drafted || t.writer.overlay.writesAfter(record, index) ||
+	_, pending := t.writer.pending.find(record)
+	return pending || t.writer.overlay.writesAfter(record, index) ||
 		t.shard.recent.writes.mayHaveWritten(record, index)
 }
 

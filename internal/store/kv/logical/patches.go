@@ -186,7 +186,7 @@ func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 
 // PendingPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits
 // in its annotations. The last patches belong to the returned records, in their order.
-func DraftPatches(index katakv.Index, list []layout.Write, a Annotations) ([]patch.Patch, []WrittenRecord, error) {
+func PendingPatches(index katakv.Index, list []layout.Write, a Annotations) ([]patch.Patch, []WrittenRecord, error) {
 	c := newConverter(index)
 	for i := range list {
 		if err := c.add(&list[i]); err != nil {
