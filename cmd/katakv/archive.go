@@ -81,11 +81,11 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	if err != nil {
 		return nil, err
 	}
-	room, err := dir.room(p, 1)
+	space, err := dir.checkSpace(p, 1)
 	if err != nil {
 		return nil, errors.Join(err, dir.remove())
 	}
-	say("Rebuilding the archive: %s.", room)
+	say("Rebuilding the archive: %s.", space)
 	display := newCopyDisplay(cmd.ErrOrStderr(), p.CopyBytes+p.ChangeBytes, quiet)
 	v, err := a.Verify(ctx, p, dir.path, archive.RestoreOptions{
 		OnProgress: func(bytes int64) { display.showAs("", bytes) }, Fatal: dir.fatal(cmd),

@@ -132,7 +132,7 @@ func (s *scratch) remove() error {
 
 // checkSpace describes, for the user, how much disk space the plan takes. It returns an error if there is certainly too
 // little. times is how many copies of the data are written.
-func (s *scratch) room(p *archive.Plan, times int64) (string, error) {
+func (s *scratch) checkSpace(p *archive.Plan, times int64) (string, error) {
 	free, _, err := disk.Space(s.path)
 	if err != nil {
 		return "", fmt.Errorf("check the free space in %s: %w", s.path, err)

@@ -75,11 +75,11 @@ func (f *restoreFlags) rebuild(
 	if err := backup.CheckEmpty(ctx, cluster, f.options.Choice); err != nil {
 		return err
 	}
-	room, err := dir.room(p, 2)
+	space, err := dir.checkSpace(p, 2)
 	if err != nil {
 		return err
 	}
-	say("Rebuilding the data on this machine: %s.", room)
+	say("Rebuilding the data on this machine: %s.", space)
 	options := archive.RestoreOptions{Release: versionString(), Fatal: dir.fatal(cmd)}
 	if f.database >= 0 || f.prefix != "" {
 		options.Keep = func(database uint8, key []byte) bool {

@@ -83,9 +83,9 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 
 // runNode completes the configuration of a node, and runs it until ctx ends.
 func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
-	room := config.FindRoom(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
-	cfg.FitMemory(room, datadir.Sized(cfg.Data))
-	if problem := cfg.MemoryProblem(room.ContainerBytes); problem != "" {
+	capacity := config.FindCapacity(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
+	cfg.FitMemory(capacity, datadir.Sized(cfg.Data))
+	if problem := cfg.MemoryProblem(capacity.ContainerBytes); problem != "" {
 		out.Logger.Warn(problem)
 	}
 	for _, s := range strays() {

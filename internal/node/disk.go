@@ -17,7 +17,7 @@ const (
 	fillBytesPerSecond               = 2 << 30
 
 	// freeSpaceAdvice ends the last log message of a node whose disk is full.
-	makeRoom = "free space, then start the node again (nothing acknowledged is lost)"
+	freeSpaceAdvice = "free space, then start the node again (nothing acknowledged is lost)"
 
 	// openFilesAdvice ends the last log message of a node that may not open more files.
 	allowFiles = "allow more open files (ulimit -n), then start the node again (nothing acknowledged is lost)"
@@ -103,7 +103,7 @@ func (n *Node) judgeSpace() (changed bool) {
 	d := &n.disk
 	marks, free, before := d.marks(), d.freeBytes.Load(), d.status()
 	if free < marks.Stop() {
-		n.Fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), makeRoom))
+		n.Fail(fmt.Errorf("only %d MiB are free for %s: %s", free>>20, n.dir.Path(), freeSpaceAdvice))
 		return false
 	}
 	now := marks.Judge(before, space.Usage{

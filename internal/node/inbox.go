@@ -27,12 +27,12 @@ type inbox struct {
 		since   time.Duration // when the oldest event arrived, by clock.Boot
 		group   commitGroup
 	}
-	roomy *sync.Cond // on mu: batches is below its bound, or closed
+	notFull *sync.Cond // on mu: batches is below its bound, or closed
 }
 
 func newInbox(delivering func() bool) *inbox {
 	b := &inbox{wake: make(chan struct{}, 1), delivering: delivering}
-	b.roomy = sync.NewCond(&b.mu.Mutex)
+	b.notFull = sync.NewCond(&b.mu.Mutex)
 	return b
 }
 
@@ -50,7 +50,7 @@ func (b *inbox) add(e machine.Event) bool {
 	b.mu.Lock()
 	if e.Raft != nil {
 		for b.mu.batches >= maxInboxBatches && !b.mu.closed {
-			b.roomy.Wait()
+			b.notFull.Wait()
 		}
 		b.mu.batches++
 	}
@@ -152,7 +152,7 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	events, since = b.mu.events, b.mu.since
 	b.mu.events = spare[:0]
 	if b.mu.batches >= maxInboxBatches {
-		b.roomy.Broadcast()
+		b.notFull.Broadcast()
 	}
 	b.mu.batches = 0
 	b.mu.Unlock()
@@ -165,7 +165,7 @@ func (b *inbox) close() []machine.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.closed = true
-	b.roomy.Broadcast()
+	b.notFull.Broadcast()
 	events := b.mu.group.release(b.mu.events)
 	b.mu.events = nil
 	return events

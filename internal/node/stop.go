@@ -41,7 +41,7 @@ func (n *Node) Fail(err error) {
 	}
 	switch {
 	case disk.Full(err):
-		err = fmt.Errorf("%w: %s", err, makeRoom)
+		err = fmt.Errorf("%w: %s", err, freeSpaceAdvice)
 	case disk.TooManyFiles(err):
 		err = fmt.Errorf("%w: %s", err, allowFiles)
 	}

@@ -100,8 +100,8 @@ func PlanSplits(m *Map, usage map[katakv.ShardID]Usage, limits SplitLimits) []Sp
 		}
 	}
 	slices.SortStableFunc(found, func(a, b urgent) int { return cmp.Compare(b.excess, a.excess) })
-	room := max(0, limits.Shards*m.ActiveNodes()-len(m.Shards)+1) // plus one: the meta shard does not count
-	splits := make([]SplitShard, min(len(found), room))
+	capacity := max(0, limits.Shards*m.ActiveNodes()-len(m.Shards)+1) // plus one: the meta shard does not count
+	splits := make([]SplitShard, min(len(found), capacity))
 	for i := range splits {
 		splits[i] = found[i].SplitShard
 	}

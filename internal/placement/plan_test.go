@@ -124,20 +124,20 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		m := drawMap(t, rng, 9, 12)
 		var full []katakv.NodeID
-		roomy := map[string]bool{} // zones with a node that has disk space
+		hasSpace := map[string]bool{} // zones with a node that has disk space
 		for _, n := range m.Nodes {
 			if n.State != placement.NodeActive {
 				continue
 			} else if rng.IntN(4) == 0 {
 				full = append(full, n.ID)
 			} else {
-				roomy[n.Zone] = true
+				hasSpace[n.Zone] = true
 			}
 		}
 		if m.ActiveNodes() == 0 {
 			continue
 		}
-		enough := len(roomy) >= m.WantedVoters(katakv.MetaShard) // for every shard, in zones of their own
+		enough := len(hasSpace) >= m.WantedVoters(katakv.MetaShard) // for every shard, in zones of their own
 		moves := 0
 		for plan := placement.Plan(m, full...); len(plan) > 0; moves++ {
 			next := plan[rng.IntN(len(plan))]

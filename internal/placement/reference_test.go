@@ -45,11 +45,11 @@ func newReference(m *placement.Map, of []placement.Shard, wanted int) *reference
 		}
 	}
 	r.replicas = min(wanted, len(r.nodes))
-	for room := 0; room < r.replicas; {
+	for capacity := 0; capacity < r.replicas; {
 		r.zoneCap++
-		room = 0
+		capacity = 0
 		for _, size := range sizes {
-			room += min(size, r.zoneCap)
+			capacity += min(size, r.zoneCap)
 		}
 	}
 	r.load = make([]int, len(r.nodes))

@@ -43,11 +43,11 @@ func newSharing(nodes []Node, shards, replicas int) *sharing {
 // them and at most one for each of its nodes.
 func smallestZoneCap(sizes []int, replicas int) int {
 	for c := 1; ; c++ {
-		room := 0
+		capacity := 0
 		for _, size := range sizes {
-			room += min(c, size)
+			capacity += min(c, size)
 		}
-		if room >= replicas {
+		if capacity >= replicas {
 			return c
 		}
 		invariant.Check(c < replicas, "%d replicas do not fit on nodes in zones of %v", replicas, sizes)
@@ -57,7 +57,7 @@ func smallestZoneCap(sizes []int, replicas int) int {
 // lower lowers the limits of some nodes, unless the others lack the capacity for the replicas that these give up. It
 // reports whether it did.
 func (d *sharing) lower(limits map[int]int, places int) bool {
-	before, zones, room := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
+	before, zones, capacity := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
 	for i, limit := range limits {
 		d.limit[i] = min(limit, d.shards)
 	}
@@ -65,9 +65,9 @@ func (d *sharing) lower(limits map[int]int, places int) bool {
 		zones[d.zone[i]] += limit
 	}
 	for _, most := range zones {
-		room += min(most, d.zoneCap*d.shards)
+		capacity += min(most, d.zoneCap*d.shards)
 	}
-	if room < places {
+	if capacity < places {
 		d.limit = before
 		return false
 	}

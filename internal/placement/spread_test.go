@@ -72,12 +72,12 @@ func checkSpread(t *testing.T, zones []string, shards, replicas int) {
 		sizes[z]++
 	}
 	zoneCap := 1
-	for room := 0; ; zoneCap++ {
-		room = 0
+	for capacity := 0; ; zoneCap++ {
+		capacity = 0
 		for _, size := range sizes {
-			room += min(zoneCap, size)
+			capacity += min(zoneCap, size)
 		}
-		if room >= replicas {
+		if capacity >= replicas {
 			break
 		}
 	}

@@ -107,12 +107,12 @@ func cloneBull(ctx context.Context, c *redis.Client, queue, first string) (clone
 
 func cloneBullMQ(ctx context.Context, c *redis.Client, queue, first string) (cloner, error) {
 	clone, err := cloneBull(ctx, c, queue, first)
-	room := 10000 // BullMQ trims its event stream to this length
+	capacity := 10000 // BullMQ trims its event stream to this length
 	return func(p redis.Pipeliner, ids []string) {
 		clone(p, ids)
-		for _, id := range ids[:min(room, len(ids))] {
+		for _, id := range ids[:min(capacity, len(ids))] {
 			p.XAdd(ctx, &redis.XAddArgs{Stream: "bull:" + queue + ":events", Values: []string{"event", "waiting", "jobId", id}})
-			room--
+			capacity--
 		}
 	}, err
 }

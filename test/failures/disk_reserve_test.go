@@ -111,8 +111,8 @@ func TestDeletionsFreeFullDisk(t *testing.T) {
 	}
 }
 
-// TestFastFillLeavesRoomForCompactions fills a disk in memory with pipelines, faster than the node compacts.
-func TestFastFillLeavesRoomForCompactions(t *testing.T) {
+// TestFastFillLeavesSpaceForCompactions fills a disk in memory with pipelines, faster than the node compacts.
+func TestFastFillLeavesSpaceForCompactions(t *testing.T) {
 	t.Parallel()
 	const pipeline = 100
 	mount := t.TempDir()

@@ -52,7 +52,7 @@ func TestContainerMemory(t *testing.T) {
 		for name, text := range test.files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := config.FindRoom(root, "").ContainerBytes; got != test.want {
+		if got := config.FindCapacity(root, "").ContainerBytes; got != test.want {
 			t.Errorf("%s: got %d, want %d", test.name, got, test.want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestMemoryOfANode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg.FitMemory(config.FindRoom(root, test.nodes), !test.earlier)
+		cfg.FitMemory(config.FindCapacity(root, test.nodes), !test.earlier)
 		problem := cfg.MemoryProblem(test.container)
 		if cfg.MemoryBytes != test.want || !strings.Contains(problem, test.problem) || (test.problem == "") != (problem == "") {
 			t.Errorf("%+v: got %s, %q", test, config.FormatBytes(cfg.MemoryBytes), problem)

@@ -23,7 +23,7 @@ const machineShare = 2
 const cacheBaseBytes, minCacheNodeBytes = 80 << 20, 128 << 20
 
 // Capacity is the memory that is available to the nodes on a machine or in a container.
-type Room struct {
+type Capacity struct {
 	// MachineBytes is the memory of the machine, ContainerBytes the limit of the container. 0: unknown, or no limit.
 	MachineBytes, ContainerBytes int64
 	// Nodes is how many nodes share it.
@@ -32,27 +32,27 @@ type Room struct {
 
 // FindCapacity reads the memory of the machine and the limit of the container. root is the root directory. nodes is how
 // many nodes share the memory, as text; empty: one.
-func FindRoom(root fs.FS, nodes string) Room {
+func FindCapacity(root fs.FS, nodes string) Capacity {
 	n, _ := strconv.Atoi(nodes) // an error: 0, which counts as one
-	return Room{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
+	return Capacity{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
 }
 
 // FitMemory sets MachineBytes, and the memory of a node that was given none. sized says that the node's memory follows
 // the machine, which is not so for nodes of earlier releases.
-func (c *Config) FitMemory(room Room, sized bool) {
-	if c.MachineBytes = room.MachineBytes; room.ContainerBytes > 0 {
-		c.MachineBytes = min(cmp.Or(room.MachineBytes, room.ContainerBytes), room.ContainerBytes)
+func (c *Config) FitMemory(capacity Capacity, sized bool) {
+	if c.MachineBytes = capacity.MachineBytes; capacity.ContainerBytes > 0 {
+		c.MachineBytes = min(cmp.Or(capacity.MachineBytes, capacity.ContainerBytes), capacity.ContainerBytes)
 	}
 	if c.MemoryBytes != 0 {
 		return
 	}
 	c.MemoryBytes = EarlierMemoryBytes
 	nodes := int64(1)
-	if sized && room.MachineBytes > 0 {
-		c.MemoryBytes, nodes = room.MachineBytes/machineShare, int64(max(room.Nodes, 1))
+	if sized && capacity.MachineBytes > 0 {
+		c.MemoryBytes, nodes = capacity.MachineBytes/machineShare, int64(max(capacity.Nodes, 1))
 	}
 	least := int64(MinMemoryBytes)
-	if limit := room.ContainerBytes; limit > 0 {
+	if limit := capacity.ContainerBytes; limit > 0 {
 		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator)
 		if limit/nodes < MinMemoryBytes+minUncountedBytes {
 			least = MinSmallMemoryBytes

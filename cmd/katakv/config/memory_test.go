@@ -28,7 +28,7 @@ func TestMemoryFollowsMaxMemory(t *testing.T) {
 	} {
 		cfg := config.Default()
 		cfg.Redis, cfg.MemoryBytes = &redisconf.Config{MaxMemory: placement.DatabaseLimit{MaxBytes: test.maxMemory}}, test.set
-		cfg.FitMemory(config.Room{MachineBytes: 8 * gib, ContainerBytes: test.container}, true)
+		cfg.FitMemory(config.Capacity{MachineBytes: 8 * gib, ContainerBytes: test.container}, true)
 		m := cfg.Memory()
 		if cfg.MemoryBytes != test.want || m.SearchBytes != test.search || m.CommandBytes>>20 != test.commandMiB ||
 			m.CommandBytes <= katakv.DefaultMaxValueBytes || m.InputBytes < 2*m.CommandBytes ||

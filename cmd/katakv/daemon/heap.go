@@ -29,10 +29,10 @@ const (
 	// Headroom is how far the heap may grow beyond its live data. minHeadroom applies when live data nearly fills the
 	// memory. maxHeadroom keeps a node with little data small, however large its machine is. A large heap may exceed it
 	// and grow by 1/headroomDivisor of its live data, since a collection takes time in proportion to that.
-	leastRoom, mostRoom, roomShare = 64 << 20, 384 << 20, 8
+	minHeadroom, maxHeadroom, headroomDivisor = 64 << 20, 384 << 20, 8
 	// On a small node, 1/minHeadroomDivisor of the limit replaces minHeadroom. A limit that may rise exceeds the live
 	// data by 1/growthShare.
-	leastRoomShare, growthShare = 5, 3
+	minHeadroomDivisor, growthShare = 5, 3
 	// smallHeapBytes is the size to which a heap with little live data may grow. A larger one may grow by three
 	// quarters.
 	smallHeapBytes = 160 << 20
@@ -86,13 +86,13 @@ func heapLimit(live int64, memory config.Memory) int64 {
 // gcPercent returns the GOGC value for a heap with so many live bytes in a process with that memory limit. since is the
 // time between the last two collections.
 func gcPercent(live, limit int64, since time.Duration) int {
-	wanted := min(max(smallHeapBytes-live, live/4*3), max(mostRoom, live/roomShare))
-	room := max(min(wanted, limit/100*fullPercent-live), min(leastRoom, limit/leastRoomShare))
+	wanted := min(max(smallHeapBytes-live, live/4*3), max(maxHeadroom, live/headroomDivisor))
+	headroom := max(min(wanted, limit/100*fullPercent-live), min(minHeadroom, limit/minHeadroomDivisor))
 	most := int64(collectPercent)
 	if since >= idleTime {
 		most = idlePercent
 	}
-	return int(min(max(room*100/max(live, 1), leastPercent), most))
+	return int(min(max(headroom*100/max(live, 1), leastPercent), most))
 }
 
 // afterCollection calls f after each garbage collection: the finalizer of an unreachable object calls f and sets itself

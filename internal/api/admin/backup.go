@@ -34,12 +34,12 @@ const (
 // backups serves the routes for backup and restore.
 type backups struct {
 	backend Backend
-	room    chan struct{}
+	permits chan struct{}
 	large   sync.Mutex // held while a large frame is restored
 }
 
 func newBackups(backend Backend) *backups {
-	return &backups{backend: backend, room: make(chan struct{}, adminapi.MaxRestores)}
+	return &backups{backend: backend, permits: make(chan struct{}, adminapi.MaxRestores)}
 }
 
 // send streams the shards in the format of backup.Send.
@@ -144,8 +144,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 			"send one backup frame per request")
 	}
 	select {
-	case b.room <- struct{}{}:
-		defer func() { <-b.room }()
+	case b.permits <- struct{}{}:
+		defer func() { <-b.permits }()
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}

@@ -162,28 +162,28 @@ func (s *Server) Stop() {
 // boundedListener limits the number of open connections. Further ones wait in the kernel's queue.
 type boundedListener struct {
 	net.Listener
-	room      chan struct{}
+	permits   chan struct{}
 	closed    chan struct{}
 	closeOnce sync.Once
 }
 
 func newBoundedListener(l net.Listener, connections int) *boundedListener {
-	return &boundedListener{Listener: l, room: make(chan struct{}, connections), closed: make(chan struct{})}
+	return &boundedListener{Listener: l, permits: make(chan struct{}, connections), closed: make(chan struct{})}
 }
 
 // Accept waits until the listener is below its connection limit, then for a connection.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	select {
-	case l.room <- struct{}{}:
+	case l.permits <- struct{}{}:
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 	conn, err := l.Listener.Accept()
 	if err != nil {
-		<-l.room
+		<-l.permits
 		return nil, err
 	}
-	return &boundedConn{Conn: conn, release: sync.OnceFunc(func() { <-l.room })}, nil
+	return &boundedConn{Conn: conn, release: sync.OnceFunc(func() { <-l.permits })}, nil
 }
 
 // Close also ends an Accept that waits.

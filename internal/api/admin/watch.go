@@ -29,18 +29,18 @@ const (
 type watch struct {
 	handler  *handler
 	sampler  *sampler
-	room     chan struct{}
+	permits  chan struct{}
 	stopping <-chan struct{}
 }
 
 func newWatch(h *handler, stopping <-chan struct{}) *watch {
-	return &watch{handler: h, sampler: newSampler(), room: make(chan struct{}, maxWatchers), stopping: stopping}
+	return &watch{handler: h, sampler: newSampler(), permits: make(chan struct{}, maxWatchers), stopping: stopping}
 }
 
 func (s *watch) serve(w http.ResponseWriter, r *http.Request) {
 	select {
-	case s.room <- struct{}{}:
-		defer func() { <-s.room }()
+	case s.permits <- struct{}{}:
+		defer func() { <-s.permits }()
 	default:
 		writeCode(w, katakv.CodeTryAgain, "too many clients watch this node: try again later, or watch another one")
 		return

@@ -31,11 +31,11 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 	due := 0 // length at which the read deadline is extended next
 	for {
 		if len(value) == cap(value) {
-			room := min(max(2*cap(value), chunkBytes), declared+1) // one byte more, to see the end
-			if !held.grow(r.Context(), room) {
+			capacity := min(max(2*cap(value), chunkBytes), declared+1) // one byte more, to see the end
+			if !held.grow(r.Context(), capacity) {
 				return nil, problemOf(errNoMemory)
 			}
-			value = append(make([]byte, 0, room), value...)
+			value = append(make([]byte, 0, capacity), value...)
 		}
 		if len(value) >= due {
 			_ = connection.SetReadDeadline(a.readDeadline(true))

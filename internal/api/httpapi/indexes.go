@@ -44,7 +44,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 		return nil, problemOf(err)
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
-	call.Database, call.User, call.AwaitRoom = x.database, x.user, x.awaitRoom
+	call.Database, call.User, call.AwaitCapacity = x.database, x.user, x.awaitCapacity
 	started := clock.Wall()
 	reply := x.api.config.Search.Execute(x.r.Context(), call)
 	x.recordActivity(command.Operation{Spec: call.Spec, Args: call.Args, DB: x.database}, &reply, started)
@@ -70,7 +70,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 
 // awaitCapacity delays a query while the memory budget is exhausted. Otherwise replies that wait for memory would pile
 // up.
-func (x *exchange) awaitRoom() error {
+func (x *exchange) awaitCapacity() error {
 	probe := share{memory: &x.api.memory}
 	defer probe.shrink(0)
 	if !probe.grow(x.r.Context(), chunkBytes) {

@@ -29,7 +29,7 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 			if bytes.Equal(call.Args[2], []byte("slow")) {
 				(<-meanwhile)()
 			}
-			if err, ok := errors.AsType[*katakv.Error](call.AwaitRoom()); ok {
+			if err, ok := errors.AsType[*katakv.Error](call.AwaitCapacity()); ok {
 				return command.ErrorReply(err)
 			}
 			for range call.Args[1] {

@@ -140,7 +140,7 @@ func (r *request) runSpread(
 		r.closing = true
 		return router.Call{}, errStopping
 	}
-	if !r.replies.awaitRoom(batch.Calls) {
+	if !r.replies.awaitCapacity(batch.Calls) {
 		return router.Call{}, errUnread
 	}
 	if err := r.recheckAccess(r.transaction.commands); err != nil {

@@ -28,7 +28,7 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		defer r.lap() // as in Redis, waiting does not make a command slow
 	}
 	calls := []router.Call{{Operation: op, Tracked: r.push.TracksReads()}}
-	if !r.replies.awaitRoom(calls) {
+	if !r.replies.awaitCapacity(calls) {
 		e.write(r, &calls[0])
 		return
 	}

@@ -30,7 +30,7 @@ type backlog struct {
 
 // space returns a buffer for the next bytes, or nil if the budget is exhausted. The caller reports with add how many it
 // has filled.
-func (b *backlog) room() []byte {
+func (b *backlog) space() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
 		if _, ok := b.budget.tryResize(0, backlogChunkBytes); !ok {
 			return nil
@@ -103,18 +103,18 @@ func (c *conn) deliver(replies []byte) error {
 func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
-		room := forgotten
+		space := forgotten
 		if !c.backlog.lost {
-			room = c.backlog.room()
+			space = c.backlog.space()
 		}
-		if room == nil {
+		if space == nil {
 			if !c.awaitReader(taken, delivered) {
 				return
 			}
 			forgotten = make([]byte, backlogChunkBytes)
 			continue
 		}
-		n, err := c.net.Read(room)
+		n, err := c.net.Read(space)
 		if n == 0 || err != nil {
 			return // the next read returns the error again
 		}

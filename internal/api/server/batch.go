@@ -45,7 +45,7 @@ type workspace struct {
 
 	writer *resp.Writer
 	// arena is reusable memory for the arguments of commands on the fast path.
-	room *resp.Room
+	arena *resp.Arena
 }
 
 // earlyError is the error for a rejected command. Its reply goes before that of the call at position before.
@@ -292,7 +292,7 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 
 // run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
-	if !c.replies.awaitRoom(calls) {
+	if !c.replies.awaitCapacity(calls) {
 		c.recordFailures(calls, topology)
 		return
 	}
@@ -377,7 +377,7 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 }
 
 // isPostponed reports whether a reply means that its command was not executed, and must be sent again.
-func noRoom(r *command.Reply) bool {
+func isPostponed(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == katakv.CodeNoRoom
 }
 

@@ -116,16 +116,16 @@ func (c *conn) serve() {
 // read waits for bytes. It returns false at the end of the input, or if the connection must close.
 func (c *conn) read() bool {
 	for {
-		room := c.parser.Space(readBytes)
+		space := c.parser.Space(readBytes)
 		if !c.parser.Pending() && !c.tryAccountInput() {
 			// No command needs the large buffer, and others need its memory.
 			c.parser = resp.NewParser(c.parserLimits())
-			room = c.parser.Space(readBytes)
+			space = c.parser.Space(readBytes)
 		}
 		if !c.accountInput() {
 			return false
 		}
-		if n := c.backlog.take(room); n > 0 {
+		if n := c.backlog.take(space); n > 0 {
 			c.parser.Commit(n)
 			return true
 		}
@@ -138,7 +138,7 @@ func (c *conn) read() bool {
 		if until := c.closeAt.Load(); until != nil { // checked only now: dismiss sets it before its own deadline
 			_ = c.net.SetReadDeadline(*until)
 		}
-		err := c.receive(room)
+		err := c.receive(space)
 		if err == nil {
 			return true
 		}
@@ -155,9 +155,9 @@ func (c *conn) read() bool {
 
 // receive reads and runs the fast path until answer has work to do, or reading fails. No submitted batch is running
 // when it returns.
-func (c *conn) receive(room []byte) error {
+func (c *conn) receive(space []byte) error {
 	for {
-		err := c.net.Receive(room, c.received)
+		err := c.net.Receive(space, c.received)
 		if err != nil {
 			c.parser.Commit(0)
 		}
@@ -172,7 +172,7 @@ func (c *conn) receive(room []byte) error {
 		if !early || !c.tryFastPath() || c.submitted.batch == nil && c.hasLargeBuffer() {
 			return err
 		}
-		room = c.parser.Space(readBytes)
+		space = c.parser.Space(readBytes)
 	}
 }
 

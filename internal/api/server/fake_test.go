@@ -44,15 +44,15 @@ type fakeBackend struct {
 	// written, if set, is shown each write.
 	written func(*command.Operation)
 	// capacity, if set, is how many calls of a batch are answered. Later reads are postponed.
-	room   int
-	info   []monitoring.InfoSection
-	silent katakv.NodeID                      // of which it hears nothing
-	down   []katakv.ShardID                   // which take no writes
-	index  atomic.Uint64                      // counts what Run executed
-	spread atomic.Uint64                      // counts transactions over several slots
-	asked  atomic.Pointer[katakv.Consistency] // of the last batch
-	worker atomic.Bool                        // of the last batch
-	hub    channels.Hub
+	capacity int
+	info     []monitoring.InfoSection
+	silent   katakv.NodeID                      // of which it hears nothing
+	down     []katakv.ShardID                   // which take no writes
+	index    atomic.Uint64                      // counts what Run executed
+	spread   atomic.Uint64                      // counts transactions over several slots
+	asked    atomic.Pointer[katakv.Consistency] // of the last batch
+	worker   atomic.Bool                        // of the last batch
+	hub      channels.Hub
 }
 
 func (b *fakeBackend) Tracking() *tracking.Table {
@@ -227,7 +227,7 @@ func (b *fakeBackend) Execute(ctx context.Context, mode router.Mode, calls []rou
 		if b.written != nil && op.Writes() {
 			b.written(op)
 		}
-		if b.room > 0 && i >= b.room && !op.Writes() {
+		if b.capacity > 0 && i >= b.capacity && !op.Writes() {
 			calls[i].Reply = command.ErrorReply(&katakv.Error{Code: katakv.CodeNoRoom})
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 
 // received is the callback of [socket.Conn.Receive], for n new bytes. It returns the buffer for the next bytes if it
 // has dealt with all commands, and nil if read must go on.
-func (c *conn) received(n int) (room []byte) {
+func (c *conn) received(n int) (space []byte) {
 	c.parser.Commit(n)
 	c.server.recorder.CountReceived(n)
 	// While a submitted batch runs, new commands stay unparsed: starting them could reorder effects and replies. The
@@ -47,10 +47,10 @@ func (c *conn) tryFastPath() bool {
 	// memory.
 	lent := c.fastPathHit
 	if lent {
-		if w.room == nil {
-			w.room = new(resp.Room)
+		if w.arena == nil {
+			w.arena = new(resp.Arena)
 		}
-		c.parser.Lend(w.room)
+		c.parser.Lend(w.arena)
 	}
 	if c.collectBatch(w, topology); lent {
 		c.parser.Lend(nil)
@@ -62,7 +62,7 @@ func (c *conn) tryFastPath() bool {
 	}
 	// The arguments of an unfinished batch still point into the arena. Lending it again would overwrite them.
 	if lent {
-		w.room = nil // the operations keep it
+		w.arena = nil // the operations keep it
 	}
 	if simple && writes && c.trySubmit(w) {
 		return true

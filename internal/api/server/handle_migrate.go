@@ -154,7 +154,7 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 		calls = m.keyspace().Forward(reads...)
 	}
 	for i := range calls {
-		if i > 0 && noRoom(&calls[i].Reply) {
+		if i > 0 && isPostponed(&calls[i].Reply) {
 			return found, i, nil
 		}
 		key, exists, err := leavingKey(keys[i], &calls[i].Reply)

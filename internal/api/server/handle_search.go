@@ -42,7 +42,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
 		User: r.identity.user, Client: r.net,
-		AwaitRoom: func() error {
+		AwaitCapacity: func() error {
 			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
 				return errUnread
 			}

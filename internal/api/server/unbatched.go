@@ -63,7 +63,7 @@ func (e envelope) write(r *request, call *router.Call) {
 
 // runTraced executes one call and records its steps.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
-	if !r.replies.awaitRoom(calls) {
+	if !r.replies.awaitCapacity(calls) {
 		r.recordFailures(calls, r.Topology)
 		return
 	}

@@ -34,7 +34,7 @@ func largestShare(budget *inputBudget) int { return budget.total / 2 }
 
 // awaitCapacity delays writes that return values while earlier replies exceed the budget. If that takes too long, it
 // answers the calls with errors and returns false.
-func (s *replyShare) awaitRoom(calls []router.Call) bool {
+func (s *replyShare) awaitCapacity(calls []router.Call) bool {
 	returnsValues := func(call router.Call) bool { return call.Operation.ReturnsValues() }
 	if !s.budget.exceeded.Load() || !anyWrites(calls) || !slices.ContainsFunc(calls, returnsValues) {
 		return true

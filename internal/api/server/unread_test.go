@@ -15,7 +15,7 @@ import (
 // TestLargeRepliesWaitForCapacity lets two clients ask for large values without reading them: each has half of the
 // budget, though its replies take more than all of it. Those of a third are read once one of them has taken its own;
 // small replies do not wait.
-func TestLargeRepliesWaitForRoom(t *testing.T) {
+func TestLargeRepliesWaitForCapacity(t *testing.T) {
 	const values, half = 20, 6 << 20 // far more values than the sockets hold
 	large := strings.Repeat("x", 1<<20)
 	for name, request := range map[string]struct {
@@ -70,7 +70,7 @@ func TestLargeRepliesWaitForRoom(t *testing.T) {
 
 // TestWritesWaitForCapacityThatOthersExceed has clients send writes that return large values, and read no reply. Once
 // the replies exceed the budget, no more such writes begin, whatever the command; small replies do not wait.
-func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
+func TestWritesWaitForCapacityThatOthersExceed(t *testing.T) {
 	const values, half = 20, 6 << 20
 	for name, request := range map[string]struct {
 		text    string
@@ -122,7 +122,7 @@ func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
 }
 
 // TestWaitingClientsHoldNoCapacity has a client take a large reply, and then wait for an element.
-func TestWaitingClientsHoldNoRoom(t *testing.T) {
+func TestWaitingClientsHoldNoCapacity(t *testing.T) {
 	var waits atomic.Bool
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
 		b.before = func(ctx context.Context, calls int) {
@@ -150,7 +150,7 @@ func TestWaitingClientsHoldNoRoom(t *testing.T) {
 }
 
 // TestSentRepliesNeedNoCapacity has a client take the first of many large replies.
-func TestSentRepliesNeedNoRoom(t *testing.T) {
+func TestSentRepliesNeedNoCapacity(t *testing.T) {
 	const values = 20 // far more than the sockets hold
 	n := startNode(t, router.Forward, nil)
 	reader, other := connect(t, n.address()), connect(t, n.address())
@@ -169,10 +169,10 @@ func TestSentRepliesNeedNoRoom(t *testing.T) {
 
 // TestRepeatedReadsWaitForCapacity has several clients read more than a node fetches at a time, and more than the
 // budget holds.
-func TestRepeatedReadsWaitForRoom(t *testing.T) {
+func TestRepeatedReadsWaitForCapacity(t *testing.T) {
 	const values, size = 20, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
-		config.MaxUnreadBytes, b.room = 6*size, 4
+		config.MaxUnreadBytes, b.capacity = 6*size, 4
 	})
 	connect(t, n.address()).do("SET", "large", strings.Repeat("x", size))
 	clients := []*testClient{connect(t, n.address()), connect(t, n.address()), connect(t, n.address())}

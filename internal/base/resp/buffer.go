@@ -88,9 +88,9 @@ func checkSpace(minBytes int) {
 	}
 }
 
-func checkCommit(n, room int) {
-	if n < 0 || n > room {
-		invariant.Check(false, "committed %d bytes of a space of %d", n, room)
+func checkCommit(n, space int) {
+	if n < 0 || n > space {
+		invariant.Check(false, "committed %d bytes of a space of %d", n, space)
 	}
 }
 

@@ -59,7 +59,7 @@ type shared struct {
 }
 
 // Arena is reusable memory for the arguments of small commands. See [Parser.Lend].
-type Room struct {
+type Arena struct {
 	shared
 	// lastInput is how many bytes waited when it was lent last.
 	lastInput int
@@ -67,7 +67,7 @@ type Room struct {
 
 const (
 	// maxArenaBytes is the most input that an Arena grows to hold: a pipeline of about a hundred GETs.
-	maxRoomBytes = 4 << 10
+	maxArenaBytes = 4 << 10
 	// usualArgBytes is how much input an argument of a small command takes, with its length.
 	usualArgBytes = 12
 )
@@ -75,17 +75,17 @@ const (
 // Lend makes the parser allocate the arguments of the next commands from an arena, as far as they fit, until Lend is
 // called with another arena or nil. Lend the same arena again only once nothing refers to those arguments any more. It
 // then grows to fit as much input as the last time.
-func (p *Parser) Lend(room *Room) {
+func (p *Parser) Lend(arena *Arena) {
 	p.shared = shared{}
-	if room == nil {
+	if arena == nil {
 		return
 	}
-	if size := max(min(room.lastInput, maxRoomBytes), maxSharedBytes); len(room.bytes) < size {
-		size = min(max(size, 2*len(room.bytes)), maxRoomBytes)
-		room.shared = shared{make([][]byte, size/usualArgBytes), make([]byte, size)}
+	if size := max(min(arena.lastInput, maxArenaBytes), maxSharedBytes); len(arena.bytes) < size {
+		size = min(max(size, 2*len(arena.bytes)), maxArenaBytes)
+		arena.shared = shared{make([][]byte, size/usualArgBytes), make([]byte, size)}
 	}
-	room.lastInput = len(p.in.unread())
-	p.shared = room.shared
+	arena.lastInput = len(p.in.unread())
+	p.shared = arena.shared
 }
 
 // args returns a slice for the arguments of a command. take then marks its memory as used.

@@ -15,11 +15,11 @@ import "errors"
 type Parser struct {
 	limits Limits
 
-	in     buffer
-	shared shared
-	direct bool // The last Space was memory in data instead of the buffer.
-	room   int  // The length of the last Space.
-	failed error
+	in         buffer
+	shared     shared
+	direct     bool // The last Space was memory in data instead of the buffer.
+	spaceBytes int  // The length of the last Space.
+	failed     error
 
 	argsLeft int  // Arguments of the current command that are not complete.
 	argCount int  // All of its arguments.
@@ -48,13 +48,13 @@ func (p *Parser) SetLimits(limits Limits) {
 // method except [Parser.Commit]. Call it only after [Parser.Next] has returned [ErrIncomplete]: otherwise the buffer
 // grows with the waiting commands.
 func (p *Parser) Space(minBytes int) []byte {
-	room := p.directSpace(minBytes)
-	p.direct = room != nil
+	space := p.directSpace(minBytes)
+	p.direct = space != nil
 	if !p.direct {
-		room = p.in.space(minBytes)
+		space = p.in.space(minBytes)
 	}
-	p.room = len(room)
-	return room
+	p.spaceBytes = len(space)
+	return space
 }
 
 // directSpace returns memory after the received bytes of a large argument, so that the rest need not be copied from the
@@ -75,8 +75,8 @@ func (p *Parser) directSpace(minBytes int) []byte {
 
 // Commit adds the first n bytes of the last [Parser.Space] to the input.
 func (p *Parser) Commit(n int) {
-	checkCommit(n, p.room)
-	p.room = 0
+	checkCommit(n, p.spaceBytes)
+	p.spaceBytes = 0
 	if p.direct {
 		p.data = p.data[:len(p.data)+n]
 		p.bulkLeft -= n

@@ -341,7 +341,7 @@ func TestParserAllocatesTwiceForASmallCommand(t *testing.T) {
 }
 
 func TestParserUsesMemoryThatWasLent(t *testing.T) {
-	p, room := resp.NewParser(resp.DefaultLimits()), new(resp.Room)
+	p, arena := resp.NewParser(resp.DefaultLimits()), new(resp.Arena)
 	next := func(words ...string) [][]byte {
 		in := resp.AppendCommandStrings(nil, words...)
 		p.Commit(copy(p.Space(len(in)), in))
@@ -356,7 +356,7 @@ func TestParserUsesMemoryThatWasLent(t *testing.T) {
 		encoded := bytes.Repeat(resp.AppendCommandStrings(nil, in...), depth)
 		if allocs := testing.AllocsPerRun(100, func() {
 			p.Commit(copy(p.Space(len(encoded)), encoded))
-			p.Lend(room)
+			p.Lend(arena)
 			for range depth {
 				if _, err := p.Next(); err != nil {
 					t.Fatal(err)
@@ -366,12 +366,12 @@ func TestParserUsesMemoryThatWasLent(t *testing.T) {
 			t.Errorf("got %v allocations for %d commands, want none", allocs, depth)
 		}
 	}
-	p.Lend(room)
+	p.Lend(arena)
 	next(in...)
 	large := next("GET", strings.Repeat("k", 10_000))
 	p.Lend(nil)
 	kept := next(in...)
-	p.Lend(room)
+	p.Lend(arena)
 	next("DEL", "user:202")
 	if string(kept[1]) != "user:101" || len(large[1]) != 10_000 {
 		t.Errorf("got %q and a key of %d bytes from memory that was not lent", kept, len(large[1]))

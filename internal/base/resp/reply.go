@@ -12,10 +12,10 @@ import (
 type ReplyParser struct {
 	limits ReplyLimits
 
-	in     buffer
-	room   int
-	begun  bool // the first bytes were looked at
-	failed error
+	in         buffer
+	spaceBytes int
+	begun      bool // the first bytes were looked at
+	failed     error
 
 	stack    []aggregate
 	attrs    []Value // Attributes of the value that comes next.
@@ -42,15 +42,15 @@ func NewReplyParser(limits ReplyLimits) *ReplyParser {
 
 // Space returns at least minBytes (> 0) of memory for the caller to read into, as [Parser.Space] does.
 func (p *ReplyParser) Space(minBytes int) []byte {
-	room := p.in.space(minBytes)
-	p.room = len(room)
-	return room
+	space := p.in.space(minBytes)
+	p.spaceBytes = len(space)
+	return space
 }
 
 // Commit adds the first n bytes of the last [ReplyParser.Space] to the input.
 func (p *ReplyParser) Commit(n int) {
-	checkCommit(n, p.room)
-	p.room = 0
+	checkCommit(n, p.spaceBytes)
+	p.spaceBytes = 0
 	p.in.commit(n)
 }
 

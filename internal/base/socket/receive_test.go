@@ -15,13 +15,13 @@ import (
 
 // collect receives into a small buffer until n bytes have come, or the connection ends.
 func collect(conn *socket.Conn, n int) (got []byte, err error) {
-	room := make([]byte, 1000)
-	err = conn.Receive(room, func(more int) []byte {
-		got = append(got, room[:more]...)
+	buffer := make([]byte, 1000)
+	err = conn.Receive(buffer, func(more int) []byte {
+		got = append(got, buffer[:more]...)
 		if len(got) >= n {
 			return nil
 		}
-		return room
+		return buffer
 	})
 	return got, err
 }

@@ -64,9 +64,9 @@ func (m *Machine) Health() Health {
 	}
 	h := Health{Map: t.Map, Reindexing: make(map[katakv.NodeID]int)}
 	h.Suspects, _ = m.PeerStates()
-	leaders, hasRoom := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
+	leaders, hasSpace := make(map[katakv.ShardID]bool, len(t.Map.Shards)), make(map[katakv.NodeID]bool)
 	take := func(node katakv.NodeID, g *wire.Gossip) {
-		hasRoom[node] = !g.DiskNearlyFull
+		hasSpace[node] = !g.DiskNearlyFull
 		if len(g.Reindexing) > 0 {
 			h.Reindexing[node] = len(g.Reindexing)
 		}
@@ -103,16 +103,16 @@ func (m *Machine) Health() Health {
 		if !led {
 			h.Leaderless = append(h.Leaderless, s.ID)
 		}
-		withRoom, full, voters := 0, false, s.Voters()
+		withSpace, full, voters := 0, false, s.Voters()
 		for _, r := range voters {
-			if room, answers := hasRoom[r.Node]; room {
-				withRoom++
+			if free, answers := hasSpace[r.Node]; free {
+				withSpace++
 			} else if answers {
 				full = true
 			}
 		}
 		// Changes of the cluster map are never refused.
-		if !led || full && withRoom <= len(voters)/2 && s.ID != katakv.MetaShard {
+		if !led || full && withSpace <= len(voters)/2 && s.ID != katakv.MetaShard {
 			h.Down = append(h.Down, s.ID)
 		}
 	}

@@ -92,7 +92,7 @@ func TestTheEndOfAWaitIsSentLater(t *testing.T) {
 }
 
 // What waits for capacity on the way to peers takes no more memory than one answer may: the peers ask for the rest again.
-func TestFewLargeAnswersWaitForRoom(t *testing.T) {
+func TestFewLargeAnswersWaitForCapacity(t *testing.T) {
 	h := newHarness(t)
 	large := []command.Reply{command.BulkReply(make([]byte, katakv.MaxValueBytes/2-100))}
 	for id := range uint64(4) {

@@ -12,9 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// TestWhatHadNoRoomIsSentAgain has leaders execute only the first operations of a pipeline. The others follow, those of a repeated pipeline under the same ids, and
+// TestWhatExceededCapacityIsSentAgain has leaders execute only the first operations of a pipeline. The others follow, those of a repeated pipeline under the same ids, and
 // with as much time as any request.
-func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
+func TestWhatExceededCapacityIsSentAgain(t *testing.T) {
 	for _, doubtful := range []bool{false, true} {
 		h := newHarness(t)
 		b := &router.Batch{Mode: router.Forward, RetryWrites: doubtful, Received: h.now + 1, Calls: make([]router.Call, 3)}
@@ -30,7 +30,7 @@ func TestWhatHadNoRoomIsSentAgain(t *testing.T) {
 		if doubtful {
 			first = h.forwarded()
 		}
-		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: first.ID, Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom(), kv.NoRoom()}})
+		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: first.ID, Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity(), kv.NoCapacity()}})
 		rest := h.forwarded()
 		if len(rest.Operations) != 2 || string(rest.Operations[0].Key(0)) != string(h.key(2, 1)) {
 			t.Fatalf("sent again: %+v", rest)
@@ -56,7 +56,7 @@ func TestFragmentsHaveCapacityLater(t *testing.T) {
 	b := h.start(router.Forward, set(h.key(1, 0)), command.New("mset", h.key(1, 1), []byte("v"), h.key(2, 0), []byte("v")))
 	fx := h.router.Effects()
 	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: fx.Frames[0].Message.(*wire.Forward).ID, Index: 3, Replies: []command.Reply{command.OKReply()}})
-	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity()}}})
 	fx = h.router.Effects()
 	if len(fx.Submit) != 1 || len(fx.Submit[0].Operations) != 1 {
 		t.Fatalf("got %d requests, %+v", len(fx.Submit), b.Calls[1].Reply)
@@ -73,7 +73,7 @@ func TestLargeRepliesGoFirst(t *testing.T) {
 	swap := command.New("getset", h.key(1, 0), []byte("v"))
 	b := h.start(router.Forward, swap, swap)
 	large := command.BulkReply(make([]byte, katakv.MaxReplyBytes))
-	h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{large, kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{large, kv.NoCapacity()}}})
 	wantError(t, b, 1, katakv.CodeNoRoom)
 }
 
@@ -84,7 +84,7 @@ func TestRestOfAClientThatHasGone(t *testing.T) {
 	h.router.Start(h.now, b)
 	fx := h.router.Effects()
 	c.gone = true
-	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoRoom()}}})
+	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Index: 3, Replies: []command.Reply{command.OKReply(), kv.NoCapacity()}}})
 	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
 		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))
 	}
@@ -99,7 +99,7 @@ func TestRestBehindARefusedWrite(t *testing.T) {
 	h.router.Start(h.now, b)
 	refused := command.ErrorReply(&katakv.Error{Code: katakv.CodeReadOnly})
 	h.router.Completed(h.now, []replica.Completion{
-		{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{refused, kv.NoRoom()}},
+		{Request: h.router.Effects().Submit[0], Index: 3, Replies: []command.Reply{refused, kv.NoCapacity()}},
 	})
 	if fx := h.router.Effects(); len(fx.Submit) != 0 || len(fx.Done) != 1 {
 		t.Errorf("got %d requests, %d done", len(fx.Submit), len(fx.Done))

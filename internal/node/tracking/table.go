@@ -207,7 +207,7 @@ func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 func (t *Table) addReader(c Client, at place, r reading) {
 	n := t.tracked[at]
 	if n == nil {
-		t.makeRoom(1)
+		t.evictFor(1)
 		n = &trackedKey{readers: make(map[Client]reading, 1), at: len(t.places)}
 		t.tracked[at], t.places = n, append(t.places, at)
 	}
@@ -228,8 +228,8 @@ func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked boo
 	return tracked
 }
 
-// makeRoom invalidates and drops keys until more keys fit.
-func (t *Table) makeRoom(more int) {
+// evictFor invalidates and drops keys until more keys fit.
+func (t *Table) evictFor(more int) {
 	for len(t.tracked) > 0 && len(t.tracked)+more > t.maxKeys {
 		t.next = (t.next + 1) % len(t.places)
 		at := t.places[t.next]
@@ -245,7 +245,7 @@ func (t *Table) SetMaxKeys(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.maxKeys = n
-	t.makeRoom(0)
+	t.evictFor(0)
 }
 
 func (t *Table) forget(c Client, at place) {

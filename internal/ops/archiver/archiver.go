@@ -177,15 +177,15 @@ func (a *Archiver) dispatch(ctx context.Context) {
 }
 
 // begin runs f on a new goroutine that holds a token of semaphore. It returns false, without waiting, if none is free.
-func (a *Archiver) begin(room chan struct{}, f func()) bool {
+func (a *Archiver) begin(semaphore chan struct{}, f func()) bool {
 	select {
-	case room <- struct{}{}:
+	case semaphore <- struct{}{}:
 	default:
 		return false
 	}
 	a.workers.Go(func() {
 		f()
-		<-room
+		<-semaphore
 		select {
 		case a.wake <- struct{}{}:
 		default:

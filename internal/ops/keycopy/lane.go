@@ -51,9 +51,9 @@ func (l *lane) add(q *queue, e entry) bool {
 	if e.task == taskWrite {
 		return l.addWritten(q, e)
 	}
-	limit, room := maxWaitingScanned, 1
+	limit, factor := maxWaitingScanned, 1
 	if e.task >= taskChanged {
-		limit, room = maxWaitingChanged, q.room()
+		limit, factor = maxWaitingChanged, q.capacityFactor()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *lane) add(q *queue, e entry) bool {
 		e.task, e.change = taskChanged, nil
 	}
 	number, waits := l.mu.places[e.key]
-	if (!waits || e.change != nil) && (len(l.mu.waiting) >= room*limit || l.mu.bytes >= room*maxChangeBytes) {
+	if (!waits || e.change != nil) && (len(l.mu.waiting) >= factor*limit || l.mu.bytes >= factor*maxChangeBytes) {
 		return false
 	}
 	e.number = q.number(e.key, e.task)

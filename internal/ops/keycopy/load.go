@@ -46,13 +46,13 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	defer cancel(nil)
 	report := sync.OnceFunc(func() { reporter.Go(func() { _ = r.reportProgress(ctx) }) })
 	var batch []read
-	bytes, room := 0, make(chan struct{}, loadWriters)
+	bytes, semaphore := 0, make(chan struct{}, loadWriters)
 	flush := func() {
 		values := batch
 		batch, bytes = nil, 0
-		room <- struct{}{}
+		semaphore <- struct{}{}
 		writers.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-semaphore }()
 			database := values[0].entry.key.Database
 			if err := r.insist(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
 				cancel(err)

@@ -4,7 +4,7 @@ import "sync"
 
 // recordingCapacityFactor multiplies the limits on waiting changes of all lanes while a key is read in pages. That read
 // waits for the follower. So the follower must not block on a full lane whose worker is the reader, or waits for it.
-const recordingRoom = 8
+const recordingCapacityFactor = 8
 
 // recording keeps the changes of a key while it is read in pages. The lane gets them as well.
 type recording struct {
@@ -44,9 +44,9 @@ func (r *recording) stop() {
 }
 
 // capacityFactor returns the factor for the limits on waiting changes.
-func (q *queue) room() int {
+func (q *queue) capacityFactor() int {
 	if q.recordings.Load() > 0 {
-		return recordingRoom
+		return recordingCapacityFactor
 	}
 	return 1
 }

@@ -74,7 +74,7 @@ func (t *transaction) queue(ctx context.Context, q *queue) error {
 func (l *lane) addWritten(q *queue, e entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if room := q.room(); len(l.mu.waiting) >= room*maxWaitingChanged || l.mu.bytes >= room*maxChangeBytes {
+	if factor := q.capacityFactor(); len(l.mu.waiting) >= factor*maxWaitingChanged || l.mu.bytes >= factor*maxChangeBytes {
 		return false
 	}
 	for i := range e.written {

@@ -46,13 +46,13 @@ func (c *Core) historyBytes(s *placement.Shard) uint64 {
 }
 
 // hasSpace reports whether the disk of a member's node is not nearly full.
-func (c *Core) hasRoom(id katakv.ReplicaID) bool { return !c.full[c.nodeOf[id]] }
+func (c *Core) hasSpace(id katakv.ReplicaID) bool { return !c.full[c.nodeOf[id]] }
 
 // shouldLeaveFullDisk reports whether this leader should give up its shard because this node's disk is nearly full and
 // a member with disk space can take over. Members that need a snapshot first do not count: they would take too long.
 func (c *Core) shouldLeaveFullDisk(m *member) bool {
 	return c.full[c.cfg.Self] && slices.ContainsFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
-		return c.hasRoom(id) && m.CanCatchUpByLog(id)
+		return c.hasSpace(id) && m.CanCatchUpByLog(id)
 	})
 }
 
@@ -108,7 +108,7 @@ func (c *Core) shortageOf(m *member) *kv.Shortage {
 	voters := m.Voters()
 	var reserves []space.Reserve
 	var example katakv.NodeID
-	withRoom := 0
+	withSpace := 0
 	for _, id := range voters {
 		node := c.nodeOf[id]
 		switch reserve, full := c.reserves[node]; {
@@ -116,12 +116,12 @@ func (c *Core) shortageOf(m *member) *kv.Shortage {
 		case full:
 			reserves, example = append(reserves, reserve), cmp.Or(example, node)
 		default:
-			withRoom++
+			withSpace++
 		}
 	}
 	// Writes may go on while the replicas with space form a quorum: the shard survives when the others have to stop. A
 	// leader that is about to transfer its shard accepts them too, as a follower would.
-	if len(reserves) == 0 || withRoom > len(voters)/2 && (c.hasRoom(m.ID()) || c.shouldLeaveFullDisk(m)) {
+	if len(reserves) == 0 || withSpace > len(voters)/2 && (c.hasSpace(m.ID()) || c.shouldLeaveFullDisk(m)) {
 		return nil
 	}
 	shardsPerNode := max(len(c.clusterMap.Shards)*len(voters)/len(c.clusterMap.Nodes), 1)

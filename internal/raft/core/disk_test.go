@@ -157,7 +157,7 @@ func TestNearlyFullDisksEverywhere(t *testing.T) {
 }
 
 // TestWritesNeedAQuorumWithSpace: further writes would stop two of the three nodes.
-func TestWritesNeedAQuorumWithRoom(t *testing.T) {
+func TestWritesNeedAQuorumWithSpace(t *testing.T) {
 	h := newHarness(t, 3, 6)
 	h.elect()
 	h.nearlyFull(0, true)
@@ -173,7 +173,7 @@ func TestWritesNeedAQuorumWithRoom(t *testing.T) {
 }
 
 // TestSuccessorsHaveSpace: of those who could follow a leader that is lost, one with disk space does.
-func TestSuccessorsHaveRoom(t *testing.T) {
+func TestSuccessorsHaveSpace(t *testing.T) {
 	h := newHarness(t, 3, 6)
 	h.elect()
 	h.nearlyFull(1, true)

@@ -153,7 +153,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 // A reader that stands still must not take the last space of a disk.
-func TestHistoryLeavesRoomOnNearlyFullDisks(t *testing.T) {
+func TestHistoryLeavesSpaceOnNearlyFullDisks(t *testing.T) {
 	h := archived(t)
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.DefaultHistoryBytes}})
 	h.settle()

@@ -50,6 +50,6 @@ func (c *Core) indexedSuccessors(m *member) []katakv.ReplicaID {
 		return nil
 	}
 	return slices.DeleteFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
-		return !c.isIndexed(c.nodeOf[id], m) || !c.isFast(id) || !c.hasRoom(id) || !m.CanCatchUpByLog(id)
+		return !c.isIndexed(c.nodeOf[id], m) || !c.isFast(id) || !c.hasSpace(id) || !m.CanCatchUpByLog(id)
 	})
 }

@@ -96,7 +96,7 @@ func (c *Core) adjustLeadership(m *member) {
 		}
 	case c.evacuating, c.stalled:
 		m.Handover.TransferAway(c.successors(m, m.ID()))
-	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasRoom(m.ID()) && !m.Election.IsCandidate() &&
+	case known.Leader == 0 && m.preferred == c.cfg.Self && c.hasSpace(m.ID()) && !m.Election.IsCandidate() &&
 		c.mayCampaignEarly(m):
 		m.Election.Campaign()
 	case known.Leader != 0 && m.silent > c.cfg.HeartbeatTicks+1 && c.suspects[c.nodeOf[known.Leader]]:
@@ -263,7 +263,7 @@ func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
 		all = append(all, id)
 	}
 	isIndexed := func(id katakv.ReplicaID) bool { return c.isIndexed(c.nodeOf[id], m) }
-	return prefer(prefer(prefer(all, c.hasRoom), c.isFast), isIndexed)
+	return prefer(prefer(prefer(all, c.hasSpace), c.isFast), isIndexed)
 }
 
 // prefer removes the replicas that are not good, unless none would remain.

@@ -40,7 +40,7 @@ func (c *Core) hasFastQuorum(m *member) bool {
 func (c *Core) leaveSlowNode(m *member) {
 	// A node whose disk is nearly full would hand the shard back.
 	targets := slices.DeleteFunc(c.successors(m, m.ID()), func(id katakv.ReplicaID) bool {
-		return !c.isFast(id) || !c.hasRoom(id)
+		return !c.isFast(id) || !c.hasSpace(id)
 	})
 	if len(targets) == 0 {
 		return

@@ -145,7 +145,7 @@ func (w *writePath) propose() error {
 		case data == nil:
 			// The replies may reflect earlier proposals that are not committed yet, so they wait for those.
 			w.answerWithoutEntry(requests, index-1)
-		case !w.hasRoomFor(data) || w.raft.Propose(data) != nil:
+		case !w.hasCapacityFor(data) || w.raft.Propose(data) != nil:
 			// Too much is uncommitted, or a transfer of leadership is under way. The evaluation must leave no trace:
 			// the requests stay in the queue and are evaluated again, and the evaluator's next Begin discards the
 			// effects.
@@ -242,7 +242,7 @@ type evaluated struct {
 // all returns one reply for each operation. Operations that were not executed get an error.
 func (e *evaluated) all() []command.Reply {
 	for len(e.replies) < len(e.Operations) {
-		e.replies = append(e.replies, kv.NoRoom())
+		e.replies = append(e.replies, kv.NoCapacity())
 	}
 	return e.replies
 }
@@ -258,6 +258,6 @@ type prepared struct {
 // hasCapacityFor reports whether an entry may be proposed within maxUncommittedBytes. A very large entry counts as half
 // of that limit. Otherwise any small entry before it would have it discarded, and its commands evaluated again and
 // again.
-func (w *writePath) hasRoomFor(entry []byte) bool {
+func (w *writePath) hasCapacityFor(entry []byte) bool {
 	return w.evaluator.UnappliedBytes()+min(len(entry), maxUncommittedBytes/2) <= maxUncommittedBytes
 }

@@ -46,8 +46,8 @@ func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.D
 		a, b := voters[0].grantedUntil(grants), voters[1].grantedUntil(grants)
 		return max(min(a, b), min(max(a, b), voters[2].grantedUntil(grants)))
 	}
-	var room [katakv.MaxReplicas]time.Duration
-	until := room[:0]
+	var buf [katakv.MaxReplicas]time.Duration
+	until := buf[:0]
 	for i := range voters {
 		until = append(until, voters[i].grantedUntil(grants))
 	}

@@ -84,12 +84,12 @@ func (dial DialFunc) AskAll(
 ) (answers []wire.Message, errs []error) {
 	answers, errs = make([]wire.Message, len(addresses)), make([]error, len(addresses))
 	var asked sync.WaitGroup
-	room := make(chan struct{}, maxAsked)
+	slots := make(chan struct{}, maxAsked)
 	for i := range addresses {
-		room <- struct{}{}
+		slots <- struct{}{}
 		asked.Go(func() {
 			answers[i], errs[i] = dial.Ask(ctx, addresses[i], requests[i])
-			<-room
+			<-slots
 		})
 	}
 	asked.Wait()

@@ -44,9 +44,9 @@ const (
 	// reply to the size of the largest value.
 	maxReplyElements = katakv.MaxValueBytes / 8
 
-	// firstArrayRoom limits the elements for which memory is allocated before they are decoded, so that a wrong count
+	// firstArrayCapacity limits the elements for which memory is allocated before they are decoded, so that a wrong count
 	// in a damaged message cannot exhaust the memory.
-	firstArrayRoom = 64
+	firstArrayCapacity = 64
 	// arrayGrowth is the factor by which that capacity grows once it is full, up to the announced count.
 	arrayGrowth = 8
 )
@@ -137,7 +137,7 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 	if !ok || n > maxReplyElements || n > uint64(len(data)) || r.Kind == ReplyByProtocol && n != 2 {
 		return nil, Malformed("number of array elements")
 	}
-	r.Array = make([]Reply, 0, min(n, firstArrayRoom))
+	r.Array = make([]Reply, 0, min(n, firstArrayCapacity))
 	for range n {
 		var element Reply
 		var err error

@@ -162,8 +162,8 @@ func parseInteger(b []byte) (int64, bool) {
 	if err != nil {
 		return 0, false
 	}
-	var room [20]byte
-	return n, bytes.Equal(strconv.AppendInt(room[:0], n, 10), b)
+	var buf [20]byte
+	return n, bytes.Equal(strconv.AppendInt(buf[:0], n, 10), b)
 }
 
 func (x *execution) append(op *operation) (reply, error) {

@@ -13,8 +13,8 @@ var crcTable = crc64.MakeTable(crc64.ECMA)
 // fingerprint returns a hash that differs between different operations. It ignores the largest size of an APPEND's
 // result, which came from a setting.
 func (op *operation) fingerprint() uint64 {
-	var room [64]byte
-	b := append(room[:0], byte(op.kind), byte(op.flags))
+	var buf [64]byte
+	b := append(buf[:0], byte(op.kind), byte(op.flags))
 	if op.kind != kindAppend {
 		b = binary.AppendVarint(b, op.delta)
 	}
@@ -22,7 +22,7 @@ func (op *operation) fingerprint() uint64 {
 	sum := crc64.Update(0, crcTable, b)
 	for _, list := range [][][]byte{op.keys, op.values} {
 		for _, item := range list {
-			sum = crc64.Update(sum, crcTable, binary.AppendUvarint(room[:0], uint64(len(item))))
+			sum = crc64.Update(sum, crcTable, binary.AppendUvarint(buf[:0], uint64(len(item))))
 			sum = crc64.Update(sum, crcTable, item)
 		}
 	}

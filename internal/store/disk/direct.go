@@ -55,15 +55,15 @@ func (d *directFile) write(data []byte, offset int64) (begun bool, err error) {
 		return false, nil
 	}
 	end := before + len(data)
-	room := d.queue.reserve((end + blockBytes - 1) / blockBytes * blockBytes)
-	copy(room, d.block[:before])
-	copy(room[before:], data)
-	clear(room[end:])
-	if begun, err = d.queue.write(d.fd, room, start); !begun || err != nil {
+	buf := d.queue.reserve((end + blockBytes - 1) / blockBytes * blockBytes)
+	copy(buf, d.block[:before])
+	copy(buf[before:], data)
+	clear(buf[end:])
+	if begun, err = d.queue.write(d.fd, buf, start); !begun || err != nil {
 		return begun, err
 	}
 	d.end = offset + int64(len(data))
-	copy(d.block[:], room[end/blockBytes*blockBytes:end])
+	copy(d.block[:], buf[end/blockBytes*blockBytes:end])
 	return true, nil
 }
 

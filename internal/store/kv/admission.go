@@ -107,6 +107,6 @@ func (t *tx) mustFit(alone *katakv.Error) {
 	case size-before > maxChangeBytes:
 		t.refuse(alone)
 	default:
-		t.refuse(errNoRoom)
+		t.refuse(errNoCapacity)
 	}
 }

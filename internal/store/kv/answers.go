@@ -117,7 +117,7 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 }
 
 // NoCapacity is the reply to an operation that was not executed because the replies before it are large.
-func NoRoom() command.Reply { return command.ErrorReply(errNoRoom) }
+func NoCapacity() command.Reply { return command.ErrorReply(errNoCapacity) }
 
 // AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
 // wanted. The elements of collections and the chunks of long strings are not among them. It reuses the memory of keys
@@ -137,8 +137,8 @@ func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.
 		if s, key := op.KeySlot(i), op.Key(i); wanted(s) {
 			n := len(keys)
 			keys = slices.Grow(keys, 1)[:n+1]
-			room := slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key))
-			keys[n] = layout.AppendRecordKeyAt(room, op.DB, s, key)
+			buf := slices.Grow(keys[n][:0], layout.DatabaseKeyBytes+len(key))
+			keys[n] = layout.AppendRecordKeyAt(buf, op.DB, s, key)
 		}
 	}
 	return keys

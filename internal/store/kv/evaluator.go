@@ -220,7 +220,7 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 		}
 		// These two refusals are not replies: the operation has changed nothing, and is executed again later. The rest
 		// of the request must wait with it, or a pipeline would take effect out of order.
-		if reply.Kind == command.ReplyError && (reply.Err == errNoRoom || reply.Err == errLocked) {
+		if reply.Kind == command.ReplyError && (reply.Err == errNoCapacity || reply.Err == errLocked) {
 			e.blocked = reply.Err == errLocked
 			break
 		}

@@ -171,7 +171,7 @@ func TestRefusedCommandWritesNothing(t *testing.T) {
 }
 
 // A reply for which there is no room ends the request there: the command is to be sent again, with those behind it.
-func TestCommandWithoutRoomWritesNothing(t *testing.T) {
+func TestCommandWithoutCapacityWritesNothing(t *testing.T) {
 	l := newLeader(t)
 	long := strings.Repeat("x", katakv.MaxReplyBytes/2+1)
 	data, _ := l.propose(t, noon, set("a", long), set("b", long))

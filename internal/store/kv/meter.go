@@ -122,7 +122,7 @@ func (m *meter) addToReply(n int) bool {
 	case m.own > m.most:
 		m.refuse(m.tooMuch)
 	case m.used > 0 && m.used+m.own > katakv.MaxReplyBytes:
-		m.refuse(errNoRoom)
+		m.refuse(errNoCapacity)
 	}
 	return m.refusal == nil
 }

@@ -121,7 +121,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	// Invariant: the reply is stored by the entry that has the operation's effects. So a retry finds both or neither,
 	// whichever leader it reaches. A reply that is too large is replaced by an error: a retry must still not run.
 	kept := reply
-	if own && !e.requests.hasRoomFor(&reply) {
+	if own && !e.requests.hasCapacityFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
 	e.requests.store(&seq, op.Once, slotReply(id, layout.Fingerprint(op), &kept))

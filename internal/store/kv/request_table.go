@@ -72,7 +72,7 @@ func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 
 // hasCapacityFor reports whether the table can store a reply for a client that did not ask for that: the client gave no
 // id, or has waited for elements. Such a command is not refused if its reply does not fit.
-func (q *requestTable) hasRoomFor(reply *command.Reply) bool {
+func (q *requestTable) hasCapacityFor(reply *command.Reply) bool {
 	size := reply.Bytes()
 	return size <= smallReplyBytes ||
 		size <= katakv.MaxRememberedReplyBytes && q.pending.state.Remembered < q.budget.forOwnReplies()

@@ -69,7 +69,7 @@ var (
 	// errTooMuch refuses an operation that reads more than one reply may hold.
 	errTooMuch = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the reply would exceed %d MiB: read fewer keys at a time", maxOperationReplyBytes>>20)}
-	errNoRoom = &katakv.Error{
+	errNoCapacity = &katakv.Error{
 		Code: katakv.CodeNoRoom, Message: "not executed because its batch reached the size limit: retry it",
 	}
 	errLaterClock = &katakv.Error{

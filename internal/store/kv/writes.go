@@ -210,7 +210,7 @@ func (w *writes) undoneBy(before *savepoint) []layout.Write {
 
 // recordKey returns the engine key for a client's key, valid until the next clear.
 func (w *writes) recordKey(database uint8, key []byte) []byte {
-	w.makeRoom(layout.DatabaseKeyBytes + len(key))
+	w.reserveKeyBytes(layout.DatabaseKeyBytes + len(key))
 	from := len(w.keys)
 	w.keys = layout.AppendRecordKey(w.keys, database, key)
 	return w.keys[from:len(w.keys):len(w.keys)]
@@ -218,14 +218,14 @@ func (w *writes) recordKey(database uint8, key []byte) []byte {
 
 // subkeyKey returns the engine key for a subkey of a collection, valid until the next clear.
 func (w *writes) subkeyKey(database uint8, s katakv.Slot, creation katakv.Revision, name []byte) []byte {
-	w.makeRoom(layout.CreationBytes + 1 + len(name))
+	w.reserveKeyBytes(layout.CreationBytes + 1 + len(name))
 	from := len(w.keys)
 	w.keys = append(layout.AppendSubkeyPrefix(w.keys, database, s, creation), name...)
 	return w.keys[from:len(w.keys):len(w.keys)]
 }
 
 // reserveKeyBytes ensures that the buffer has capacity for a key of that size. Earlier keys stay valid.
-func (w *writes) makeRoom(size int) {
+func (w *writes) reserveKeyBytes(size int) {
 	if cap(w.keys)-len(w.keys) < size {
 		w.keys = make([]byte, 0, max(2*cap(w.keys), size))
 	}

@@ -279,9 +279,9 @@ func (s *State) reserve(n int) []Value {
 	from := s.top.at
 	s.top.at += n
 	s.used = max(s.used, s.top.at)
-	room := s.segments[s.top.segment][from:s.top.at:s.top.at]
-	clear(room)
-	return room
+	slots := s.segments[s.top.segment][from:s.top.at:s.top.at]
+	clear(slots)
+	return slots
 }
 
 // Call calls a function, or another value that can be called, from a native function.

@@ -138,8 +138,8 @@ type mover struct {
 	records []byte // of the source's batch that is being read
 	rec     record
 	// started says that a batch was begun at the end of the log; capacity is how many bytes still fit into it.
-	started bool
-	room    int
+	started  bool
+	capacity int
 }
 
 // moveBatches moves the live records of the batches in data, which begins at offset of the source.
@@ -255,20 +255,20 @@ func (m *mover) moveRun(r *replicaState, base, i, end int) error {
 // reserve reserves space for a record with size bytes besides its head, in a new batch if necessary.
 func (m *mover) reserve(size int) error {
 	size += maxRecordHeadBytes
-	if m.started && size > m.room {
+	if m.started && size > m.capacity {
 		if err := m.flush(); err != nil {
 			return err
 		}
 	}
 	if !m.started {
 		// A small segment has few live records, so do not reserve a whole large batch for them.
-		m.room = max(size, int(min(movedBatchBytes, m.log.opts.SegmentBytes/liveDivisor)))
-		if err := m.log.begin(int64(m.room)); err != nil {
+		m.capacity = max(size, int(min(movedBatchBytes, m.log.opts.SegmentBytes/liveDivisor)))
+		if err := m.log.begin(int64(m.capacity)); err != nil {
 			return err
 		}
 		m.started = true
 	}
-	m.room -= size
+	m.capacity -= size
 	m.log.counters.MovedRecords++
 	return nil
 }

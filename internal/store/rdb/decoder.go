@@ -50,13 +50,13 @@ func (d *decoder) skip(n uint64) {
 
 // number reads an integer of up to 8 bytes.
 func (d *decoder) number(bytes uint64, order binary.ByteOrder) uint64 {
-	var room [8]byte
+	var buffer [8]byte
 	if order == binary.ByteOrder(binary.BigEndian) {
-		copy(room[8-bytes:], d.take(bytes))
-		return binary.BigEndian.Uint64(room[:]) // order.Uint64 would move the buffer to the heap
+		copy(buffer[8-bytes:], d.take(bytes))
+		return binary.BigEndian.Uint64(buffer[:]) // order.Uint64 would move the buffer to the heap
 	}
-	copy(room[:], d.take(bytes))
-	return binary.LittleEndian.Uint64(room[:])
+	copy(buffer[:], d.take(bytes))
+	return binary.LittleEndian.Uint64(buffer[:])
 }
 
 func (d *decoder) byte() byte { return byte(d.number(1, binary.LittleEndian)) }

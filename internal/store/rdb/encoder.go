@@ -114,6 +114,6 @@ func parseInt(text []byte) (int64, bool) {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(text), 10, 64)
-	var room [maxIntBytes]byte
-	return n, err == nil && string(strconv.AppendInt(room[:0], n, 10)) == string(text)
+	var buffer [maxIntBytes]byte
+	return n, err == nil && string(strconv.AppendInt(buffer[:0], n, 10)) == string(text)
 }

@@ -71,16 +71,16 @@ type SearchIndex struct {
 
 // searchDecoder takes the typed values of a module. After a value of another kind than expected, it takes no more.
 type searchDecoder struct {
-	d       *decoder
-	version int
-	room    int // bytes
+	d        *decoder
+	version  int
+	capacity int // bytes
 	// broken is set for an unknown layout, and ended once the end mark is taken.
 	broken, ended bool
 }
 
 // searchIndexes takes the auxiliary data of a search module. Data that it cannot decode does not damage the file.
 func (d *decoder) searchIndexes(module string, version int) (all []SearchIndex) {
-	s := searchDecoder{d: d, version: version, room: maxSearchBytes}
+	s := searchDecoder{d: d, version: version, capacity: maxSearchBytes}
 	s.broken = module != searchModule || version < searchOldest || version > searchNewest
 	s.number()
 	s.list(func() { all = append(all, s.index()) })
@@ -184,7 +184,7 @@ func (s *searchDecoder) vector() []string {
 // next takes the kind of the next value, and reports whether it is the wanted one. Otherwise it skips the value.
 func (s *searchDecoder) next(want uint64) bool {
 	const overhead = 16 // of a string in memory
-	if s.room -= overhead; s.broken || s.d.failed || s.room < 0 {
+	if s.capacity -= overhead; s.broken || s.d.failed || s.capacity < 0 {
 		s.broken = true
 		return false
 	}
@@ -223,8 +223,8 @@ func (s *searchDecoder) text() string {
 	if !s.next(moduleText) {
 		return ""
 	}
-	text := s.d.textUpTo(s.room)
-	s.room, s.broken = s.room-len(text), s.d.tooLong
+	text := s.d.textUpTo(s.capacity)
+	s.capacity, s.broken = s.capacity-len(text), s.d.tooLong
 	return strings.TrimSuffix(string(text), "\x00")
 }
 

@@ -68,7 +68,7 @@ func parseAggregation(r *Request) (task, error) {
 	plan, err := steps.Plan(r.index, options)
 	if err == nil && r.Cursor != nil {
 		if stream := plan.NewStream(r.goOn); stream != nil {
-			r.Scan = &Scan{Room: r.memory.Bytes, batchKeys: firstBatchKeys}
+			r.Scan = &Scan{CapacityBytes: r.memory.Bytes, batchKeys: firstBatchKeys}
 			return &batch{Request: r, stream: stream}, nil
 		}
 	}

@@ -18,9 +18,9 @@ func compareEntries(a, b entry) int { return bytes.Compare(a.position, b.positio
 
 // listing keeps the first entries that fit into its capacity in bytes, and at least one.
 type listing struct {
-	room    int
-	entries []entry // in any order
-	last    *entry  // if not nil, later entries are left out
+	capacity int
+	entries  []entry // in any order
+	last     *entry  // if not nil, later entries are left out
 }
 
 func (l *listing) excludes(e entry) bool { return l.last != nil && compareEntries(e, *l.last) > 0 }
@@ -33,7 +33,7 @@ func (l *listing) offer(e entry) {
 		return
 	}
 	l.entries = append(l.entries, entry{bytes.Clone(e.position), e.keyBytes})
-	for l.room -= entryBytes + len(e.position); l.room < 0 && len(l.entries) > 1; {
+	for l.capacity -= entryBytes + len(e.position); l.capacity < 0 && len(l.entries) > 1; {
 		var sample []entry
 		for part := range slices.Chunk(l.entries, len(l.entries)/samples+1) {
 			sample = append(sample, part[0])
@@ -43,7 +43,7 @@ func (l *listing) offer(e entry) {
 		l.entries = slices.DeleteFunc(l.entries, func(e entry) bool {
 			dropped := l.excludes(e)
 			if dropped {
-				l.room += entryBytes + len(e.position)
+				l.capacity += entryBytes + len(e.position)
 			}
 			return dropped
 		})
@@ -53,13 +53,13 @@ func (l *listing) offer(e entry) {
 // list returns a shard's first entries after a position, in any order:
 //
 //	count(matches) flag [bytes(last position, if more follow)] {bytes(position) count(key bytes)}*
-func (b *batch) list(d *decoder, view View, room int) ([]byte, error) {
+func (b *batch) list(d *decoder, view View, capacity int) ([]byte, error) {
 	var after, position []byte
 	continues := d.flag()
 	if continues {
 		after = d.Bytes()
 	}
-	l, total, documentOf := listing{room: room}, 0, documents(view)
+	l, total, documentOf := listing{capacity: capacity}, 0, documents(view)
 	err := match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) (err error) {
 		var ok bool
 		position, ok, err = b.stream.AppendPosition(position[:0], documentOf(row))

@@ -143,17 +143,17 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 		return i >= w.from && (w.first == nil || order(&hits[i], w.first) >= 0)
 	})
 	to := sort.Search(len(hits), func(i int) bool { return i >= w.to || w.last != nil && order(&hits[i], w.last) > 0 })
-	room := max(w.shardBytes, (to-from)*w.documentBytes)
-	limitedByMessage := !view.Local && room > maxAnswerBytes
+	capacity := max(w.shardBytes, (to-from)*w.documentBytes)
+	limitedByMessage := !view.Local && capacity > maxAnswerBytes
 	if limitedByMessage {
-		room = maxAnswerBytes
+		capacity = maxAnswerBytes
 	}
 
 	var e, fields encoder
 	e.count(total)
 	e.count(len(hits))
 	for i := range hits {
-		wanted := from <= i && i < to && room >= 0
+		wanted := from <= i && i < to && capacity >= 0
 		if wanted {
 			if !s.goOn() {
 				return nil, ErrTimeout
@@ -166,15 +166,15 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 			if err := s.appendFields(&fields, &hits[i], content); err != nil {
 				return nil, err
 			}
-			if room -= len(fields); i == from { // growing step by step would copy a large answer five times
-				e = slices.Grow(e, min(room+len(fields), (to-from)*len(fields)*9/8)+(len(hits)-i)*listedBytes)
+			if capacity -= len(fields); i == from { // growing step by step would copy a large answer five times
+				e = slices.Grow(e, min(capacity+len(fields), (to-from)*len(fields)*9/8)+(len(hits)-i)*listedBytes)
 			}
 		}
-		if e.hit(&hits[i]); e.flag(wanted && room >= 0) {
+		if e.hit(&hits[i]); e.flag(wanted && capacity >= 0) {
 			e.bytes(fields)
 		}
 	}
-	if e.flag(room < 0) {
+	if e.flag(capacity < 0) {
 		e.flag(limitedByMessage)
 	}
 	return e, nil

@@ -17,7 +17,7 @@ import (
 // Scan is the progress of a cursor. After a failed request, another one can continue it.
 type Scan struct {
 	// CapacityBytes limits the memory of the next list of keys, and of the next batch.
-	Room int
+	CapacityBytes int
 	// Total is the number of matches at the start.
 	Total int64
 	// Rows are those of the last batch, encoded by [command.AppendReply]. There may be none.
@@ -50,7 +50,7 @@ type batch struct {
 	asked  int // keys
 }
 
-func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.Room) }
+func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.CapacityBytes) }
 
 // ask appends
 //
@@ -58,7 +58,7 @@ func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.Room) }
 func (b *batch) ask(e *encoder) {
 	s := b.Scan
 	if e.flag(s.NeedsList()) {
-		e.count(min(b.memory.Bytes/2, s.Room) / b.shards) // the other half is for merging
+		e.count(min(b.memory.Bytes/2, s.CapacityBytes) / b.shards) // the other half is for merging
 		if e.flag(s.after != nil) {
 			e.bytes(s.after)
 		}
@@ -77,9 +77,9 @@ func (b *batch) ask(e *encoder) {
 //
 //	count(keys covered) {count(key) bytes(row)}*
 func (b *batch) answer(d *decoder, view View) ([]byte, error) {
-	lists, room := d.flag(), d.count()
+	lists, capacity := d.flag(), d.count()
 	if lists {
-		return b.list(d, view, room)
+		return b.list(d, view, capacity)
 	}
 	matches, err := b.lookUp(d.list(), view)
 	if err = cmp.Or(d.err(), err); err != nil {
@@ -87,7 +87,7 @@ func (b *batch) answer(d *decoder, view View) ([]byte, error) {
 	}
 	var e, rows, encoded encoder
 	covered, documentOf := 0, documents(view)
-	for ; covered < len(matches) && len(rows) <= room; covered++ {
+	for ; covered < len(matches) && len(rows) <= capacity; covered++ {
 		if matches[covered] == nil {
 			continue
 		}

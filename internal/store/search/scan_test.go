@@ -12,14 +12,14 @@ import (
 )
 
 // scan reads a cursor until it has enough rows. A small capacity forces many lists and batches.
-func (c *cluster) scan(steps string, room, enough int) (rows [][]byte, _ error) {
+func (c *cluster) scan(steps string, capacity, enough int) (rows [][]byte, _ error) {
 	var s *search.Scan
 	for c.loads = 0; s == nil || !s.Done && len(rows) < enough; rows = append(rows, s.Rows...) {
 		r := must(search.Parse(words("FT.AGGREGATE;i;"+steps+";WITHCURSOR"), index, len(c.views), always))
 		if s != nil {
 			r.Continue(s)
 		}
-		s, r.Scan.Room = r.Scan, room
+		s, r.Scan.CapacityBytes = r.Scan, capacity
 		if err := c.execute(r); err != nil {
 			return nil, err
 		}
@@ -50,10 +50,10 @@ func TestCursorsEqualWholeResultsWhileShardsChange(t *testing.T) {
 		for i := 1; i < len(whole.Array); i++ {
 			want = append(want, command.AppendReply(nil, &whole.Array[i]))
 		}
-		for _, room := range []int{1, 5000, 1 << 20} {
-			got, err := c.scan(steps, room, 999)
+		for _, capacity := range []int{1, 5000, 1 << 20} {
+			got, err := c.scan(steps, capacity, 999)
 			if !slices.EqualFunc(got, want, bytes.Equal) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
-				t.Fatalf("%s in %d bytes:\n got %q, %v\nwant %q, %v", steps, room, got, err, want, wantErr)
+				t.Fatalf("%s in %d bytes:\n got %q, %v\nwant %q, %v", steps, capacity, got, err, want, wantErr)
 			}
 		}
 	}

@@ -32,7 +32,7 @@ const (
 var (
 	// faultKinds are those that any plan may draw. allFaults also has those that only certain plans draw.
 	faultKinds = slices.Concat(processFaults, networkFaults, diskFaults)
-	allFaults  = slices.Concat(faultKinds, stateFaults, roomFaults, indexFaults, pauseFaults, clockFaults)
+	allFaults  = slices.Concat(faultKinds, stateFaults, diskSpaceFaults, indexFaults, pauseFaults, clockFaults)
 )
 
 // FaultNames returns the names of all kinds of fault.

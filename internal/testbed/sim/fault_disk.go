@@ -64,7 +64,7 @@ var diskFaults = []faultKind{
 const nearlyFullDisk = "nearly-full-disk"
 
 // diskSpaceFaults make disks nearly full for a while, perhaps all of them.
-var roomFaults = []faultKind{{nearlyFullDisk, time.Second, func(s *strike) {
+var diskSpaceFaults = []faultKind{{nearlyFullDisk, time.Second, func(s *strike) {
 	nodes := []*Node{s.victim()}
 	if chance(s.rng, allDisksShare) {
 		nodes = s.nodes

@@ -79,7 +79,7 @@ func Draw(seed uint64) Plan {
 	// ended: this tests the rules of leases at their limit.
 	p.Options.Patience = pick(newRand(seed, "patience"), 0, liveness.FirmGrant, liveness.FirmGrant)
 	if rng := newRand(seed, "nearly full disks"); chance(rng, nearlyFullShare) {
-		p.Faults = append(p.Faults, drawFaults(rng, roomFaults, 1, slowestFactor)...)
+		p.Faults = append(p.Faults, drawFaults(rng, diskSpaceFaults, 1, slowestFactor)...)
 	}
 	p.Options.History = chance(newRand(seed, "history of changes"), historyShare)
 	if rng := newRand(seed, "idle shards"); chance(rng, idleShare) {

@@ -102,7 +102,7 @@ func TestEquallySlowNodesKeepTheirLeaders(t *testing.T) {
 	}
 }
 
-func TestSlowNodeLeadsIfNoOtherHasRoom(t *testing.T) {
+func TestSlowNodeLeadsIfNoOtherHasCapacity(t *testing.T) {
 	c := newLoadedCluster(t, Options{Seed: 1, Nodes: 3})
 	c.nodes[0].slowDown(SlowLink, 100*time.Millisecond)
 	c.must(c.awaitAvoided(c.nodes[0]))

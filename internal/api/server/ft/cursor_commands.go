@@ -37,7 +37,7 @@ func (x execution) fill(c *cursor) error {
 			break
 		}
 		x.cursor = c
-		x.Call = &Call{Args: c.args, Database: uint8(c.index.Database), Client: x.Client, AwaitRoom: x.AwaitRoom}
+		x.Call = &Call{Args: c.args, Database: uint8(c.index.Database), Client: x.Client, AwaitCapacity: x.AwaitCapacity}
 		_, err := x.runAvailable(c.index)
 		if coded(err) == definitions.ErrChanged {
 			var ix *schema.Index

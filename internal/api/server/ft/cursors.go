@@ -23,7 +23,7 @@ const (
 	maxPageBytes = 8 << 20
 	// A batch may use 1/capacityShare of the cursors' free memory, and at least minCapacity. So when memory runs short,
 	// open cursors slow down instead of failing.
-	roomShare, minRoom = 4, 64 << 10
+	capacityShare, minCapacity = 4, 64 << 10
 	// A cursor id is its node's id, then randomBits. It stays below 2^53, where JavaScript loses precision.
 	randomBits = 32
 )
@@ -110,10 +110,10 @@ func (c *cursor) memory() int {
 }
 
 // batchCapacity returns how many bytes a cursor's next batch may use.
-func (cs *cursors) room() int {
+func (cs *cursors) batchCapacity() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return max((cs.maxBytes-cs.bytes)/roomShare, minRoom)
+	return max((cs.maxBytes-cs.bytes)/capacityShare, minCapacity)
 }
 
 // add returns the id of the cursor. It is random, so that an id from before a restart finds nothing.

@@ -29,13 +29,13 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 	left := func() time.Duration { return r.Timeout - (clock.Monotonic() - begun) }
 	goOn := func() bool { return x.ctx.Err() == nil && left() > 0 }
 	attempt := func() error {
-		if x.AwaitRoom != nil {
-			if err := x.AwaitRoom(); err != nil {
+		if x.AwaitCapacity != nil {
+			if err := x.AwaitCapacity(); err != nil {
 				return err
 			}
 		}
 		if r.Scan != nil {
-			r.Scan.Room = x.cursors.room()
+			r.Scan.CapacityBytes = x.cursors.batchCapacity()
 		}
 		options := searches.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
 		return x.indexes.Run(x.ctx, ix, r, options)

@@ -61,7 +61,7 @@ type Call struct {
 	User     *access.User
 	Client   router.Client // may be nil
 	// AwaitCapacity, if set, is called before documents are read. It waits while unsent replies take too much memory.
-	AwaitRoom func() error
+	AwaitCapacity func() error
 	// OnIndex, if set, gets the named index once the user is known to have access, and again if the command starts
 	// over. It may add options to Args.
 	OnIndex func(*schema.Index) error

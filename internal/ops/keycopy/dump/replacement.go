@@ -86,12 +86,12 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
 	defer fail(nil)
-	room := make(chan struct{}, p.Parallel)
+	semaphore := make(chan struct{}, p.Parallel)
 	var guard [][]any
 	for chunk := range Chunks(name, p.Value) {
 		repeatable := unordered[chunk[0][0]]
 		commands := append(append(guard, chunk...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
-		room <- struct{}{}
+		semaphore <- struct{}{}
 		if failure.Err() != nil {
 			break
 		}
@@ -99,7 +99,7 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 			if err := p.Execute(ctx, commands, repeatable); err != nil {
 				fail(err)
 			}
-			<-room
+			<-semaphore
 		})
 		if !repeatable || guard == nil {
 			group.Wait()

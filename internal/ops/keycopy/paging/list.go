@@ -124,8 +124,8 @@ func listIndex(index, length int) int {
 
 func (l *listCollector) pushLeft(elements [][]byte) {
 	if l.head < len(elements) {
-		room := len(elements) + len(l.cells())/4
-		l.buffer, l.head = append(make([][]byte, room, room+len(l.cells())), l.cells()...), room
+		headroom := len(elements) + len(l.cells())/4
+		l.buffer, l.head = append(make([][]byte, headroom, headroom+len(l.cells())), l.cells()...), headroom
 	}
 	for _, element := range elements {
 		l.head--

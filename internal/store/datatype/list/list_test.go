@@ -148,7 +148,7 @@ func TestListIsASlice(t *testing.T) {
 }
 
 // TestListRebalancesAtOnePlace inserts repeatedly at one place of a long list, which uses up free positions fastest.
-func TestListMakesRoomAtOnePlace(t *testing.T) {
+func TestListRebalancesAtOnePlace(t *testing.T) {
 	const long, inserted = 3000, 3000
 	for _, step := range []int{0, 1} { // before the last one that was inserted, and behind it
 		store := collectiontest.New()

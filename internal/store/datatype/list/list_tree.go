@@ -28,9 +28,9 @@ func (p position) appendKey(empty []byte) []byte {
 }
 
 func positionOf(key []byte) position {
-	var room [8]byte
-	copy(room[:], key)
-	return position(binary.BigEndian.Uint64(room[:]))
+	var buffer [8]byte
+	copy(buffer[:], key)
+	return position(binary.BigEndian.Uint64(buffer[:]))
 }
 
 // append appends a short encoding of the position: the number of strides from the origin, and the remainder.

@@ -24,11 +24,11 @@ func (e *Entry) Clone() Entry {
 	for _, text := range e.Fields {
 		n += len(text)
 	}
-	c, room := Entry{ID: e.ID, Fields: make([][]byte, len(e.Fields))}, make([]byte, 0, n)
+	c, buffer := Entry{ID: e.ID, Fields: make([][]byte, len(e.Fields))}, make([]byte, 0, n)
 	for i, text := range e.Fields {
-		from := len(room)
-		room = append(room, text...)
-		c.Fields[i] = room[from:len(room):len(room)]
+		from := len(buffer)
+		buffer = append(buffer, text...)
+		c.Fields[i] = buffer[from:len(buffer):len(buffer)]
 	}
 	return c
 }

@@ -137,7 +137,7 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 		bytes += binary.MaxVarintLen32 + len(text)
 	}
 	if len(s.tail) > 0 && len(s.tail)+bytes > maxBlock {
-		s.makeRoom(bytes)
+		s.ensureTailCapacity(bytes)
 	}
 	if bytes > maxBlock {
 		s.store.SetSubkey(blockName(id, 1), appendEntry(nil, id, fields))
@@ -157,7 +157,7 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 
 // ensureTailCapacity prepares the last block for an entry of this size. If dropping the block's trimmed entries frees
 // enough, the block stays in the head. Otherwise it moves to a subkey, and a new block begins.
-func (s *Stream) makeRoom(bytes int) {
+func (s *Stream) ensureTailCapacity(bytes int) {
 	rest, n, _ := s.without(s.tail, ID{})
 	if len(rest)+bytes <= maxBlock*3/4 {
 		s.tail, s.ownsTail = rest, true

@@ -41,7 +41,7 @@ const (
 type bulk struct {
 	usage   *usage
 	loading periods[bool]
-	hasRoom atomic.Bool // level 0 may grow
+	mayGrow atomic.Bool // level 0 may grow
 
 	mu       sync.Mutex
 	newBytes int64 // about how much of level 0 has keys that no older table has
@@ -61,7 +61,7 @@ func (b *bulk) updateMayGrow(s sizes) {
 	defer b.mu.Unlock()
 	b.newBytes = min(b.newBytes, s.level0Bytes) // the rest was compacted
 	wastesLittle := s.level0Bytes-b.newBytes <= bulkWaste*(s.belowBytes+b.newBytes)
-	b.hasRoom.Store(wastesLittle && s.layers < bulkLayers && s.freeBytes >= bulkFreeBytes)
+	b.mayGrow.Store(wastesLittle && s.layers < bulkLayers && s.freeBytes >= bulkFreeBytes)
 }
 
 // postponesCompactions reports whether compactions should wait.
@@ -69,7 +69,7 @@ func (b *bulk) postponesCompactions() bool {
 	loading := b.loading.conclude(b.usage, bulkPeriod, func(r rates) bool {
 		return r.committed >= bulkBytes && r.committed >= r.fileReads*bulkBytesPerRead
 	})
-	return loading && b.hasRoom.Load()
+	return loading && b.mayGrow.Load()
 }
 
 // keySample looks up some of the keys that are about to be written to Pebble.

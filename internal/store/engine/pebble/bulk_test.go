@@ -56,7 +56,7 @@ func TestNewKeysCountOnlyUntilTheyAreCompacted(t *testing.T) {
 	const table = 32 << 20
 	b := bulk{newBytes: 10 * table}
 	b.updateMayGrow(sizes{0, 0, 10 * table, bulkFreeBytes})
-	if b.updateMayGrow(sizes{21, 21 * table, 10 * table, bulkFreeBytes}); b.hasRoom.Load() {
+	if b.updateMayGrow(sizes{21, 21 * table, 10 * table, bulkFreeBytes}); b.mayGrow.Load() {
 		t.Error("level 0 may grow, although it overwrites all records more than twice")
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	// batchSlack is added to the estimated size of a batch, which is a little too small.
-	batchRoom = 4 << 10
+	batchSlack = 4 << 10
 
 	// stripePartitions divides the slots into eight stripes. Tables that are written from a memtable end where a stripe
 	// ends, so those of different memtables line up, and one compaction takes only a part of level 0.
@@ -46,7 +46,7 @@ func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 }
 
 func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
-	b := e.db.NewBatchWithSize(m.Bytes() + batchRoom) // growing the batch would copy all of it without a pause
+	b := e.db.NewBatchWithSize(m.Bytes() + batchSlack) // growing the batch would copy all of it without a pause
 	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: sample}, m)
 	if err := e.tables.Change(func() (pebble.SeqNum, error) { return e.apply(b) }); err != nil {
 		return err

@@ -371,9 +371,9 @@ func TestFewKeysTakeLittleMemory(t *testing.T) {
 	}
 }
 
-// TestCacheWithRoomLosesHardlyAnyKey: a full bucket of the hash table drops a key. Just after a bulk load, a read of that
+// TestCacheWithCapacityLosesHardlyAnyKey: a full bucket of the hash table drops a key. Just after a bulk load, a read of that
 // key costs as much as twenty others.
-func TestCacheWithRoomLosesHardlyAnyKey(t *testing.T) {
+func TestCacheWithCapacityLosesHardlyAnyKey(t *testing.T) {
 	for keys := 40_000; keys < 90_000; keys += 8000 { // the tables double once in between
 		c, lost := valuecache.New(32<<20), 0
 		rng := rand.New(rand.NewPCG(1, 2))

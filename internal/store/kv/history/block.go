@@ -60,8 +60,8 @@ func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
 
 func (b *historyBlock) begin(shard katakv.ShardID, first katakv.Index, before uint64, payloadBytes int) {
 	const head = layout.HistoryKeyBytes + beforeBytes
-	room := max(smallBlockBytes, min(cap(b.record), historyBlockBytes), head+2*binary.MaxVarintLen64+payloadBytes)
-	b.record = make([]byte, head, room)
+	capacity := max(smallBlockBytes, min(cap(b.record), historyBlockBytes), head+2*binary.MaxVarintLen64+payloadBytes)
+	b.record = make([]byte, head, capacity)
 	copy(b.record, layout.HistoryKey(shard, first))
 	binary.BigEndian.PutUint64(b.record[layout.HistoryKeyBytes:], before)
 	b.first = first

@@ -12,7 +12,7 @@ import (
 // engine does: the records count as absent anyway, and a write to such a key deletes the marker again.
 type Expired struct {
 	Records, notes [][]byte // engine keys
-	room           []byte   // buffer that holds the keys
+	buf            []byte   // buffer that holds the keys
 	Bytes          int      // length of the encoded effects
 }
 
@@ -20,7 +20,7 @@ type Expired struct {
 func (x *Expired) Clear() {
 	clear(x.Records)
 	clear(x.notes)
-	x.Records, x.notes, x.room, x.Bytes = x.Records[:0], x.notes[:0], x.room[:0], 0
+	x.Records, x.notes, x.buf, x.Bytes = x.Records[:0], x.notes[:0], x.buf[:0], 0
 }
 
 // Empty reports whether there are no records.
@@ -28,16 +28,16 @@ func (x *Expired) Empty() bool { return len(x.notes) == 0 }
 
 // Add deletes the record of a client's key, and its expiry marker, whose engine key is marker.
 func (x *Expired) Add(database uint8, key, note []byte) {
-	from := len(x.room)
-	x.room = AppendRecordKey(x.room, database, key)
-	middle := len(x.room)
-	x.room = append(x.room, note...)
-	x.Records = append(x.Records, x.room[from:middle:middle])
-	x.notes = append(x.notes, x.room[middle:len(x.room):len(x.room)])
+	from := len(x.buf)
+	x.buf = AppendRecordKey(x.buf, database, key)
+	middle := len(x.buf)
+	x.buf = append(x.buf, note...)
+	x.Records = append(x.Records, x.buf[from:middle:middle])
+	x.notes = append(x.notes, x.buf[middle:len(x.buf):len(x.buf)])
 }
 
 // Size returns the approximate size of the encoded effects.
-func (x *Expired) Size() int { return len(x.room) + len(x.notes)*2*(1+binary.MaxVarintLen16) }
+func (x *Expired) Size() int { return len(x.buf) + len(x.notes)*2*(1+binary.MaxVarintLen16) }
 
 // AppendTo appends the encoded effects, sorted by key: the engine applies neighbouring keys faster.
 func (x *Expired) AppendTo(dst []byte) []byte {

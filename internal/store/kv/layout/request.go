@@ -151,9 +151,9 @@ func Fingerprint(op *command.Operation) uint64 {
 		return 0
 	}
 	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))
-	var room [binary.MaxVarintLen64]byte
+	var buf [binary.MaxVarintLen64]byte
 	for _, arg := range txn.Identity(op) {
-		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(room[:0], uint64(len(arg))))
+		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(buf[:0], uint64(len(arg))))
 		sum = crc64.Update(sum, CRCTable, arg)
 	}
 	return sum

@@ -108,7 +108,7 @@ type Cursor struct {
 	span  engine.Span // the rest, which is still to be read from the tree
 	down  bool
 	taken []Subkey // the current batch, in buf
-	room  []Subkey
+	buf   []Subkey
 	each  int // size of the next batch; zero at the end
 }
 
@@ -140,10 +140,10 @@ func (c *Cursor) skip(key []byte) {
 }
 
 func (c *Cursor) take() {
-	if cap(c.room) < c.each {
-		c.room = make([]Subkey, c.each)
+	if cap(c.buf) < c.each {
+		c.buf = make([]Subkey, c.each)
 	}
-	c.taken = c.room[:0]
+	c.taken = c.buf[:0]
 	visit := func(p Subkey) bool {
 		if c.down && bytes.Equal(p.Key, c.span.End) {
 			return true

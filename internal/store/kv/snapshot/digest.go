@@ -60,15 +60,15 @@ func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
 // add returns d extended by the keys in some spans, with meta in place of the shard's stored Meta.
 func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, spans []engine.Span) (Digest, error) {
 	own := layout.MetaKey(shard, layout.SubMeta)
-	var room []byte
+	var buf []byte
 	for _, span := range spans {
 		err := r.Scan(span, func(key, value []byte) bool {
 			if bytes.Equal(key, own) {
 				value = layout.EncodeMeta(meta)
 			}
-			room = command.AppendBytes(command.AppendBytes(room[:0], key), value)
-			d.Sum = crc64.Update(d.Sum, layout.CRCTable, room)
-			d.Bytes += int64(len(room))
+			buf = command.AppendBytes(command.AppendBytes(buf[:0], key), value)
+			d.Sum = crc64.Update(d.Sum, layout.CRCTable, buf)
+			d.Bytes += int64(len(buf))
 			return true
 		})
 		if err != nil {

@@ -92,8 +92,8 @@ func (r *ranking) offer(row *Row) {
 	at := len(r.rows)
 	switch {
 	case at == 0:
-		room := min(r.limit, usualRows)
-		r.rows, r.hits = append(make([]*Row, 0, room), new(Row)), make(heap.Heap[int, *Hit], 0, room)
+		capacity := min(r.limit, usualRows)
+		r.rows, r.hits = append(make([]*Row, 0, capacity), new(Row)), make(heap.Heap[int, *Hit], 0, capacity)
 	case at < r.limit:
 		r.rows = append(r.rows, new(Row))
 	case r.compare(&row.Hit, r.hits[0].Value) < 0:

@@ -215,7 +215,7 @@ func (b *builder) connect() bool {
 	if b.entry != none {
 		reach(b.entry)
 	}
-	hasRoom := func(n Neighbor) bool { return reached.has(n.Row) && !b.links(n.Row, 0).full() }
+	hasCapacity := func(n Neighbor) bool { return reached.has(n.Row) && !b.links(n.Row, 0).full() }
 	for row := range b.rows() {
 		if reached.has(row) || b.roles[row] == roleDuplicate {
 			continue
@@ -228,7 +228,7 @@ func (b *builder) connect() bool {
 			b.target = row
 			nearest = b.walk(b.descend(0), 0, 4*b.m)
 		}
-		if i := slices.IndexFunc(nearest, hasRoom); i >= 0 {
+		if i := slices.IndexFunc(nearest, hasCapacity); i >= 0 {
 			b.links(nearest[i].Row, 0).add(row)
 			reach(row)
 		} else {

@@ -12,8 +12,8 @@ import (
 // admit reports whether a value may be placed within so many containers.
 func (d *Document) admit(text []byte, depth uint8) bool {
 	d.changed = true
-	room := value.MaxDepth - int(depth)
-	if d.Spend(2*len(text)) && depth > 0 && len(text)/2 > room && value.Depth(text) > room {
+	depthLeft := value.MaxDepth - int(depth)
+	if d.Spend(2*len(text)) && depth > 0 && len(text)/2 > depthLeft && value.Depth(text) > depthLeft {
 		d.Fail(errTooDeep)
 	}
 	return d.err == nil
