@@ -87,7 +87,7 @@ func (n *Node) assemble() error {
 	}
 	for i := 0; i < n.cfg.Cores && err == nil; i++ {
 		err = n.buildCore(m, i, metas, logged, core.Config{
-			QuietUntil: quietUntil, AwaitWalls: true, Leases: clusterMap.Settings.Leases(),
+			QuietUntil: quietUntil, AwaitClocks: true, Leases: clusterMap.Settings.Leases(),
 			Subscribers: n.PubSub.Channels().Counts(),
 		})
 	}

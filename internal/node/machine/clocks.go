@@ -20,7 +20,7 @@ import (
 const clockTolerance = 2 * time.Second
 
 // wallClocks is what this node knows of wall clocks. The lock of the watch guards it.
-type walls struct {
+type wallClocks struct {
 	// shown has, for each other node, how far its wall clock is ahead of this node's monotonic clock, which never
 	// jumps.
 	shown map[katakv.NodeID]time.Duration
@@ -34,36 +34,36 @@ type walls struct {
 	holding bool // the value of [replica.Time.Holding] that the cores have
 	// state is the result that the cores have, and ahead how far the wall clock that they use is ahead of the monotonic
 	// clock.
-	state replica.Walls
+	state replica.ClockAgreement
 	ahead time.Duration
 	since time.Duration // when the comparison began
 }
 
 // majorityClocksTimeout is how long after the start the node waits for the clocks of a majority. Then it does without:
 // a shard may have a majority although most nodes are gone.
-const wallsPatience = time.Second
+const majorityClocksTimeout = time.Second
 
 // ClusterTime returns the time by which this node's leaders expire keys, in milliseconds since 1970, and whether the
 // clocks of a majority agree on it.
 func (m *Machine) ClusterTime() (now int64, agreed bool) {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
-	t := m.host.Time().Judged(m.walls.state, m.walls.ahead)
+	t := m.host.Time().Judged(m.clocks.state, m.clocks.ahead)
 	if t.LoadTime != 0 {
 		return 0, false
 	}
-	return t.Wall, t.Walls == replica.WallsAgree
+	return t.Wall, t.Agreement == replica.ClocksAgree
 }
 
 // ClockOffset returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
 func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
-	shown, known := m.walls.shown[node]
+	shown, known := m.clocks.shown[node]
 	if !known {
 		return 0
 	}
-	return shown + m.walls.steps[node].Held - m.host.Time().WallAhead()
+	return shown + m.clocks.steps[node].Held - m.host.Time().WallAhead()
 }
 
 // stepNotice is for how long a clock step is reported after it has ended.
@@ -94,7 +94,7 @@ func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
 	if node != m.host.Topology().Self {
-		return m.walls.steps[node]
+		return m.clocks.steps[node]
 	}
 	return m.ownClockSteps()
 }
@@ -102,14 +102,14 @@ func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
 func (m *Machine) ownClockSteps() wire.ClockSteps {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	return wire.ClockSteps{Held: m.walls.own.held, Recent: m.clockStep.at(m.host.Boot())}
+	return wire.ClockSteps{Held: m.clocks.own.held, Recent: m.clockStep.at(m.host.Boot())}
 }
 
 // observeWall reads this node's wall clock into its steady clock, and returns the reading. The probation of a step
 // protects the time on which the nodes agree. So there is none if they agree on the new time, or on none.
 func (m *Machine) observeWall() replica.Time {
-	w, now := &m.walls, m.host.Time()
-	confirmed := w.state == replica.WallsDiffer || w.state == replica.WallsAgree && near(now.WallAhead(), w.ahead)
+	w, now := &m.clocks, m.host.Time()
+	confirmed := w.state == replica.ClocksDiffer || w.state == replica.ClocksAgree && near(now.WallAhead(), w.ahead)
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	if change := w.own.observe(now, confirmed, m.undoable.at(m.host.Boot())); change.Outcome != 0 {
@@ -122,14 +122,14 @@ func (m *Machine) observeWall() replica.Time {
 // reportWall adds this node's clock to its answer to a probe.
 func (m *Machine) reportWall(answer *wire.ProbeAnswer) {
 	now := m.observeWall()
-	answer.Wall, answer.ClockSteps = (now.Monotonic + m.walls.own.ahead).Milliseconds(), m.ownClockSteps()
+	answer.Wall, answer.ClockSteps = (now.Monotonic + m.clocks.own.ahead).Milliseconds(), m.ownClockSteps()
 }
 
 // logClockChanges passes the changes of this node's clock to the host, outside the lock.
 func (m *Machine) logClockChanges() {
 	m.locks.Watch.Lock()
-	changes := m.walls.changes
-	m.walls.changes = nil
+	changes := m.clocks.changes
+	m.clocks.changes = nil
 	m.locks.Watch.Unlock()
 	for _, change := range changes {
 		m.host.ClockChanged(change)
@@ -143,50 +143,50 @@ func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	if took < 0 || took > clockTolerance {
 		return
 	}
-	m.walls.reportedAt = m.host.Boot()
-	if m.walls.shown == nil {
-		m.walls.shown, m.walls.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
+	m.clocks.reportedAt = m.host.Boot()
+	if m.clocks.shown == nil {
+		m.clocks.shown, m.clocks.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
 	}
-	if m.walls.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
-		delete(m.walls.steps, from)
+	if m.clocks.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
+		delete(m.clocks.steps, from)
 	}
 	shown := time.Duration(answer.Wall)*time.Millisecond + took/2 - m.host.Time().Monotonic
-	before, known := m.walls.shown[from]
+	before, known := m.clocks.shown[from]
 	if known && (shown-before).Abs() <= replica.WallStep/2 {
 		return // each Pulse compares the clocks again
 	}
-	m.walls.shown[from] = shown
-	m.updateWalls()
+	m.clocks.shown[from] = shown
+	m.compareClocks()
 }
 
 // compareClocks chooses the wall clock to use, and passes it to the cores if it has changed.
-func (m *Machine) updateWalls() {
+func (m *Machine) compareClocks() {
 	t := m.host.Topology()
 	if t.Map == nil || len(m.host.Cores()) == 0 {
 		return
 	}
-	if m.walls.since == 0 {
-		m.walls.since = m.host.Boot()
+	if m.clocks.since == 0 {
+		m.clocks.since = m.host.Boot()
 	}
 	m.observeWall()
-	own, holding := m.walls.own.ahead, m.walls.own.held > 0
+	own, holding := m.clocks.own.ahead, m.clocks.own.held > 0
 	others := t.Map.Others(t.Self)
 	if len(others) == 1 && m.isOutdated(others[0]) {
 		others = nil
 	}
 	known := []time.Duration{own}
 	for _, id := range others {
-		if shown, heard := m.walls.shown[id]; heard {
-			known, holding = append(known, shown), holding || m.walls.steps[id].Held > 0
+		if shown, heard := m.clocks.shown[id]; heard {
+			known, holding = append(known, shown), holding || m.clocks.steps[id].Held > 0
 		}
 	}
 	judged, ahead := m.chooseWall(own, known, len(others)+1)
-	if judged != m.walls.state || (ahead-m.walls.ahead).Abs() > replica.WallStep/2 {
-		m.walls.state, m.walls.ahead = judged, ahead
-		m.onEveryCore(func(c *core.Core) { c.SetWalls(judged, ahead) })
+	if judged != m.clocks.state || (ahead-m.clocks.ahead).Abs() > replica.WallStep/2 {
+		m.clocks.state, m.clocks.ahead = judged, ahead
+		m.onEveryCore(func(c *core.Core) { c.SetClockAgreement(judged, ahead) })
 	}
-	if holding != m.walls.holding { // after the time, so that a followed leap does not look like a reverted one
-		m.walls.holding = holding
+	if holding != m.clocks.holding { // after the time, so that a followed leap does not look like a reverted one
+		m.clocks.holding = holding
 		m.onEveryCore(func(c *core.Core) { c.SetHolding(holding) })
 	}
 }
@@ -195,7 +195,7 @@ func (m *Machine) updateWalls() {
 // clock can decide, and shards with one replica keep running without the other node. Its last report would dispute a
 // step of this node's clock for as long as it is away, or until it has followed the same step.
 func (m *Machine) isOutdated(peer katakv.NodeID) bool {
-	w := &m.walls
+	w := &m.clocks
 	shown, heard := w.shown[peer]
 	if !heard || near(shown, w.own.ahead) {
 		return false
@@ -205,26 +205,26 @@ func (m *Machine) isOutdated(peer katakv.NodeID) bool {
 
 // chooseWall returns the wall clock to use: this node's own, unless a majority agrees on another time; the latest one,
 // if they differ. known has the clocks that are known, and all is the number of nodes.
-func (m *Machine) chooseWall(own time.Duration, known []time.Duration, all int) (replica.Walls, time.Duration) {
+func (m *Machine) chooseWall(own time.Duration, known []time.Duration, all int) (replica.ClockAgreement, time.Duration) {
 	slices.Sort(known)
 	middle := known[len(known)/2] // if a majority agrees, this is one of its clocks
 	agree := agreeing(known, own)
 	switch {
 	case 2*agree > all:
-		return replica.WallsAgree, own
+		return replica.ClocksAgree, own
 	case 2*agreeing(known, middle) > all:
-		return replica.WallsAgree, middle
+		return replica.ClocksAgree, middle
 	case 2*len(known) > all:
-		return replica.WallsDiffer, known[len(known)-1]
-	case m.walls.state != replica.WallsUnknown && m.walls.state != replica.WallsAlone ||
-		m.host.Boot()-m.walls.since <= wallsPatience:
-		return m.walls.state, m.walls.ahead // the last result stays while other nodes are away
+		return replica.ClocksDiffer, known[len(known)-1]
+	case m.clocks.state != replica.ClocksUnknown && m.clocks.state != replica.ClocksAlone ||
+		m.host.Boot()-m.clocks.since <= majorityClocksTimeout:
+		return m.clocks.state, m.clocks.ahead // the last result stays while other nodes are away
 	case len(known) == 1:
-		return replica.WallsAlone, own
+		return replica.ClocksAlone, own
 	case agree == len(known): // nothing speaks against this node's clock
-		return replica.WallsAgree, own
+		return replica.ClocksAgree, own
 	default:
-		return replica.WallsDiffer, known[len(known)-1]
+		return replica.ClocksDiffer, known[len(known)-1]
 	}
 }
 

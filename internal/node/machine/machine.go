@@ -55,7 +55,7 @@ type Machine struct {
 	// Under the lock of the watch:
 	watch  *liveness.Watch // nil before TakePart and after StopProbing
 	probes uint64          // probes and answers to them that were sent
-	walls  walls
+	clocks wallClocks
 }
 
 // New returns a machine around a router.

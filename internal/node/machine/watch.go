@@ -26,7 +26,7 @@ func (m *Machine) watchAll() {
 	m.Watch(func(w *liveness.Watch) {
 		t := m.host.Topology()
 		w.SetPeers(m.host.Boot(), t.Map.Others(t.Self), t.Map.Partners(t.Self))
-		m.updateWalls()
+		m.compareClocks()
 	})
 }
 
@@ -94,7 +94,7 @@ func (m *Machine) Pulse() (next time.Duration) {
 				w.ExcuseDelay(m.host.Boot(), DozeInterval)
 			}
 			w.Tick(m.host.Boot())
-			m.updateWalls()
+			m.compareClocks()
 			next = w.Next()
 		}
 	})
@@ -130,7 +130,7 @@ func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 // be the nodes that it shares shards with. This node may not watch those: it asks them.
 func (m *Machine) applyVerdict(v liveness.Verdict) {
 	if v.Suspect {
-		delete(m.walls.steps, v.Node) // it may never report their end
+		delete(m.clocks.steps, v.Node) // it may never report their end
 		m.watch.Ask(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
 	}
 	m.Route(func(r *router.Router) {

@@ -12,8 +12,8 @@ import (
 const wallAlarm = time.Minute
 
 // wallClocks is what the node knows of the wall clocks of a majority of nodes.
-type walls struct {
-	judged replica.Walls
+type wallClocks struct {
+	judged replica.ClockAgreement
 	// ahead is how far the accepted wall clock is ahead of this node's monotonic clock.
 	ahead time.Duration
 	// holding is [replica.Time.Holding].
@@ -29,8 +29,8 @@ func (c *Core) SetTime(now replica.Time) {
 	if now.Monotonic < c.now.Monotonic {
 		invariant.Check(false, "monotonic time goes back from %v to %v", c.now.Monotonic, now.Monotonic)
 	}
-	c.now = now.Judged(c.walls.judged, c.walls.ahead)
-	c.now.Holding = c.walls.holding
+	c.now = now.Judged(c.clocks.judged, c.clocks.ahead)
+	c.now.Holding = c.clocks.holding
 	c.alarm(now.WallAhead() - c.now.WallAhead())
 	if now.LoadTime != 0 {
 		c.now.Wall, c.now.Latest = 0, 0
@@ -40,8 +40,8 @@ func (c *Core) SetTime(now replica.Time) {
 // SetClockAgreement sets what this node knows of the wall clocks of a majority, and how far the accepted wall clock is
 // ahead of this node's monotonic clock. Both take effect at the next SetTime. Leaders may wait for this call; see
 // Config.AwaitClocks.
-func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
-	c.walls.judged, c.walls.ahead = judged, ahead
+func (c *Core) SetClockAgreement(judged replica.ClockAgreement, ahead time.Duration) {
+	c.clocks.judged, c.clocks.ahead = judged, ahead
 	for _, m := range c.ordered {
 		m.Lease.ResetReadLease()
 		c.markDirty(m)
@@ -50,7 +50,7 @@ func (c *Core) SetWalls(judged replica.Walls, ahead time.Duration) {
 
 // SetHolding sets [replica.Time.Holding].
 func (c *Core) SetHolding(holding bool) {
-	c.walls.holding, c.now.Holding = holding, holding
+	c.clocks.holding, c.now.Holding = holding, holding
 	if holding {
 		for _, m := range c.ordered {
 			m.RecordHeldLeap()
@@ -60,9 +60,9 @@ func (c *Core) SetHolding(holding bool) {
 
 // alarm warns once when the node's wall clock becomes wrong by more than wallAlarm.
 func (c *Core) alarm(wrong time.Duration) {
-	was := c.walls.alarmed
-	c.walls.alarmed = wrong.Abs() > wallAlarm
-	if !c.walls.alarmed || was || c.cfg.Warn == nil {
+	was := c.clocks.alarmed
+	c.clocks.alarmed = wrong.Abs() > wallAlarm
+	if !c.clocks.alarmed || was || c.cfg.Warn == nil {
 		return
 	}
 	where := "ahead of"

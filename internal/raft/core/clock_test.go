@@ -117,7 +117,7 @@ func TestKeysExpireByTheClocksOfAMajority(t *testing.T) {
 		{23, time.Hour, 0, 23 * time.Second, 2},
 		{24, time.Hour, time.Hour, 24*time.Second + time.Hour, 2}, // the others were set, too
 	} {
-		c.SetWalls(replica.WallsAgree, noon*time.Millisecond+step.majority)
+		c.SetClockAgreement(replica.ClocksAgree, noon*time.Millisecond+step.majority)
 		if got := write(step.second, step.own); got != step.want {
 			t.Errorf("%d s after noon keys expire by %v; want %v", step.second, got, step.want)
 		}

@@ -69,7 +69,7 @@ type Config struct {
 	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
 	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
 	// expire too early.
-	AwaitWalls bool
+	AwaitClocks bool
 	// Leases lets leaders answer strong reads without asking a majority, as long as the grants of other nodes last.
 	Leases bool
 	// ReadLeases receives the read leases of replicas, during Pass and other calls. They let readers use the engine
@@ -175,7 +175,7 @@ type Core struct {
 	replicasOn map[katakv.NodeID][]raftlog.ReplicaKey
 
 	now      replica.Time
-	walls    walls
+	clocks   wallClocks
 	out      replica.Output
 	outboxes outboxes
 
@@ -278,7 +278,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		SubkeyCache:    c.subkeyCache,
 		Now:            &c.now,
 		Grants:         &c.grants,
-		AwaitWalls:     c.cfg.AwaitWalls,
+		AwaitClocks:    c.cfg.AwaitClocks,
 		Leases:         c.cfg.Leases,
 		Subscribers:    c.cfg.Subscribers,
 		ReadLeases:     c.cfg.ReadLeases,

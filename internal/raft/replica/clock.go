@@ -16,7 +16,7 @@ type Time struct {
 	// Wall is the wall clock in milliseconds since 1970. It can jump, and be wrong.
 	Wall int64
 	// Agreement says how far Wall can be trusted.
-	Walls Walls
+	Agreement ClockAgreement
 	// Latest is set if the nodes' wall clocks differ: it is the highest time among those that may be right, in
 	// milliseconds. Zero means the same as Wall.
 	Latest int64
@@ -37,29 +37,29 @@ func (t Time) WallAhead() time.Duration {
 const WallStep = time.Second
 
 // ClockAgreement is the result of comparing the wall clocks of a majority of nodes.
-type Walls uint8
+type ClockAgreement uint8
 
 // Results of the comparison.
 const (
-	WallsUnknown Walls = iota // this node does not know the clocks of a majority yet
-	WallsAgree                // a majority shows the same time
-	WallsDiffer               // no majority shows the same time
-	WallsAlone                // no other node has answered for a while: this node's own clock counts
+	ClocksUnknown ClockAgreement = iota // this node does not know the clocks of a majority yet
+	ClocksAgree                         // a majority shows the same time
+	ClocksDiffer                        // no majority shows the same time
+	ClocksAlone                         // no other node has answered for a while: this node's own clock counts
 )
 
 // trusted reports whether shards may set their time to the chosen clock.
-func (w Walls) trusted() bool { return w == WallsAgree || w == WallsAlone }
+func (w ClockAgreement) trusted() bool { return w == ClocksAgree || w == ClocksAlone }
 
 // Judged returns t corrected by the comparison of the nodes' wall clocks. ahead is the offset of the chosen wall clock
 // from the monotonic clock. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If
 // the clocks differ, ahead belongs to the latest one, and Latest is set from it.
-func (t Time) Judged(walls Walls, ahead time.Duration) Time {
-	t.Walls, t.Latest = walls, 0
+func (t Time) Judged(agreement ClockAgreement, ahead time.Duration) Time {
+	t.Agreement, t.Latest = agreement, 0
 	wrong := (t.WallAhead() - ahead).Abs() > WallStep
 	switch {
-	case walls == WallsDiffer:
+	case agreement == ClocksDiffer:
 		t.Latest = (t.Monotonic + ahead).Milliseconds()
-	case wrong && walls.trusted():
+	case wrong && agreement.trusted():
 		t.Wall = (t.Monotonic + ahead).Milliseconds()
 	}
 	return t
@@ -183,12 +183,12 @@ func (p *pace) next(now Time) int64 {
 	slowest := p.last.clock + (elapsed / clockRate).Milliseconds()
 	fastest := p.last.clock + (elapsed * clockRate).Milliseconds()
 	switch current := p.current(now); {
-	case p.steps && !now.Walls.trusted() && isStep(now.Wall-current):
+	case p.steps && !now.Agreement.trusted() && isStep(now.Wall-current):
 		// Nodes follow a step of their clocks at slightly different moments. If an entry in between counted all the
 		// time for which the shard has been idle, keys would lose that much of their TTLs.
 		adjustable := min(elapsed, maxDisputedIdle).Milliseconds()
 		return min(max(now.Wall, current-adjustable+adjustable/clockRate), current+adjustable*(clockRate-1))
-	case !p.leaps || !now.Walls.trusted():
+	case !p.leaps || !now.Agreement.trusted():
 		return min(max(now.Wall, slowest), fastest)
 	case p.steps && now.Wall > current && isStep(now.Wall-current):
 		return current
@@ -206,7 +206,7 @@ func (p *pace) restart(at moment) { p.seen, p.last, p.own = at, at, true }
 
 // highest returns the highest stamp that an entry could get now, whatever becomes known of other wall clocks.
 func (p *pace) highest(now Time) int64 {
-	now.Walls = WallsAgree
+	now.Agreement = ClocksAgree
 	return max(p.next(now), now.Wall)
 }
 
@@ -215,7 +215,7 @@ func (p *pace) highest(now Time) int64 {
 func (p *pace) alarm(now Time) string {
 	apart := now.Wall - p.last.clock
 	was := p.alarmed
-	p.alarmed = now.Walls == WallsDiffer && (apart > clockAlarm || apart < -clockAlarm)
+	p.alarmed = now.Agreement == ClocksDiffer && (apart > clockAlarm || apart < -clockAlarm)
 	if !p.alarmed || was {
 		return ""
 	}

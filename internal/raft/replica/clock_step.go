@@ -94,7 +94,7 @@ func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 	}
 	now := w.cfg.now()
 	current := keys.current(now)
-	if !isStep(now.Wall-current) || !now.Walls.trusted() || now.Wall < min(current, earliestWall) {
+	if !isStep(now.Wall-current) || !now.Agreement.trusted() || now.Wall < min(current, earliestWall) {
 		return step, false
 	}
 	state := clockState{last: w.raft.state.Meta().Step, current: current, wall: now.Wall, heldFrom: w.clocks.heldFrom}

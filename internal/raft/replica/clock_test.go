@@ -41,8 +41,8 @@ func TestPace(t *testing.T) {
 // else what is written now expires too early once a majority agrees on that.
 func TestPaceBeginsWithTheLatestClock(t *testing.T) {
 	p := pace{leaps: true}
-	first := p.stamp(at(1, -2400).Judged(WallsDiffer, at(1, 0).WallAhead()))
-	later := p.stamp(at(11, -2390).Judged(WallsAgree, at(11, 10).WallAhead()))
+	first := p.stamp(at(1, -2400).Judged(ClocksDiffer, at(1, 0).WallAhead()))
+	later := p.stamp(at(11, -2390).Judged(ClocksAgree, at(11, 10).WallAhead()))
 	if first != 1_000_000 || later != 1_010_000 {
 		t.Errorf("got %d, and %d ten seconds later", first, later)
 	}
@@ -75,18 +75,18 @@ func TestPaceOfNewLeader(t *testing.T) {
 	if got := p.stamp(at(15, 7200)); got != 1_010_000 {
 		t.Errorf("after 5 s with a clock 2 hours ahead: got %d, want 10 s on", got)
 	}
-	alarm := func(wall float64, walls Walls) bool {
+	alarm := func(wall float64, agreement ClockAgreement) bool {
 		now := at(15, wall)
-		now.Walls = walls
+		now.Agreement = agreement
 		return p.alarm(now) != ""
 	}
-	if alarm(7200, WallsAgree) || alarm(7200, WallsUnknown) {
+	if alarm(7200, ClocksAgree) || alarm(7200, ClocksUnknown) {
 		t.Error("a shard that has rested for 2 hours is told of as a wrong clock")
 	}
-	if !alarm(7200, WallsDiffer) || alarm(7200, WallsDiffer) {
+	if !alarm(7200, ClocksDiffer) || alarm(7200, ClocksDiffer) {
 		t.Error("a clock 2 hours ahead is not told of once")
 	}
-	if alarm(10, WallsDiffer) || !alarm(-7200, WallsDiffer) {
+	if alarm(10, ClocksDiffer) || !alarm(-7200, ClocksDiffer) {
 		t.Error("a clock 2 hours behind is not told of after it was right")
 	}
 }
@@ -139,7 +139,7 @@ func TestPaceOfIdleShardWhileClocksDiffer(t *testing.T) {
 	for wall, want := range map[float64]int64{3660: 1_061_000, -3540: 1_059_500} {
 		p := pace{leaps: true, steps: true}
 		p.stamp(at(0, 0))
-		if got := p.stamp(at(60, wall).Judged(WallsDiffer, at(60, wall).WallAhead())); got != want {
+		if got := p.stamp(at(60, wall).Judged(ClocksDiffer, at(60, wall).WallAhead())); got != want {
 			t.Errorf("after an idle minute with the wall clock at %v s: got %d, want %d", wall, got, want)
 		}
 	}

@@ -72,7 +72,7 @@ func (w *writePath) beginEvaluating() {
 	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
 	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
 	// applied, all of those are, and everything after it is this evaluator's own.
-	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitWalls || w.knowsWalls())
+	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitClocks || w.comparedClocks())
 	if !w.evaluable {
 		return
 	}
@@ -90,9 +90,9 @@ func (w *writePath) beginEvaluating() {
 
 // comparedClocks reports whether this node has compared its wall clock with others. If the shard has other voters, it
 // is not enough that no other node has answered: the leader is about to hear from them.
-func (w *writePath) knowsWalls() bool {
-	walls := w.cfg.now().Walls
-	return walls != WallsUnknown && (walls != WallsAlone || len(w.raft.voters()) == 1)
+func (w *writePath) comparedClocks() bool {
+	agreement := w.cfg.now().Agreement
+	return agreement != ClocksUnknown && (agreement != ClocksAlone || len(w.raft.voters()) == 1)
 }
 
 // expires reports whether this leader should propose an entry just to delete expired keys, or to evict some, since

@@ -21,11 +21,11 @@ import (
 // before the engine is read. The read is then correct for the moment of the check, and a pause after it does no harm.
 type ReadLease struct {
 	*leaseQuorum
-	applied katakv.Index
-	keyPace pace // moves the clock by which keys expire
-	walls   Walls
-	ahead   time.Duration // of the wall clock before the monotonic one: see [Time.Judged]
-	recent  kv.Recent     // the locks and deletions of the state
+	applied   katakv.Index
+	keyPace   pace // moves the clock by which keys expire
+	agreement ClockAgreement
+	ahead     time.Duration // of the wall clock before the monotonic one: see [Time.Judged]
+	recent    kv.Recent     // the locks and deletions of the state
 }
 
 // ReadLeases is where replicas publish their read leases.
@@ -42,7 +42,7 @@ func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation, now Time) c
 		return kv.AskLeader()
 	}
 	answers.SetRecent(&t.recent)
-	answers.SetLatestTime(t.keyPace.highest(now.Judged(t.walls, t.ahead)))
+	answers.SetLatestTime(t.keyPace.highest(now.Judged(t.agreement, t.ahead)))
 	return answers.Read(t.state, op)
 }
 
@@ -86,6 +86,6 @@ func (l *Lease) publishReadLease(keyPace *pace) {
 	now := l.cfg.now()
 	l.cfg.ReadLeases.Put(l.raft.shard, &ReadLease{
 		leaseQuorum: l.currentQuorum(), applied: l.raft.applied(), keyPace: *keyPace,
-		walls: now.Walls, ahead: now.WallAhead(), recent: l.raft.state.Recent(),
+		agreement: now.Agreement, ahead: now.WallAhead(), recent: l.raft.state.Recent(),
 	})
 }

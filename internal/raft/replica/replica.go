@@ -68,7 +68,7 @@ type Config struct {
 	// Grants are the lease grants between this node and others.
 	Grants Grants
 	// AwaitClocks makes a leader evaluate no writes until this node has compared its wall clock with those of others.
-	AwaitWalls bool
+	AwaitClocks bool
 	// Leases lets a leader answer strong reads without asking a quorum, while it has the lease grants of a majority.
 	Leases bool
 	// ReadLeases is where a leader publishes its read lease; nil: all reads go through the core.

@@ -53,7 +53,7 @@ func (c *steppedCluster) do(name string, args ...string) command.Reply {
 	return execute(c.t, c.Cluster, c.nodes-1, command.New(name, encoded...))
 }
 
-func (c *steppedCluster) setWalls(off time.Duration) {
+func (c *steppedCluster) setWallClocks(off time.Duration) {
 	for i := range c.nodes {
 		c.Node(i).SetWall(off)
 	}
@@ -62,7 +62,7 @@ func (c *steppedCluster) setWalls(off time.Duration) {
 // restartWith restarts all nodes with wall clocks that are wrong by off.
 func (c *steppedCluster) restartWith(off time.Duration) {
 	c.t.Helper()
-	c.setWalls(off)
+	c.setWallClocks(off)
 	for i := range c.nodes {
 		c.Node(i).Kill()
 	}
@@ -105,12 +105,12 @@ func TestBriefClockLeapChangesNothing(t *testing.T) {
 	withClockErrors(t, func(c *steppedCluster, off time.Duration) {
 		c.set("before", time.Minute)
 		for _, leap := range []time.Duration{off, -off} {
-			c.setWalls(leap)
+			c.setWallClocks(leap)
 			c.run(time.Second)
 			c.set(fmt.Sprint("during ", leap), time.Minute)
 			c.check(0)
 			c.run(time.Second)
-			c.setWalls(0)
+			c.setWallClocks(0)
 			c.check(0)
 			c.set(fmt.Sprint("short ", leap), 2*time.Second)
 			c.run(2100 * time.Millisecond)
@@ -133,7 +133,7 @@ func TestExpiryFollowsACorrectedClock(t *testing.T) {
 			if restarts {
 				c.restartWith(0)
 			} else {
-				c.setWalls(0)
+				c.setWallClocks(0)
 				c.run(correctionTime)
 			}
 			c.check(0)
@@ -151,14 +151,14 @@ func TestStepBackIsUndone(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		withClockErrors(t, func(c *steppedCluster, off time.Duration) {
 			c.set("before", time.Minute)
-			c.setWalls(-off)
+			c.setWallClocks(-off)
 			c.run(correctionTime)
 			c.check(-off)
 			c.set("during", time.Minute)
 			if restarts {
 				c.restartWith(0)
 			} else {
-				c.setWalls(0)
+				c.setWallClocks(0)
 				c.run(correctionTime)
 			}
 			c.check(0)
@@ -171,12 +171,12 @@ func TestSeveralStepsBackAreUndone(t *testing.T) {
 		withClockErrors(t, func(c *steppedCluster, off time.Duration) {
 			c.set("before", time.Minute)
 			c.restartWith(-off)
-			c.setWalls(-off - time.Hour)
+			c.setWallClocks(-off - time.Hour)
 			c.run(correctionTime)
 			if restarts {
 				c.restartWith(0)
 			} else {
-				c.setWalls(0)
+				c.setWallClocks(0)
 				c.run(correctionTime)
 			}
 			c.check(0)
@@ -190,7 +190,7 @@ func TestLastingLeapIsFollowed(t *testing.T) {
 	withClockErrors(t, func(c *steppedCluster, off time.Duration) {
 		c.set("before", 10*time.Minute)
 		c.set("long", 2*year)
-		c.setWalls(off)
+		c.setWallClocks(off)
 		c.run(time.Second)
 		c.set("during", 10*time.Minute)
 		c.run(machine.LeapProbation + time.Second)
@@ -198,7 +198,7 @@ func TestLastingLeapIsFollowed(t *testing.T) {
 		c.deadlines["long"] -= off
 		c.check(off)
 
-		c.setWalls(0)
+		c.setWallClocks(0)
 		c.run(correctionTime)
 		c.deadlines["long"] += off
 		c.check(0)
@@ -222,7 +222,7 @@ func TestClockStepsAfterOneOfTwoNodesIsLost(t *testing.T) {
 	c.set("key", 10*time.Minute)
 	c.Node(0).Kill() // it has the cluster map, and the other one the keys
 	for _, off := range []time.Duration{-time.Hour, 0} {
-		c.setWalls(off)
+		c.setWallClocks(off)
 		c.run(time.Minute)
 		c.check(off)
 	}

@@ -85,7 +85,7 @@ func (x *expiring) write() {
 		TTL: between(x.rng, 50*time.Millisecond, maxKeyLife).Round(time.Millisecond),
 	}
 	// A single replica has no other clock to correct its own.
-	if c.mostWallsRight() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
+	if c.atMostOneWrongClock() && c.opts.Replicas >= 3 && x.rng.IntN(longKeyOneIn) == 0 {
 		m.TTL = longKeyLife
 	}
 	set := m.Set()

@@ -33,7 +33,7 @@ func (s *strike) leapClocks() {
 	nodes := slices.Clone(s.nodes)
 	s.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	nodes = nodes[:pick(s.rng, len(nodes), len(nodes)/2+1)]
-	setWalls := func(off time.Duration) {
+	setWallClocks := func(off time.Duration) {
 		for _, n := range nodes {
 			s.logf("the wall clock of %v is wrong by %v", n.id, off)
 			n.SetWall(off)
@@ -41,8 +41,8 @@ func (s *strike) leapClocks() {
 	}
 	lasts := between(s.rng, time.Second, longestLeap)
 	s.nextLeap = s.queue.now + lasts + leapsApart
-	setWalls(off)
-	s.endLater(lasts, lasts, func() { setWalls(0) })
+	setWallClocks(off)
+	s.endLater(lasts, lasts, func() { setWallClocks(0) })
 }
 
 // leapClocks turns a plan into one with clockLeap, often on one or two nodes. No node restarts or joins: one that

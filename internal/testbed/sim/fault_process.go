@@ -109,14 +109,14 @@ const wallError = time.Hour
 
 // atMostOneWrongClock reports whether at most one wall clock may be wrong at a time. Then no key may expire early
 // because of it. With every other seed all wall clocks may be wrong.
-func (c *Cluster) mostWallsRight() bool { return c.opts.Seed%2 == 0 }
+func (c *Cluster) atMostOneWrongClock() bool { return c.opts.Seed%2 == 0 }
 
 // setWall makes a node's wall clock wrong. If only one may be wrong and another one is, it corrects the clock instead.
 func (s *strike) setWall(n *Node) {
 	anotherWrong := slices.ContainsFunc(s.nodes, func(other *Node) bool {
 		return other != n && other.clock.wallOff != 0
 	})
-	if anotherWrong && s.mostWallsRight() {
+	if anotherWrong && s.atMostOneWrongClock() {
 		n.SetWall(0)
 		return
 	}

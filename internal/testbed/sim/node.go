@@ -190,7 +190,7 @@ func (n *Node) recover() error {
 	leases := n.savedMap.Settings.Leases()
 	n.readLeases = newReadLeases(n)
 	n.core = core.New(core.Config{
-		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
+		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitClocks: true,
 		Leases: leases, QuietUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
 		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
