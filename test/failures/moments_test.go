@@ -79,7 +79,7 @@ func TestRestoredMoments(t *testing.T) {
 	var numbers [][]int
 	harness.Eventually(t, func() error { // changes may reach the archive after the moment, and copies after the first ones
 		cuts = cuts[:0]
-		err := a.CutsBefore(t.Context(), time.Now().Add(time.Hour), func(cut *archive.Cut, _ *archive.Surroundings) bool {
+		err := a.CutsBefore(t.Context(), time.Now().Add(time.Hour), func(cut *archive.Cut, _ *archive.ClusterMetadata) bool {
 			cuts = append(cuts, *cut)
 			return true
 		})

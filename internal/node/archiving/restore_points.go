@@ -142,7 +142,7 @@ func (s *cutStorer) store(ctx context.Context, cut archive.Cut) error {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	m := s.service.cfg.Host.Topology().Map
-	return s.writer.Add(ctx, cut, &archive.Surroundings{
+	return s.writer.Add(ctx, cut, &archive.ClusterMetadata{
 		Epoch: m.Epoch, FeatureLevel: m.FeatureLevel, Settings: m.Settings.Portable(), Users: m.Users,
 	})
 }

@@ -169,19 +169,19 @@ func TestCuts(t *testing.T) {
 		}
 		return nil
 	}
-	around := archive.Surroundings{Epoch: 3, Users: []placement.User{{Name: "ann"}}}
+	metadata := archive.ClusterMetadata{Epoch: 3, Users: []placement.User{{Name: "ann"}}}
 	for second := range 150 {
 		if second == 70 {
 			w = archive.NewCutWriter(a) // another node goes on
 		}
 		if second == 100 {
-			around = archive.Surroundings{Epoch: 4}
+			metadata = archive.ClusterMetadata{Epoch: 4}
 		}
 		cut := archive.Cut{
 			Time:   noon.Add(time.Duration(second) * time.Second),
 			Shards: []archive.Position{{Shard: 5, Index: katakv.Index(second + 1), Slots: all}},
 		}
-		must(t, w.Add(ctx, cut, &around))
+		must(t, w.Add(ctx, cut, &metadata))
 	}
 	// Two merged objects, and the cuts that are not merged yet: 10 of the first writer and 50 of the second. Of the first
 	// writer's 59 merged cuts it has deleted 20.
@@ -194,10 +194,10 @@ func TestCuts(t *testing.T) {
 		}
 	}
 	for _, second := range []int{0, 1, 59, 60, 69, 70, 99, 100, 149} {
-		cut, around, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second+999*time.Millisecond))
+		cut, metadata, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second+999*time.Millisecond))
 		must(t, err)
-		if cut.Shards[0].Index != katakv.Index(second+1) || (len(around.Users) == 1) != (second < 100) {
-			t.Errorf("second %d: got %+v, %+v", second, cut, around)
+		if cut.Shards[0].Index != katakv.Index(second+1) || (len(metadata.Users) == 1) != (second < 100) {
+			t.Errorf("second %d: got %+v, %+v", second, cut, metadata)
 		}
 	}
 	if _, _, err := a.CutAt(ctx, noon.Add(-time.Millisecond)); !errors.Is(err, archive.ErrNoCut) {
@@ -220,7 +220,7 @@ func TestCutsOfNodesInTurn(t *testing.T) {
 		must(t, writer.Add(ctx, archive.Cut{
 			Time:   noon.Add(time.Duration(second) * time.Second),
 			Shards: []archive.Position{{Shard: 5, Index: katakv.Index(second + 1), Slots: all}},
-		}, &archive.Surroundings{}))
+		}, &archive.ClusterMetadata{}))
 	}
 	for second := range 200 {
 		cut, _, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second))
@@ -239,7 +239,7 @@ func TestCutsAfterAWrongClock(t *testing.T) {
 	w := archive.NewCutWriter(a)
 	for i, at := range []time.Duration{time.Hour, time.Hour + time.Second, 2 * time.Second, 3 * time.Second} {
 		shards := []archive.Position{{Shard: 5, Index: katakv.Index(i + 1), Slots: all}}
-		must(t, w.Add(ctx, archive.Cut{Time: noon.Add(at), Shards: shards}, &archive.Surroundings{}))
+		must(t, w.Add(ctx, archive.Cut{Time: noon.Add(at), Shards: shards}, &archive.ClusterMetadata{}))
 	}
 	for at, want := range map[time.Duration]katakv.Index{2 * time.Second: 3, time.Minute: 4, 2 * time.Hour: 2} {
 		cut, _, err := a.CutAt(ctx, noon.Add(at))
@@ -366,7 +366,7 @@ func TestPrune(t *testing.T) {
 			must(t, a.FinishCopy(ctx, &c))
 		}
 		cut := archive.Cut{Time: at, Shards: []archive.Position{{Shard: 5, Index: index, Slots: all}}}
-		must(t, w.Add(ctx, cut, &archive.Surroundings{}))
+		must(t, w.Add(ctx, cut, &archive.ClusterMetadata{}))
 	}
 	since := now.AddDate(0, 0, -10)
 	for range 2 {

@@ -35,18 +35,18 @@ type CutWriter struct {
 func NewCutWriter(a *Archive) *CutWriter { return &CutWriter{archive: a} }
 
 // Add stores a cut. It is not merged with earlier ones unless it is later than those: the clock may have been set back.
-func (w *CutWriter) Add(ctx context.Context, cut Cut, s *Surroundings) error {
+func (w *CutWriter) Add(ctx context.Context, cut Cut, meta *ClusterMetadata) error {
 	cut.Time = cut.Time.UTC().Truncate(time.Millisecond)
-	size, err := w.put(ctx, &Cuts{Surroundings: *s, Cuts: []Cut{cut}})
+	size, err := w.put(ctx, &Cuts{ClusterMetadata: *meta, Cuts: []Cut{cut}})
 	if err != nil {
 		return err
 	}
 	if open := w.open.Cuts; len(open) == 0 || !cut.Time.After(open[len(open)-1].Time) ||
-		cut.Time.Sub(open[0].Time) >= cutsPeriod || w.size >= maxCutsBytes || w.open.Epoch != s.Epoch {
+		cut.Time.Sub(open[0].Time) >= cutsPeriod || w.size >= maxCutsBytes || w.open.Epoch != meta.Epoch {
 		if w.merge(ctx, cut.Time); len(open) > 0 {
 			w.closed = open[0].Time
 		}
-		w.open, w.size = Cuts{Surroundings: *s}, 0
+		w.open, w.size = Cuts{ClusterMetadata: *meta}, 0
 	}
 	w.open.Cuts, w.size = append(w.open.Cuts, cut), w.size+size
 	if w.witness.IsZero() {

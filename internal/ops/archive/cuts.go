@@ -28,7 +28,7 @@ type Position struct {
 }
 
 // ClusterMetadata is what a restore needs from the cluster map. The archive stores it with the cuts.
-type Surroundings struct {
+type ClusterMetadata struct {
 	Epoch        katakv.Epoch        `json:"epoch"` // of the cluster map
 	FeatureLevel katakv.FeatureLevel `json:"featureLevel"`
 	Settings     placement.Settings  `json:"settings"`
@@ -39,7 +39,7 @@ type Surroundings struct {
 // Cuts are the cuts of up to [cutsPeriod], and the cluster metadata at that time. They are one object, as JSON, whose
 // name is the time of the first one.
 type Cuts struct {
-	Surroundings
+	ClusterMetadata
 	Cuts []Cut `json:"cuts"`
 }
 
@@ -63,7 +63,7 @@ var ErrNoCut = errors.New("the archive has no restore point that early")
 // Objects may overlap in time: for a while, two nodes may both take themselves for the one that finds cuts. So a cut is
 // visited only when no object that is still unread may have a newer one.
 func (a *Archive) CutsBefore(
-	ctx context.Context, moment time.Time, visit func(cut *Cut, s *Surroundings) bool,
+	ctx context.Context, moment time.Time, visit func(cut *Cut, meta *ClusterMetadata) bool,
 ) error {
 	names, err := a.cutObjects(ctx)
 	if err != nil {
@@ -97,24 +97,24 @@ type pendingCuts []pendingCut
 
 type pendingCut struct {
 	*Cut
-	around *Surroundings
+	metadata *ClusterMetadata
 }
 
 // add adds the cuts of an object that are not after a moment.
 func (p *pendingCuts) add(found *Cuts, moment time.Time) {
 	for i := range found.Cuts {
 		if !found.Cuts[i].Time.After(moment) {
-			*p = append(*p, pendingCut{&found.Cuts[i], &found.Surroundings})
+			*p = append(*p, pendingCut{&found.Cuts[i], &found.ClusterMetadata})
 		}
 	}
 	slices.SortStableFunc(*p, func(a, b pendingCut) int { return a.Time.Compare(b.Time) })
 }
 
 // visitFrom visits and removes the cuts from a time on, newest first. It returns false once visit has.
-func (p *pendingCuts) visitFrom(from time.Time, visit func(cut *Cut, s *Surroundings) bool) bool {
+func (p *pendingCuts) visitFrom(from time.Time, visit func(cut *Cut, meta *ClusterMetadata) bool) bool {
 	for n := len(*p) - 1; n >= 0 && !(*p)[n].Time.Before(from); n-- {
 		last := (*p)[n]
-		if *p = (*p)[:n]; !visit(last.Cut, last.around) {
+		if *p = (*p)[:n]; !visit(last.Cut, last.metadata) {
 			return false
 		}
 	}
@@ -122,15 +122,15 @@ func (p *pendingCuts) visitFrom(from time.Time, visit func(cut *Cut, s *Surround
 }
 
 // CutAt returns the newest cut at or before a moment. The error wraps [ErrNoCut] if there is none.
-func (a *Archive) CutAt(ctx context.Context, moment time.Time) (cut *Cut, s *Surroundings, err error) {
-	err = a.CutsBefore(ctx, moment, func(c *Cut, around *Surroundings) bool {
-		cut, s = c, around
+func (a *Archive) CutAt(ctx context.Context, moment time.Time) (cut *Cut, meta *ClusterMetadata, err error) {
+	err = a.CutsBefore(ctx, moment, func(c *Cut, metadata *ClusterMetadata) bool {
+		cut, meta = c, metadata
 		return false
 	})
 	if err == nil && cut == nil {
 		err = ErrNoCut
 	}
-	return cut, s, err
+	return cut, meta, err
 }
 
 // NewestMoment returns the time of the cut that has the most changes. Now is the present time by the caller's clock.

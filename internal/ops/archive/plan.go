@@ -17,7 +17,7 @@ import (
 // the changes after each are replayed.
 type Plan struct {
 	Cut
-	Surroundings
+	ClusterMetadata
 	// CopyBytes is the length of the copies' streams, ChangeBytes the size of the objects with changes.
 	CopyBytes, ChangeBytes int64
 
@@ -177,15 +177,15 @@ func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, ne
 }
 
 // Plan returns how to restore a cut. If the archive lacks anything for it, the error wraps a [*MissingError].
-func (a *Archive) Plan(ctx context.Context, cut *Cut, s *Surroundings) (*Plan, error) {
-	return a.plan(ctx, cut, s, nil)
+func (a *Archive) Plan(ctx context.Context, cut *Cut, meta *ClusterMetadata) (*Plan, error) {
+	return a.plan(ctx, cut, meta, nil)
 }
 
 // plan chooses a base copy for each shard of a cut, and checks that the archive has all changes from there to the cut.
 // It downloads neither copies nor changes, so it finds missing changes, but not corrupt data. use filters the copies as
 // in [Archive.copiesFor]: Restore excludes corrupt ones, and PlanVerify the newest ones.
 func (a *Archive) plan(
-	ctx context.Context, cut *Cut, s *Surroundings, use func(at place, newest bool) bool,
+	ctx context.Context, cut *Cut, meta *ClusterMetadata, use func(at place, newest bool) bool,
 ) (*Plan, error) {
 	// After a rollback, one index stands for different changes on different timelines. All lookups, here and during the
 	// restore, must use this view, or they could combine a copy with the changes of another timeline.
@@ -197,7 +197,7 @@ func (a *Archive) plan(
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Cut: *cut, Surroundings: *s, archive: view}
+	p := &Plan{Cut: *cut, ClusterMetadata: *meta, archive: view}
 	// Collect the problems of all shards rather than stop at the first. PlanAt skips older cuts by them, and OnlyNewest
 	// would mistake a real gap for upload lag if it saw only some.
 	missing := &MissingError{Moment: cut.Time}
@@ -317,10 +317,10 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 	}
 	for at := moment; ; {
 		var cut *Cut
-		var s *Surroundings
-		err := a.CutsBefore(ctx, at, func(c *Cut, around *Surroundings) bool {
+		var meta *ClusterMetadata
+		err := a.CutsBefore(ctx, at, func(c *Cut, metadata *ClusterMetadata) bool {
 			if possible(c) {
-				cut, s = c, around
+				cut, meta = c, metadata
 			}
 			return cut == nil
 		})
@@ -333,7 +333,7 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		if err != nil {
 			return nil, nil, err
 		}
-		found, err := a.Plan(ctx, cut, s)
+		found, err := a.Plan(ctx, cut, meta)
 		var problem *MissingError
 		switch {
 		case err == nil && missing != nil:

@@ -49,13 +49,13 @@ func TestPlanNeedsTheFirstChangesAfterASplit(t *testing.T) {
 		{Shard: 6, Index: 75, Timeline: 7, Slots: slot.Range{First: 100, Last: all.Last}},
 	}}
 	for _, first := range []katakv.Index{73, 70} {
-		_, err := f.Plan(t.Context(), cut, &archive.Surroundings{})
+		_, err := f.Plan(t.Context(), cut, &archive.ClusterMetadata{})
 		if gap, ok := errors.AsType[*archive.GapError](err); !ok || gap.Shard != 6 || gap.From != 70 {
 			t.Errorf("before the object at %d is stored: got %v, want a gap of s6 at 70", first, err)
 		}
 		object := archive.ChangeObject{Shard: 6, First: first, Last: first + 2, Timeline: 7}
 		must(t, child.WriteChanges(t.Context(), &object, &archive.ChangesWriter{}))
 	}
-	_, err := f.Plan(t.Context(), cut, &archive.Surroundings{})
+	_, err := f.Plan(t.Context(), cut, &archive.ClusterMetadata{})
 	must(t, err)
 }

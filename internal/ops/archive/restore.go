@@ -63,7 +63,7 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 			return manifest, err
 		}
 		damaged[problem.place] = true
-		older, planning := a.plan(ctx, &p.Cut, &p.Surroundings, func(at place, _ bool) bool { return !damaged[at] })
+		older, planning := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(at place, _ bool) bool { return !damaged[at] })
 		if planning != nil {
 			return nil, fmt.Errorf("%w; and without that copy: %w", err, planning)
 		}

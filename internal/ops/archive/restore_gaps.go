@@ -42,7 +42,7 @@ func (a *Archive) excludeGapBefore(ctx context.Context, c *Contents, bridge *Cop
 	// The copy and the cuts have the times of different clocks, so the search starts later and compares indexes.
 	before, resumes := time.Time{}, bridge.Time.Add(maxPause)
 	hasCopy := func(p Position) bool { return p.Shard == bridge.Shard && p.Index >= bridge.Index }
-	err := a.CutsBefore(ctx, resumes, func(cut *Cut, _ *Surroundings) bool {
+	err := a.CutsBefore(ctx, resumes, func(cut *Cut, _ *ClusterMetadata) bool {
 		if !slices.ContainsFunc(cut.Shards, hasCopy) {
 			before = cut.Time
 			return false

@@ -175,7 +175,7 @@ func (c *archived) cut() {
 		must(c.t, err)
 		m.digests[s.state.Shard()] = digest
 	}
-	must(c.t, c.cuts.Add(context.Background(), m.Cut, &archive.Surroundings{Epoch: 1}))
+	must(c.t, c.cuts.Add(context.Background(), m.Cut, &archive.ClusterMetadata{Epoch: 1}))
 	c.moments = append(c.moments, m)
 }
 

@@ -42,7 +42,7 @@ func (f *forked) putChanges(timeline katakv.TimelineID, first, last katakv.Index
 
 func (f *forked) cut(timeline katakv.TimelineID, index katakv.Index, days int) {
 	cut := archive.Cut{Time: f.ago(days), Shards: []archive.Position{{Shard: 5, Index: index, Timeline: timeline, Slots: all}}}
-	must(f.t, archive.NewCutWriter(f.Archive).Add(f.t.Context(), cut, &archive.Surroundings{}))
+	must(f.t, archive.NewCutWriter(f.Archive).Add(f.t.Context(), cut, &archive.ClusterMetadata{}))
 }
 
 // The abandoned timeline has the indexes that the new one lacks, and the other way round.
@@ -99,7 +99,7 @@ func TestCutWriterNoticesALoss(t *testing.T) {
 	add := func(seconds int) {
 		for range seconds {
 			f.now = f.now.Add(time.Second)
-			must(t, w.Add(t.Context(), archive.Cut{Time: f.now}, &archive.Surroundings{}))
+			must(t, w.Add(t.Context(), archive.Cut{Time: f.now}, &archive.ClusterMetadata{}))
 		}
 	}
 	for range 10 {
