@@ -45,7 +45,7 @@ func anyCall(args []any) (*call, error) {
 		return nil, fmt.Errorf("%s changes or reads connection state, but calls share connections%s", k.name(), hint)
 	}
 	k.writes = info.writes
-	k.hasOnce = name == "kata|once"
+	k.hasKataOnce = name == "kata|once"
 	if inner, _ := innerCommand(k.args); inner != nil {
 		k.script = inner.name == "eval" || inner.name == "evalsha" || inner.name == "fcall"
 	}

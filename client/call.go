@@ -18,15 +18,15 @@ const noSlot = -1
 
 // call is one command with its state: what is sent, its attempts and its result. One goroutine uses it at a time.
 type call struct {
-	args       [][]byte
-	key        []byte // the first key, for error messages
-	slot       int    // of all keys, or noSlot
-	writes     bool
-	onKeys     bool // a command on keys, which KATA WITH and KATA ONCE accept
-	onDatabase bool // a command on a whole database
-	onAllNodes bool // any node executes it on behalf of all
-	hasOnce    bool // the caller wrote KATA ONCE
-	script     bool // it may write and then return an error with any prefix
+	args        [][]byte
+	key         []byte // the first key, for error messages
+	slot        int    // of all keys, or noSlot
+	writes      bool
+	onKeys      bool // a command on keys, which KATA WITH and KATA ONCE accept
+	onDatabase  bool // a command on a whole database
+	onAllNodes  bool // any node executes it on behalf of all
+	hasKataOnce bool // the caller wrote KATA ONCE
+	script      bool // it may write and then return an error with any prefix
 
 	// setArgs are the arguments in the form that can be followed by an expiry; nil for commands that set no key.
 	setArgs [][]byte
@@ -63,7 +63,7 @@ func newCall(writes bool, key []byte, args ...[]byte) *call {
 }
 
 // repeatable reports whether the command may be sent again although an attempt may have taken effect.
-func (k *call) repeatable() bool { return !k.writes || k.id != "" || k.hasOnce }
+func (k *call) repeatable() bool { return !k.writes || k.id != "" || k.hasKataOnce }
 
 // nextStep is what follows an attempt. Steps that take longer have higher values: the highest one of a round decides
 // whether the client pauses before the next round.

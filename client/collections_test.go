@@ -371,11 +371,11 @@ func TestWaitsUnderACallersID(t *testing.T) {
 	var calls [2][]string
 	for i := range calls {
 		f.on(once("KATA ONCE", "*-1\r\n", "*-1\r\n", "*2\r\n"+bulk("q")+bulk("job")))
-		c, once := f.open(nil).With(client.RequestID(id)), []any{"KATA", "ONCE", id}
+		c, prefix := f.open(nil).With(client.RequestID(id)), []any{"KATA", "ONCE", id}
 		if i == 0 {
-			once = nil
+			prefix = nil
 		}
-		if v, err := c.Do(t.Context(), append(once, "BLPOP", "q", 25)...); len(v.Elems) != 2 || err != nil {
+		if v, err := c.Do(t.Context(), append(prefix, "BLPOP", "q", 25)...); len(v.Elems) != 2 || err != nil {
 			t.Fatalf("got %v, %v", v, err)
 		}
 		calls[i] = f.take()

@@ -58,7 +58,7 @@ func (c Commands) runAll(ctx context.Context, calls []*call) {
 			k.args = c.set.withExpiry(k.setArgs)
 		}
 		switch {
-		case !k.writes || !k.onKeys || k.hasOnce || c.set.noID:
+		case !k.writes || !k.onKeys || k.hasKataOnce || c.set.noID:
 		case c.set.id != "":
 			k.id = c.set.id
 		default:

@@ -34,7 +34,7 @@ func (c Commands) runBlocking(ctx context.Context, k *call) {
 	id := c.set.id
 	for done := 1; ; done++ {
 		next := *k
-		if c.set.id = roundID(id, done); k.hasOnce {
+		if c.set.id = roundID(id, done); k.hasKataOnce {
 			next.args = slices.Clone(k.args)
 			next.args[2] = []byte(roundID(string(k.args[2]), done))
 		}

@@ -37,13 +37,13 @@ func TestKeysInSeveralSlots(t *testing.T) {
 			t.Fatal(err)
 		}
 		if op.Wait == nil && id != nil {
-			op.Once = &command.Once{ID: id}
+			op.Idempotent = &command.Idempotent{ID: id}
 		}
 		for {
 			batch := router.Batch{Mode: router.Forward, Calls: []router.Call{{Operation: op}}}
 			if op.Wait == nil && !op.OneSlot() {
-				batch.Atomic = &router.Atomic{Once: op.Once}
-				batch.Calls[0].Operation.Once = nil
+				batch.Atomic = &router.Atomic{Idempotent: op.Idempotent}
+				batch.Calls[0].Operation.Idempotent = nil
 			}
 			c.nodes[i].Run(t.Context(), batch)
 			reply := batch.Calls[0].Reply

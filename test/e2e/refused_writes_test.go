@@ -126,13 +126,13 @@ func TestRefusedWritesAsInRedis(t *testing.T) {
 		compareCases(t, ours, redis, cases, func(string) {})
 		checkReadOnlyExtras(t, c.Nodes[2])
 
-		once := []any{"KATA", "ONCE", "refused", "EVAL", "return redis.call('incr',KEYS[1])", 1, "counter"}
-		if got := outcome(ours.Do(t.Context(), once...)); got != "-READONLY" {
+		idempotent := []any{"KATA", "ONCE", "refused", "EVAL", "return redis.call('incr',KEYS[1])", 1, "counter"}
+		if got := outcome(ours.Do(t.Context(), idempotent...)); got != "-READONLY" {
 			t.Errorf("a write with a request id: got %s", got)
 		}
 		harness.Do(t, redis, "REPLICAOF", "NO", "ONE")
 		harness.Change(t, c, "set", "read-only=false")
-		if got := harness.Do(t, ours, once...); got.Int != 1 {
+		if got := harness.Do(t, ours, idempotent...); got.Int != 1 {
 			t.Errorf("its retry in the writable cluster: got %v, want 1", got)
 		}
 	})

@@ -82,8 +82,8 @@ func (n *fakeNode) Run(_ context.Context, batch router.Batch) {
 				continue
 			}
 		}
-		if op.Once != nil {
-			op.Once.Retention = katakv.DefaultRequestRetention
+		if op.Idempotent != nil {
+			op.Idempotent.Retention = katakv.DefaultRequestRetention
 		}
 		var shard katakv.ShardID
 		var index katakv.Index

@@ -175,16 +175,16 @@ func FuzzHeaders(f *testing.F) {
 		f.Add("id", level)
 	}
 	f.Fuzz(func(t *testing.T, id, level string) {
-		if once, refusal := requestIDOf(http.Header{headerRequestID: {id}}); refusal == nil {
+		if idempotent, refusal := requestIDOf(http.Header{headerRequestID: {id}}); refusal == nil {
 			op := kata.DeleteRecord([]byte("k"), kata.Condition{})
-			op.Once = once
-			if err := op.Check(); err != nil || once == nil {
+			op.Idempotent = idempotent
+			if err := op.Check(); err != nil || idempotent == nil {
 				t.Fatalf("%q: %v", id, err)
 			}
-			quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(string(once.ID)) + `"`
+			quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(string(idempotent.ID)) + `"`
 			again, refusal := requestIDOf(http.Header{headerRequestID: {quoted}})
-			if refusal == nil && !bytes.Equal(again.ID, once.ID) {
-				t.Fatalf("%q is the id %q, and %s another one, %q", id, once.ID, quoted, again.ID)
+			if refusal == nil && !bytes.Equal(again.ID, idempotent.ID) {
+				t.Fatalf("%q is the id %q, and %s another one, %q", id, idempotent.ID, quoted, again.ID)
 			}
 		}
 		r := &http.Request{URL: &url.URL{}, Header: http.Header{headerConsistency: {level}}}

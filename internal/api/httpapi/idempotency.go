@@ -14,7 +14,7 @@ const headerRequestID = "Idempotency-Key"
 
 // requestIDOf returns the request id in the headers of a write; nil: there is none. The draft defines it as a string of
 // structured fields (RFC 9651), which has quotes: "8e03978e". Most programs leave them out; both forms are the same id.
-func requestIDOf(h http.Header) (*command.Once, *katakv.Error) {
+func requestIDOf(h http.Header) (*command.Idempotent, *katakv.Error) {
 	lines := h.Values(headerRequestID)
 	if len(lines) == 0 {
 		return nil, nil
@@ -31,11 +31,11 @@ func requestIDOf(h http.Header) (*command.Once, *katakv.Error) {
 				headerRequestID, id)
 		}
 	}
-	once, err := command.NewOnce([]byte(id))
+	idempotent, err := command.NewIdempotent([]byte(id))
 	if err != nil {
 		return nil, katakv.Errorf(err.Code, "%s: %s", headerRequestID, err.Message)
 	}
-	return once, nil
+	return idempotent, nil
 }
 
 // unquote decodes a string of structured fields. If it is not valid, it returns the text unchanged, and false.

@@ -98,7 +98,7 @@ func (x *exchange) put(key []byte) *Problem {
 
 // storeBody answers a request with a write of its body.
 func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry) command.Operation) *Problem {
-	condition, once, problem := x.writeOptions(false)
+	condition, idempotent, problem := x.writeOptions(false)
 	if problem != nil {
 		return problem
 	}
@@ -131,7 +131,7 @@ func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry)
 	if err != nil {
 		return problemOf(err)
 	}
-	change, problem := x.write(op, once)
+	change, problem := x.write(op, idempotent)
 	if problem != nil {
 		return problem
 	}
@@ -160,7 +160,7 @@ func (x *exchange) delete(key []byte) *Problem {
 
 // remove answers a request with a deletion.
 func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Problem {
-	condition, once, problem := x.writeOptions(true)
+	condition, idempotent, problem := x.writeOptions(true)
 	if problem != nil {
 		return problem
 	}
@@ -168,7 +168,7 @@ func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Pro
 	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
 		return problemOf(err)
 	}
-	change, problem := x.write(op, once)
+	change, problem := x.write(op, idempotent)
 	switch {
 	case problem != nil:
 		return problem
@@ -182,15 +182,15 @@ func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Pro
 }
 
 // writeOptions returns the condition and the request id in the headers of a DELETE, or else of a PUT.
-func (x *exchange) writeOptions(deletes bool) (c kata.Condition, once *command.Once, problem *Problem) {
+func (x *exchange) writeOptions(deletes bool) (c kata.Condition, idempotent *command.Idempotent, problem *Problem) {
 	c, err := conditionOf(x.r.Header, deletes)
 	if err == nil {
-		once, err = requestIDOf(x.r.Header)
+		idempotent, err = requestIDOf(x.r.Header)
 	}
 	if err != nil {
 		return c, nil, problemOf(err)
 	}
-	return c, once, nil
+	return c, idempotent, nil
 }
 
 // limits returns the limits for keys and values of the cluster.
@@ -208,8 +208,8 @@ func (x *exchange) checkLevel(op command.Operation) *katakv.Error {
 	return nil
 }
 
-func (x *exchange) write(op command.Operation, once *command.Once) (kata.Change, *Problem) {
-	op.Once = once
+func (x *exchange) write(op command.Operation, idempotent *command.Idempotent) (kata.Change, *Problem) {
+	op.Idempotent = idempotent
 	reply := x.executeAndDescribe(op)
 	if reply.Kind == command.ReplyError {
 		return kata.Change{}, WriteProblemOf(reply.Err)

@@ -27,7 +27,7 @@ var (
 
 // transact answers POST: a transaction.
 func (x *exchange) transact() *Problem {
-	once, err := x.transactionOptions()
+	idempotent, err := x.transactionOptions()
 	if err != nil {
 		return problemOf(err)
 	}
@@ -53,7 +53,7 @@ func (x *exchange) transact() *Problem {
 	}
 	op, _ := t.Operation()
 	if op.Writes() {
-		op.Once = once
+		op.Idempotent = idempotent
 	}
 	txn.EachScript(&op, func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
 	reply := x.executeAndDescribe(op)
@@ -79,7 +79,7 @@ func (x *exchange) transact() *Problem {
 
 // transactionOptions returns the request id of a transaction. It refuses parameters and headers that have no meaning
 // for one.
-func (x *exchange) transactionOptions() (*command.Once, *katakv.Error) {
+func (x *exchange) transactionOptions() (*command.Idempotent, *katakv.Error) {
 	values, _ := url.ParseQuery(x.r.URL.RawQuery)
 	delete(values, paramConsistency)
 	delete(values, paramDatabase)

@@ -51,7 +51,7 @@ func (r *request) kataConflicts() {
 
 // awaitsAnywhere reports whether an operation may wait for elements of keys in several slots, or reads streams there.
 func (c *conn) awaitsAnywhere(op *command.Operation, topology *router.Topology) bool {
-	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Once == nil && c.writesAnywhere(topology)
+	return (op.Wait != nil || op.Spec.StreamsAt > 0) && op.Idempotent == nil && c.writesAnywhere(topology)
 }
 
 // isAtomic reports whether an operation is a transaction over several slots.
@@ -121,7 +121,7 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 
 // runSpread executes a transaction over several slots. The reply is an array, or nil if a watched key has changed.
 func (r *request) runSpread(
-	t *spreadTransaction, once *command.Once, traced *journey.Journey,
+	t *spreadTransaction, idempotent *command.Idempotent, traced *journey.Journey,
 ) (router.Call, *katakv.Error) {
 	batch := router.Batch{
 		Atomic: &router.Atomic{Watched: t.watched}, Calls: make([]router.Call, len(t.commands)),
@@ -134,7 +134,7 @@ func (r *request) runSpread(
 		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
 	}
 	if anyWrites(batch.Calls) {
-		batch.Atomic.Once = once
+		batch.Atomic.Idempotent = idempotent
 	}
 	if !r.awaitPause(anyWrites(batch.Calls)) {
 		r.closing = true

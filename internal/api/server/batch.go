@@ -171,7 +171,7 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	return true
 }
 
-var errCrossSlotOnce = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command or of "+
+var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command or of "+
 	"XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
 // parse turns a data command into an operation, and checks it against limits, feature level and slots.
@@ -187,8 +187,8 @@ func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topolog
 	}
 	divisible := err == nil && op.Spec.Join != command.JoinNone && (!c.server.clustered() || c.anySlots)
 	if err == nil && !divisible && !c.isAtomic(&op, topology) && !op.OneSlot() && !c.awaitsAnywhere(&op, topology) {
-		if err = c.crossSlot(); op.Once != nil && mayBlock(&op) && c.writesAnywhere(topology) {
-			err = errCrossSlotOnce
+		if err = c.crossSlot(); op.Idempotent != nil && mayBlock(&op) && c.writesAnywhere(topology) {
+			err = errCrossSlotIdempotent
 		}
 	}
 	return op, err
@@ -203,7 +203,7 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
-	if level := topology.Map.FeatureLevel; level < feature.CrossShardTransactions && op.KeylessOnce() {
+	if level := topology.Map.FeatureLevel; level < feature.CrossShardTransactions && op.KeylessIdempotent() {
 		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, level)
 	}
 	return c.limits.Check(op)

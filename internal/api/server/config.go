@@ -113,7 +113,7 @@ type Config struct {
 	// Announce returns the value of discovery.Header for the response to HTTP requests; nil: there is no such header.
 	Announce func() string
 	// DropIndexes, unless nil, is called after a flush of one database, or of all. once may be nil.
-	DropIndexes func(ctx context.Context, database uint8, all bool, once *command.Once) *katakv.Error
+	DropIndexes func(ctx context.Context, database uint8, all bool, idempotent *command.Idempotent) *katakv.Error
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

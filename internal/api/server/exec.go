@@ -48,8 +48,8 @@ func (r *request) abortExec(reason *katakv.Error) {
 
 // execOptions is what KATA ONCE and KATA JOURNEY before EXEC ask for.
 type execOptions struct {
-	once   *command.Once
-	traced bool
+	idempotent *command.Idempotent
+	traced     bool
 	// refusal is why the request id is invalid.
 	refusal *katakv.Error
 }
@@ -61,7 +61,7 @@ func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool)
 		case "kata|journey":
 			options.traced = true
 		case "kata|once":
-			options.once, options.refusal = command.NewOnce(args[2])
+			options.idempotent, options.refusal = command.NewIdempotent(args[2])
 		default:
 			return options, false
 		}
@@ -86,7 +86,7 @@ func (r *request) executeTransaction(options execOptions) {
 	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
 		options.refusal = router.ErrNoCluster
 	}
-	if options.once != nil &&
+	if options.idempotent != nil &&
 		slices.ContainsFunc(r.transaction.commands, func(q queuedCommand) bool { return createsIndex(q.spec) }) {
 		options.refusal = errCreateWithRequestID
 	}
@@ -116,7 +116,7 @@ func (r *request) executeTransaction(options execOptions) {
 		}
 	}
 	r.searched = r.runQueuedSearches(commands)
-	call, err := r.runTransaction(options.once, traced)
+	call, err := r.runTransaction(options.idempotent, traced)
 	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {
@@ -128,15 +128,15 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	r.recordTransaction(commands, &call)
 	if traced != nil {
-		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.once) })
+		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 		return
 	}
-	r.writeExecuted(commands, &call.Reply, topology, options.once)
+	r.writeExecuted(commands, &call.Reply, topology, options.idempotent)
 }
 
 // runTransaction sends the data commands of the transaction to their shard, which executes them if no watched key has
 // changed.
-func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (call router.Call, err *katakv.Error) {
+func (r *request) runTransaction(idempotent *command.Idempotent, traced *journey.Journey) (call router.Call, err *katakv.Error) {
 	all := r.collectTransaction()
 	if len(all.commands)+len(all.watched) == 0 {
 		call.Reply.Kind = command.ReplyArray
@@ -150,14 +150,14 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):
-		return r.runSpread(all, once, traced)
+		return r.runSpread(all, idempotent, traced)
 	case !oneDatabase:
 		return call, errDatabases
 	default:
 		return call, r.crossSlot()
 	}
 	if op.Writes() {
-		op.Once = once
+		op.Idempotent = idempotent
 	}
 	if !r.awaitPause(op.Writes()) {
 		r.closing = true
@@ -208,7 +208,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 // writeExecuted writes the replies to all commands of a transaction. Commands that are not about data, such as PING,
 // are executed only now.
 func (r *request) writeExecuted(
-	commands []queuedCommand, reply *command.Reply, topology *router.Topology, once *command.Once,
+	commands []queuedCommand, reply *command.Reply, topology *router.Topology, idempotent *command.Idempotent,
 ) {
 	if reply.Kind == command.ReplyNil {
 		control.WriteNilArray(r.W)
@@ -222,7 +222,7 @@ func (r *request) writeExecuted(
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
 			if isFlush(q.spec) && answers[0].Err == nil {
-				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", once), answers[0])
+				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", idempotent), answers[0])
 			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]

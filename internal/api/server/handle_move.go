@@ -45,7 +45,7 @@ func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 		return
 	}
 	transfer := keyspace.Transfer(op.DB, op.Key(0), r.db.internal(uint8(to)), op.Key(1), false, replace)
-	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Once, e.trace)
+	call, err := r.runSpread(&spreadTransaction{commands: []command.Operation{transfer}}, op.Idempotent, e.trace)
 	if err != nil {
 		call.Reply = command.ErrorReply(err)
 	} else {

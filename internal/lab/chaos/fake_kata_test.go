@@ -53,7 +53,7 @@ func (f *fake) kata(w *resp.Writer, c *fakeConn, args []string) {
 	case args[0] == "SESSION":
 		w.BulkString("token")
 	case args[0] == "ONCE":
-		f.onlyOnce(w, c, args[1], args[2:])
+		f.executeIdempotent(w, c, args[1], args[2:])
 	case args[0] == "LAST":
 		w.ArrayHeader(1)
 		w.MapHeader(5)
@@ -70,14 +70,14 @@ func (f *fake) kata(w *resp.Writer, c *fakeConn, args []string) {
 }
 
 // executeIdempotent executes a command under a request id. For a known id it repeats the stored reply.
-func (f *fake) onlyOnce(w *resp.Writer, c *fakeConn, id string, args []string) {
-	if answer, known := f.mu.once[id]; known && f.mu.sick != forgetsIDs {
+func (f *fake) executeIdempotent(w *resp.Writer, c *fakeConn, id string, args []string) {
+	if answer, known := f.mu.replies[id]; known && f.mu.sick != forgetsIDs {
 		w.Raw(answer)
 		return
 	}
 	answer := resp.NewWriter(nil, 2)
 	f.execute(answer, c, args)
-	f.mu.once[id] = answer.Bytes()
+	f.mu.replies[id] = answer.Bytes()
 	if f.mu.sick == leavesDoubt && f.mu.writes%everyNth == 0 {
 		w.Error("UNKNOWN it may have taken effect")
 		return

@@ -20,15 +20,15 @@ type fake struct {
 
 	mu struct {
 		sync.Mutex
-		data   map[string]string
-		writes int
-		conns  int
-		sick   sickness
-		twice  bool              // the next INCR or APPEND takes effect twice
-		old    map[string]string // what was there when it fell ill
-		oldAt  int               // and after how many writes
-		once   map[string][]byte // answers by request id
-		leader string            // whom it sends everybody to, if not empty
+		data    map[string]string
+		writes  int
+		conns   int
+		sick    sickness
+		twice   bool              // the next INCR or APPEND takes effect twice
+		old     map[string]string // what was there when it fell ill
+		oldAt   int               // and after how many writes
+		replies map[string][]byte // answers by request id
+		leader  string            // whom it sends everybody to, if not empty
 	}
 }
 
@@ -55,7 +55,7 @@ const everyNth = 97
 func startFake(t *testing.T) *fake {
 	t.Helper()
 	f := &fake{}
-	f.mu.data, f.mu.once = map[string]string{}, map[string][]byte{}
+	f.mu.data, f.mu.replies = map[string]string{}, map[string][]byte{}
 	f.listener = resptest.Serve(t, func() resptest.Answer {
 		c := f.connect()
 		return func(w *resp.Writer, args [][]byte) bool {

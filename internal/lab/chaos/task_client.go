@@ -67,14 +67,14 @@ func (*taskClient) Logf(string, ...any) {}
 
 // execute sends a request. If that gets a request id, it is retried until there is a reply.
 func (e *taskClient) execute(r workload.Request) workload.Result {
-	var once workload.Command
+	var idPrefix workload.Command
 	if r.Retryable && e.client.Rand.IntN(100) < e.retryPercent {
 		e.requests++
-		once = workload.Command{"KATA", "ONCE", fmt.Sprintf("task-%d-%d", e.client.Number, e.requests)}
+		idPrefix = workload.Command{"KATA", "ONCE", fmt.Sprintf("task-%d-%d", e.client.Number, e.requests)}
 	}
 	result := workload.Result{Call: clock.Monotonic(), Outcome: katakv.OutcomeNotApplied}
 	for {
-		value, outcome, err := e.attempt(once, r.Commands)
+		value, outcome, err := e.attempt(idPrefix, r.Commands)
 		if err == nil || r.Fails && isFinal(err) {
 			result.Outcome, result.Return = katakv.OutcomeApplied, clock.Monotonic()
 			if result.Reply, err = reply(value); err != nil {
@@ -90,7 +90,7 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 		e.tally.countError(err)
 		e.disconnect()
 		<-clock.After(retryPause)
-		if once == nil || clock.Monotonic() > result.Call+retryTimeout {
+		if idPrefix == nil || clock.Monotonic() > result.Call+retryTimeout {
 			return result
 		}
 		e.tally.countRetry()
@@ -99,7 +99,7 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 
 // attempt sends a command, or several between MULTI and EXEC. idPrefix is KATA ONCE with the request id, or nil.
 func (e *taskClient) attempt(
-	once workload.Command, commands []workload.Command,
+	idPrefix workload.Command, commands []workload.Command,
 ) (value client.Value, outcome katakv.Outcome, err error) {
 	if len(commands) > 1 {
 		commands = slices.Concat([]workload.Command{{"MULTI"}}, commands, []workload.Command{{"EXEC"}})
@@ -112,7 +112,7 @@ func (e *taskClient) attempt(
 	if err != nil { // only the last command has an effect
 		return value, katakv.OutcomeNotApplied, err
 	}
-	value, err = e.do(slices.Concat(once, commands[last])...)
+	value, err = e.do(slices.Concat(idPrefix, commands[last])...)
 	return value, client.OutcomeOf(err), err
 }
 

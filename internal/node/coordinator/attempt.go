@@ -106,7 +106,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 	for i := range t.shares {
 		s := &t.shares[i]
 		p := txn.Participant{
-			Transaction: a.id, Slot: s.slot, Repeats: priority, Primary: slots[0], Once: t.Once,
+			Transaction: a.id, Slot: s.slot, Repeats: priority, Primary: slots[0], Idempotent: t.Idempotent,
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {
@@ -294,7 +294,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 
 // onlyReads reports whether it makes no difference to a transaction's keys whether it is committed or aborted.
 func (t *Transaction) onlyReads() bool {
-	return t.Once == nil && !slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.Writes() })
+	return t.Idempotent == nil && !slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.Writes() })
 }
 
 func (t *Transaction) sharesWithCommands() int {
@@ -314,7 +314,7 @@ func (c *Coordinator) committed(a *attempt) {
 	}
 	// The replies came with the answers to the prepares, and are lost for a participant in doubt. Only a request id
 	// makes another attempt safe: it recalls the stored replies instead of executing the commands.
-	if t.Once != nil && slices.ContainsFunc(a.participants, func(p participant) bool { return p.state == participantInDoubt }) {
+	if t.Idempotent != nil && slices.ContainsFunc(a.participants, func(p participant) bool { return p.state == participantInDoubt }) {
 		t.doubtful = true
 		c.repeat(t) // another node has committed it, and the slots remember the replies
 		return

@@ -118,17 +118,17 @@ func (b *books) watch(client int, done func()) {
 // until there is an answer.
 func (b *books) execute(op *check.Operation, done func()) {
 	op.Call = b.w.now
-	var once *command.Once
+	var idempotent *command.Idempotent
 	if op.Kind == check.Transaction && b.w.rng.IntN(2) == 0 {
 		b.tokens++
-		once = &command.Once{ID: strconv.AppendInt(nil, int64(b.tokens), 10), Retention: time.Minute}
+		idempotent = &command.Idempotent{ID: strconv.AppendInt(nil, int64(b.tokens), 10), Retention: time.Minute}
 	}
-	b.attempt(op, once, done)
+	b.attempt(op, idempotent, done)
 }
 
-func (b *books) attempt(op *check.Operation, once *command.Once, done func()) {
+func (b *books) attempt(op *check.Operation, idempotent *command.Idempotent, done func()) {
 	t := &coordinator.Transaction{
-		Once: once, RepeatUntil: b.w.now + clientTimeout, Deadline: b.w.now + clientTimeout, Commands: commands(op),
+		Idempotent: idempotent, RepeatUntil: b.w.now + clientTimeout, Deadline: b.w.now + clientTimeout, Commands: commands(op),
 	}
 	if op.Kind == check.Transaction {
 		for _, w := range op.Multi.Watched {
@@ -143,9 +143,9 @@ func (b *books) attempt(op *check.Operation, once *command.Once, done func()) {
 			return
 		}
 		answered = true
-		if !known || t.Err != nil && (t.Err.Code.Outcome() == katakv.OutcomeUnknown || once != nil) {
-			if once != nil {
-				b.attempt(op, once, done)
+		if !known || t.Err != nil && (t.Err.Code.Outcome() == katakv.OutcomeUnknown || idempotent != nil) {
+			if idempotent != nil {
+				b.attempt(op, idempotent, done)
 				return
 			}
 			op.Outcome, op.Return = katakv.OutcomeUnknown, check.Never

@@ -16,7 +16,7 @@ type Transaction struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
 	// Idempotent is the request id of the whole transaction; nil: it has none.
-	Once *command.Once
+	Idempotent *command.Idempotent
 	// No attempt begins after RepeatUntil. The client has its answer at Deadline at the latest. The coordinator moves
 	// both while the transaction waits for others that commit, in all by Delay.
 	RepeatUntil, Deadline, Delay time.Duration

@@ -70,7 +70,7 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 		case op.Spec.Join == command.JoinNone:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
-		case t.Once != nil: // each slot remembers the replies for its own keys
+		case t.Idempotent != nil: // each slot remembers the replies for its own keys
 			s.addFragments(i, op, op.KeysBySlot())
 		case len(t.Members) > 0 && op.Spec.Name == "mset":
 			s.addPairs(i, op)

@@ -18,7 +18,7 @@ const maxMergedBytes = 1 << 20
 // sharedBytes returns the size of a transaction that may share an attempt with others, or zero. It must use only the
 // keys that it names.
 func (t *Transaction) sharedBytes() (n int) {
-	if t.Alone || t.Reserved || t.Once != nil ||
+	if t.Alone || t.Reserved || t.Idempotent != nil ||
 		slices.ContainsFunc(t.Watched, func(w txn.WatchedIn) bool { return w.AllKeys }) {
 		return 0
 	}

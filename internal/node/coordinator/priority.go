@@ -54,7 +54,7 @@ func (t *Transaction) patience() time.Duration { return t.RepeatUntil - t.since 
 // renew restarts the deadlines of a transaction that has only waited for others to commit. Contention is no reason to
 // fail. A transaction with a request id keeps its deadlines, since shards remember the id for a limited time.
 func (c *Coordinator) renew(t *Transaction) (renewed bool) {
-	if t.Once != nil {
+	if t.Idempotent != nil {
 		return false
 	}
 	waited := c.now - t.since

@@ -55,8 +55,8 @@ func (s *modelSlot) prepare(p *txn.Participant) (answer txn.ParticipantAnswer, a
 	if s.decisions[p.Transaction] == txn.Aborted {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}, true
 	}
-	if p.Once != nil {
-		if replies, found := s.remembered[string(p.Once.ID)]; found && replies == nil {
+	if p.Idempotent != nil {
+		if replies, found := s.remembered[string(p.Idempotent.ID)]; found && replies == nil {
 			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		} else if found {
 			return txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: replies}, true
@@ -84,8 +84,8 @@ func (s *modelSlot) prepare(p *txn.Participant) (answer txn.ParticipantAnswer, a
 	}
 	for _, w := range p.Watched {
 		if s.revisions[string(w.Key)] != w.Revision {
-			if p.Once != nil {
-				s.remembered[string(p.Once.ID)] = nil
+			if p.Idempotent != nil {
+				s.remembered[string(p.Idempotent.ID)] = nil
 			}
 			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		}
@@ -136,8 +136,8 @@ func (s *modelSlot) execute(p *txn.Participant, apply bool) []command.Reply {
 		for key, value := range values {
 			s.values[key], s.revisions[key] = value, s.last
 		}
-		if p.Once != nil {
-			s.remembered[string(p.Once.ID)] = replies
+		if p.Idempotent != nil {
+			s.remembered[string(p.Idempotent.ID)] = replies
 		}
 	}
 	return replies

@@ -182,7 +182,7 @@ func TestRequestIDsSurviveAnUnknownOutcome(t *testing.T) {
 	f.submit(script(incrementBoth, "a", "b"))
 	for range 2 {
 		b := script(incrementBoth, "a", "b")
-		b.Atomic.Once = &command.Once{ID: []byte("id")}
+		b.Atomic.Idempotent = &command.Idempotent{ID: []byte("id")}
 		f.submit(b)
 	}
 	f.expect("UNKNOWN 2 2", 1)

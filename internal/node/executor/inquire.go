@@ -24,10 +24,10 @@ type requestID struct {
 // its request id: on changed data, the script may no longer need other shards.
 const keylessTag = "{06S}"
 
-func newRequestID(once *command.Once, m *member) *requestID {
+func newRequestID(idempotent *command.Idempotent, m *member) *requestID {
 	id := &requestID{
-		Remembered: txn.Remembered{Once: *once, Fingerprint: kv.Fingerprint(m.Commands)},
-		home:       kv.UsedKey{DB: m.Commands[0].DB, Key: string(once.ID)},
+		Remembered: txn.Remembered{Idempotent: *idempotent, Fingerprint: kv.Fingerprint(m.Commands)},
+		home:       kv.UsedKey{DB: m.Commands[0].DB, Key: string(idempotent.ID)},
 		single:     len(m.Commands) == 1 && len(m.Watched) == 0 && txn.Of(&m.Commands[0]) == nil,
 	}
 	if len(m.keys) > 0 { // undeclared keys may differ between attempts

@@ -107,9 +107,9 @@ func newMember(batch router.Batch, done func(), topology *router.Topology, now t
 		m.swap, m.alone = &swap{{database: first}, {database: second}}, true
 		m.keys = []kv.UsedKey{{DB: first, Key: txn.WholeDatabase}, {DB: second, Key: txn.WholeDatabase}}
 	}
-	if once := batch.Atomic.Once; once != nil {
-		topology.CompleteRetention(once)
-		m.id = newRequestID(once, m)
+	if idempotent := batch.Atomic.Idempotent; idempotent != nil {
+		topology.CompleteRetention(idempotent)
+		m.id = newRequestID(idempotent, m)
 	}
 	if t := txn.Of(&m.Commands[0]); t != nil {
 		m.unpack(t)

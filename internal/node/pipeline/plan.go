@@ -110,14 +110,14 @@ func (p *planner) firstStep(calls []router.Call) step {
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
 	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
-		op.KeylessOnce() && p.topology.Map.FeatureLevel < feature.KeylessRequestIDs ||
+		op.KeylessIdempotent() && p.topology.Map.FeatureLevel < feature.KeylessRequestIDs ||
 		p.order != router.Unordered && NeedsTransaction(op) && !p.fitsOneEntry(op)
 }
 
 // fitsOneEntry reports whether one shard can execute an operation on several slots, as it does one on a single slot.
 // With a request id it cannot: a retry after a split would not find the remembered reply.
 func (p *planner) fitsOneEntry(op *command.Operation) bool {
-	return p.anySlot && op.Once == nil && p.topology.InOneShard(op)
+	return p.anySlot && op.Idempotent == nil && p.topology.InOneShard(op)
 }
 
 // usesAnySlot reports whether an operation that goes to one shard needs [command.Operation.AnySlot].
@@ -152,7 +152,7 @@ func (p *planner) joinable(calls []router.Call) int {
 		} else if op.NumKeys() == 0 || op.Spec.Group == command.GroupKata {
 			return false
 		}
-		return size <= maxJoinedBytes && op.Once == nil &&
+		return size <= maxJoinedBytes && op.Idempotent == nil &&
 			(isMulti(call) || op.Spec.AllowedInTransaction() && txn.Of(op) == nil)
 	})
 }
@@ -185,7 +185,7 @@ func (p *planner) bulkRun(calls []router.Call) int {
 	}
 	n := leading(calls, func(call *router.Call) bool {
 		op := &call.Operation
-		return (sameCommand(op, first) || op.Once != nil && first.Once != nil) &&
+		return (sameCommand(op, first) || op.Idempotent != nil && first.Idempotent != nil) &&
 			!isMulti(call) && !p.isCrossShard(call)
 	})
 	if n < minBulk && !first.PerShard {

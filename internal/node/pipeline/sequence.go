@@ -130,8 +130,8 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		stage.Dated = stage.Read.Level == katakv.LevelStrong
 	case joined:
 		first := &stage.Calls[0].Operation
-		s.atomic = &router.Atomic{Once: first.Once}
-		stage.Atomic, first.Once = s.atomic, nil
+		s.atomic = &router.Atomic{Idempotent: first.Idempotent}
+		stage.Atomic, first.Idempotent = s.atomic, nil
 		if s.flattened = flatten(stage.Calls); s.flattened != nil {
 			stage.Calls = s.flattened.calls
 		}

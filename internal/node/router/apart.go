@@ -19,7 +19,7 @@ func (b *Batch) RunApart(run func(Batch)) bool {
 		return false
 	}
 	apart := *b
-	apart.Mode, apart.Atomic = Forward, &Atomic{Once: whole.Operation.Once}
+	apart.Mode, apart.Atomic = Forward, &Atomic{Idempotent: whole.Operation.Idempotent}
 	for _, w := range t.Watched {
 		apart.Atomic.Watched = append(apart.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
 	}

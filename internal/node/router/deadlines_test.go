@@ -34,7 +34,7 @@ func TestWritesWaitForALeaderForLessThanTheirClients(t *testing.T) {
 	h := newHarness(t)
 	h.router.Suspect(2)
 	waiting, sent := h.start(router.Forward, set(h.key(2, 0))), h.start(router.Forward, set(h.key(3, 0)))
-	patient := h.start(router.Forward, once(set(h.key(2, 0))))
+	patient := h.start(router.Forward, withRequestID(set(h.key(2, 0))))
 	h.router.Effects()
 	h.tick(router.ProposeTimeout(timeout))
 	wantError(t, waiting, 0, katakv.CodeClusterDown)

@@ -36,21 +36,21 @@ func (r *Router) addRequestIDs(g *group) {
 		// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
 		// them: with new ones, the shard would not recognize the retry.
 		for i := range ops {
-			if ops[i].Once != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
+			if ops[i].Idempotent != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
 				return
 			}
 		}
 		for i := range ops {
-			ops[i].Once = command.NodeOnce(r.cluster.self, r.nextForward)
+			ops[i].Idempotent = command.NodeIdempotent(r.cluster.self, r.nextForward)
 			r.nextForward++ // ids are unique, and the forward has a number of its own
 			// The shard must also remember what changes nothing: executed later, it might undo those behind it.
 			if len(ops) > 1 {
-				ops[i].Once = ops[i].Once.Repeated()
+				ops[i].Idempotent = ops[i].Idempotent.Repeated()
 			}
 		}
 		g.identified = true
-	case g.waits && ops[0].Once == nil:
-		ops[0].Once, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
+	case g.waits && ops[0].Idempotent == nil:
+		ops[0].Idempotent, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
 	}
 }
 
@@ -84,14 +84,14 @@ func (d *deadlines) markDoubtful(g *group) {
 	}
 	if g.identified {
 		for i := range ops {
-			ops[i].Once = ops[i].Once.Repeated()
+			ops[i].Idempotent = ops[i].Idempotent.Repeated()
 		}
 	}
 }
 
 // safeTime returns for how long a group may be sent again after a loss. The shard's clock may be twice as fast, and a
 // loss is noticed late.
-func (g *group) safeTime() time.Duration { return g.request.Operations[0].Once.Retention * 2 / 5 }
+func (g *group) safeTime() time.Duration { return g.request.Operations[0].Idempotent.Retention * 2 / 5 }
 
 // makesQueues reports whether applications build queues with such operations, as they do with scripts and
 // transactions.

@@ -34,15 +34,15 @@ func TestQueuesOutliveTheLeader(t *testing.T) {
 			h := newHarness(t)
 			b := h.start(router.Forward, make(h.key(2, 0)))
 			first := h.forwarded()
-			once := first.Operations[0].Once
-			if once == nil || !once.FromNode() || once.MayHaveOtherAttempts() || once.Retention < time.Second {
-				t.Fatalf("it has the id %+v", once)
+			idempotent := first.Operations[0].Idempotent
+			if idempotent == nil || !idempotent.FromNode() || idempotent.MayHaveOtherAttempts() || idempotent.Retention < time.Second {
+				t.Fatalf("it has the id %+v", idempotent)
 			}
 			h.router.PeerDown(2)
 			h.lead(2, 3, 6)
 			second := h.forwarded()
-			if got := second.Operations[0].Once; second.ID == first.ID || got == nil || string(got.ID) != string(once.ID) || !got.MayHaveOtherAttempts() {
-				t.Fatalf("sent again: %+v with %+v, want %+v", second, got, once)
+			if got := second.Operations[0].Idempotent; second.ID == first.ID || got == nil || string(got.ID) != string(idempotent.ID) || !got.MayHaveOtherAttempts() {
+				t.Fatalf("sent again: %+v with %+v, want %+v", second, got, idempotent)
 			}
 			h.router.ForwardReply(h.now, 3, &wire.ForwardReply{ID: second.ID, Index: 3, Replies: []command.Reply{command.IntReply(1)}})
 			if done := h.router.Effects().Done; len(done) != 1 || b.Calls[0].Reply.Int != 1 {
@@ -73,17 +73,17 @@ func TestWorkersOutliveTheLeader(t *testing.T) {
 			h.router.Start(h.now, b)
 			first := map[string]bool{}
 			for i, op := range h.forwarded().Operations {
-				if !op.Once.MayHaveOtherAttempts() {
+				if !op.Idempotent.MayHaveOtherAttempts() {
 					t.Errorf("if command %d changes nothing, it may be executed again after those behind it", i)
 				}
-				first[string(op.Once.ID)] = true
+				first[string(op.Idempotent.ID)] = true
 			}
 			h.router.PeerDown(2)
 			h.lead(2, 3, 6)
 			again := h.forwarded()
 			for i, op := range again.Operations {
-				if !first[string(op.Once.ID)] || !op.Once.MayHaveOtherAttempts() {
-					t.Errorf("command %d is sent again with the id %+v", i, op.Once)
+				if !first[string(op.Idempotent.ID)] || !op.Idempotent.MayHaveOtherAttempts() {
+					t.Errorf("command %d is sent again with the id %+v", i, op.Idempotent)
 				}
 			}
 			if len(first) != 3 || len(again.Operations) != 3 {
@@ -126,8 +126,8 @@ func TestWhatGetsNoID(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
 			b := start(h)
-			if once := h.forwarded().Operations[0].Once; once != nil {
-				t.Errorf("it has the id %+v", once)
+			if idempotent := h.forwarded().Operations[0].Idempotent; idempotent != nil {
+				t.Errorf("it has the id %+v", idempotent)
 			}
 			h.router.PeerDown(2)
 			wantError(t, b, 0, katakv.CodeUnknown)
@@ -184,7 +184,7 @@ func TestWaitsGoOnAfterALossAndARefusal(t *testing.T) {
 			continue
 		}
 		h.lead(1, 2, 8)
-		if h.forwarded().Operations[0].Once == nil {
+		if h.forwarded().Operations[0].Idempotent == nil {
 			t.Error("it waits without an id")
 		}
 	}

@@ -73,8 +73,8 @@ func (d *deadlines) cover(g *group, sendBy time.Duration) bool {
 // aborted transactions for a limited time. The router's own ids have no earlier attempt that could be forgotten.
 func (g *group) maySendLate(age time.Duration) bool {
 	if request := g.batch.request; request != nil && request.Transaction != nil {
-		return request.Transaction.Once == nil && age <= txn.AnswerTime
+		return request.Transaction.Idempotent == nil && age <= txn.AnswerTime
 	}
-	hasID := func(op command.Operation) bool { return op.Once != nil }
+	hasID := func(op command.Operation) bool { return op.Idempotent != nil }
 	return g.identified || !slices.ContainsFunc(g.request.Operations, hasID)
 }

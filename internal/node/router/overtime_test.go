@@ -71,7 +71,7 @@ func TestOverdueWritesInOvertime(t *testing.T) {
 			h := newHarness(t)
 			op := set(h.key(1, 0))
 			if tt.hasID {
-				op = once(op)
+				op = withRequestID(op)
 			}
 			b, c := startBehindLargeWork(h, nil, op)
 			request := h.router.Effects().Submit[0]

@@ -40,8 +40,8 @@ func TestWhatExceededCapacityIsSentAgain(t *testing.T) {
 			h.tick(time.Second)
 			rest = h.forwarded()
 		}
-		if doubtful && string(rest.Operations[1].Once.ID) != string(first.Operations[2].Once.ID) {
-			t.Errorf("the last one has the id %x, and had %x", rest.Operations[1].Once.ID, first.Operations[2].Once.ID)
+		if doubtful && string(rest.Operations[1].Idempotent.ID) != string(first.Operations[2].Idempotent.ID) {
+			t.Errorf("the last one has the id %x, and had %x", rest.Operations[1].Idempotent.ID, first.Operations[2].Idempotent.ID)
 		}
 		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: rest.ID, Index: 4, Replies: []command.Reply{command.IntReply(1), command.IntReply(2)}})
 		if fx := h.router.Effects(); len(fx.Done) != 1 || b.Calls[0].Reply.Kind != command.ReplyOK || b.Calls[2].Reply.Int != 2 || b.Calls[2].Served.Index != 4 {

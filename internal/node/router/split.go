@@ -19,12 +19,12 @@ func (r *Router) split(b *Batch) []*group {
 	}
 	for i := range calls {
 		op := &b.Calls[i].Operation
-		if op.Once != nil {
-			r.cluster.topology.CompleteRetention(op.Once)
+		if op.Idempotent != nil {
+			r.cluster.topology.CompleteRetention(op.Idempotent)
 		}
 		b.Calls[i].Torn = false
 		switch {
-		case op.Once != nil && !op.OneSlot():
+		case op.Idempotent != nil && !op.OneSlot():
 			s.addFragmentsBySlot(i, op)
 		case op.NamesShard():
 			s.add(op.Shard(), fragment{call: i}, *op)
@@ -111,7 +111,7 @@ func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	g.fragments = append(g.fragments, p)
 	g.request.Operations = append(g.request.Operations, op)
 	g.writes = g.writes || op.Writes()
-	if op.Once == nil {
+	if op.Idempotent == nil {
 		g.unrepeatable = true
 	}
 }

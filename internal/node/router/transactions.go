@@ -22,7 +22,7 @@ type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
 	// Idempotent is the request id of the transaction; nil: it has none. The operations have none of their own.
-	Once *command.Once
+	Idempotent *command.Idempotent
 	// Followed is [coordinator.Transaction.Followed].
 	Followed bool
 	// Reserved is set if the caller has reserved keys of the transaction; see [coordinator.Transaction.Reserved].
@@ -66,7 +66,7 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Followed: b.Atomic.Followed,
+		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
 		Alone:       b.Atomic.Alone || b.Journey != nil,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
@@ -76,10 +76,10 @@ func (r *Router) beginTransaction(b *Batch) {
 		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.CrossShardAllowOOM
 		t.Commands = append(t.Commands, op)
 	}
-	if t.Once == nil { // the client may send it again
+	if t.Idempotent == nil { // the client may send it again
 		t.RepeatUntil = r.now + ProposeTimeout(r.deadlines.timeout)
 	} else {
-		r.cluster.topology.CompleteRetention(t.Once)
+		r.cluster.topology.CompleteRetention(t.Idempotent)
 	}
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
@@ -152,7 +152,7 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 		clients := t.Clients()
 		b.Client = transactionClients(clients)
 		for _, m := range clients { // the earliest deadline counts
-			if outer := m.Caller.(*Batch); m.Once == nil && outer.Received != 0 {
+			if outer := m.Caller.(*Batch); m.Idempotent == nil && outer.Received != 0 {
 				b.Received = min(b.Received, outer.Received+m.Delay)
 			}
 			// Its client may have given up meanwhile.

@@ -45,7 +45,7 @@ func (r *Router) beginWait(g *group) {
 		r.waiting[origin{g.origin, g.originID}] = g
 		return
 	}
-	g.batch.waiting, g.named = g, g.request.Operations[0].Once != nil
+	g.batch.waiting, g.named = g, g.request.Operations[0].Idempotent != nil
 	g.sendBy = g.waitsUntil
 	if op := g.request.Operations[0]; op.Wait.AfterLastID {
 		g.asksFor, g.request.Operations[0] = &op, stream.AskLastIDs(&op)
@@ -95,7 +95,7 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	if !g.waits || g.unblocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earliest {
 		return false
 	}
-	if once := g.request.Operations[0].Once; once != nil && once.MayHaveOtherAttempts() {
+	if idempotent := g.request.Operations[0].Idempotent; idempotent != nil && idempotent.MayHaveOtherAttempts() {
 		return false
 	}
 	g.early++

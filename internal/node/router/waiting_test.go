@@ -28,11 +28,11 @@ func TestWaitsGoOnAtTheNextLeader(t *testing.T) {
 			t.Fatalf("leader %d: got %+v", leader, frames)
 		}
 		forward := frames[0].Message.(*wire.Forward)
-		once := forward.Operations[0].Once
-		if once == nil || i > 0 && string(once.ID) != id || forward.Index != 0 {
-			t.Fatalf("got the id %v, want %q", once, id)
+		idempotent := forward.Operations[0].Idempotent
+		if idempotent == nil || i > 0 && string(idempotent.ID) != id || forward.Index != 0 {
+			t.Fatalf("got the id %v, want %q", idempotent, id)
 		}
-		id = string(once.ID)
+		id = string(idempotent.ID)
 		for range 100 {
 			h.tick(time.Second)
 		}
@@ -101,14 +101,14 @@ func TestWaitsLastAsLongAsAsked(t *testing.T) {
 // however long it would wait.
 func TestRememberedWaitsAreAnsweredAtOnce(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		once *command.Once
-		lost bool // the first leader is
-	}{{"named by the client", &command.Once{ID: []byte("again")}, false}, {"sent again by the node", nil, true}} {
+		name       string
+		idempotent *command.Idempotent
+		lost       bool // the first leader is
+	}{{"named by the client", &command.Idempotent{ID: []byte("again")}, false}, {"sent again by the node", nil, true}} {
 		h := newHarness(t)
 		h.lead(1, 2, 5)
 		op := pop(h.key(1, 0), "30")
-		op.Once = tt.once
+		op.Idempotent = tt.idempotent
 		b := h.start(router.Forward, op)
 		forward := h.forwarded()
 		if tt.lost {
@@ -132,7 +132,7 @@ func TestWaitsWithAnIDAreNotAnsweredWithoutALeader(t *testing.T) {
 	h := newHarness(t)
 	h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
 	op := pop(h.key(1, 0), "2")
-	op.Once = &command.Once{ID: []byte("again")}
+	op.Idempotent = &command.Idempotent{ID: []byte("again")}
 	b := h.start(router.Forward, op)
 	for range 4 {
 		h.tick(time.Second)
@@ -243,7 +243,7 @@ func TestUnblockedWithAnID(t *testing.T) {
 				h.router.Leadership([]replica.Leadership{{Shard: 1, Term: 6}})
 			}
 			op := pop(h.key(1, 0), "0")
-			op.Once = &command.Once{ID: []byte("again")}
+			op.Idempotent = &command.Idempotent{ID: []byte("again")}
 			b := h.start(router.Forward, op)
 			unblocked := false
 			answer := func(replies []command.Reply, err *katakv.Error) (until time.Duration) {
@@ -293,8 +293,8 @@ func TestReadsGoOnFromWhereTheyBegan(t *testing.T) {
 	h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: h.forwarded().ID, Index: 9, Replies: last})
 	for _, leader := range []katakv.NodeID{2, 3} {
 		forward := h.forwarded()
-		if op := &forward.Operations[0]; op.Wait == nil || op.Once != nil || string(op.Args[5]) != "7-1" {
-			t.Fatalf("got %q, %+v, %v", op.Args, op.Wait, op.Once)
+		if op := &forward.Operations[0]; op.Wait == nil || op.Idempotent != nil || string(op.Args[5]) != "7-1" {
+			t.Fatalf("got %q, %+v, %v", op.Args, op.Wait, op.Idempotent)
 		}
 		for range 100 {
 			h.tick(time.Second)

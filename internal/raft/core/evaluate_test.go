@@ -14,9 +14,9 @@ import (
 )
 
 // idempotent returns a request with an id, which adds one to the key.
-func (h *harness) once() *replica.Request {
+func (h *harness) idempotent() *replica.Request {
 	r := h.request(1, "incr")
-	r.Operations[0].Once = &command.Once{ID: []byte("id"), Retention: katakv.DefaultRequestRetention}
+	r.Operations[0].Idempotent = &command.Idempotent{ID: []byte("id"), Retention: katakv.DefaultRequestRetention}
 	return r
 }
 
@@ -65,13 +65,13 @@ func TestSuccessorsEvaluateOnWhatWasCommitted(t *testing.T) {
 			h.elect()
 			old := h.leader(1)
 			next, voter := next(old), next(next(old))
-			h.cores[old].Submit(h.once())
+			h.cores[old].Submit(h.idempotent())
 			h.talk(old, next)
 			if d := h.take(1)[0]; d.Err != nil || d.Replies[0].Int != 1 {
 				t.Fatalf("got %+v", d)
 			}
 			held := []*core.Effects{h.electNext(next, voter)}
-			r := h.once()
+			r := h.idempotent()
 			if want == 2 {
 				r = h.request(1, "incr")
 			}

@@ -28,7 +28,7 @@ func TestShardOnDemandStoresMoreRequestIDs(t *testing.T) {
 		h.m = &m
 		h.cores[0].SetMap(h.m)
 		h.elect()
-		h.cores[0].Submit(h.once())
+		h.cores[0].Submit(h.idempotent())
 		h.settle()
 		if done := h.take(1)[0]; (done.Err == nil && done.Replies[0].Err == nil) != onDemand {
 			t.Errorf("on demand: %t; got %v, %+v", onDemand, done.Err, done.Replies)

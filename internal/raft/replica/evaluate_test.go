@@ -121,8 +121,8 @@ func args(words ...string) [][]byte {
 
 func do(name string, words ...string) command.Operation { return command.New(name, args(words...)...) }
 
-func once(op command.Operation) command.Operation {
-	op.Once = &command.Once{ID: []byte("id"), Retention: katakv.DefaultRequestRetention}
+func idempotent(op command.Operation) command.Operation {
+	op.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: katakv.DefaultRequestRetention}
 	return op
 }
 
@@ -172,11 +172,11 @@ func TestWritesThatChangeNothing(t *testing.T) {
 			[]command.Operation{do("setnx", "n", "x"), do("get", "n")},
 			[]command.Reply{command.IntReply(0), command.BulkReply([]byte("1"))},
 		},
-		{"the same request again", []command.Operation{once(do("incr", "n"))}, []command.Reply{command.IntReply(1)}},
+		{"the same request again", []command.Operation{idempotent(do("incr", "n"))}, []command.Reply{command.IntReply(1)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := newAlone(t)
-			a.submit(once(do("incr", "n")))
+			a.submit(idempotent(do("incr", "n")))
 			a.logged = nil
 			r := a.submit(tt.ops...)
 			if len(a.logged) != 0 || len(a.done) != 0 {

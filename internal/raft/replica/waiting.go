@@ -87,8 +87,8 @@ func (w *waits) add(req *Request) *wait {
 	next := &wait{Request: req, over: true}
 	req.wait = next
 	op := &req.Operations[0]
-	if op.Once != nil {
-		w.byID[string(op.Once.ID)] = next
+	if op.Idempotent != nil {
+		w.byID[string(op.Idempotent.ID)] = next
 	}
 	w.order = append(w.order, next)
 	for i := range op.Wait.Keys {
@@ -131,11 +131,11 @@ func (w *waits) AwaitedIn(span engine.Span) (keys []string) {
 
 // former returns the wait of an earlier request with the same id, or nil.
 func (w *waits) former(req *Request) *wait {
-	once := req.Operations[0].Once
-	if once == nil {
+	idempotent := req.Operations[0].Idempotent
+	if idempotent == nil {
 		return nil
 	}
-	if x := w.byID[string(once.ID)]; x != nil && !x.over {
+	if x := w.byID[string(idempotent.ID)]; x != nil && !x.over {
 		return x
 	}
 	return nil
@@ -241,11 +241,11 @@ func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 		return false
 	}
 	op := &req.Operations[0]
-	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Once == nil || !w.evaluator.Recalled())
+	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Idempotent == nil || !w.evaluator.Recalled())
 	if !nothing || w.timedOut(req) {
 		if nothing {
 			replies[0] = inVain
-			if op.Once != nil {
+			if op.Idempotent != nil {
 				w.evaluator.GivesUp(op, &inVain)
 			}
 		}

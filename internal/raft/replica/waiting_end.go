@@ -33,7 +33,7 @@ func (w *writePath) endWaits() {
 			w.reads.queue = append(w.reads.queue, read{Request: req, waited: true})
 			continue
 		}
-		if once := req.Operations[0].Once; once != nil && once.MayHaveOtherAttempts() {
+		if idempotent := req.Operations[0].Idempotent; idempotent != nil && idempotent.MayHaveOtherAttempts() {
 			w.proposals.queue = append(w.proposals.queue, req)
 			continue
 		}

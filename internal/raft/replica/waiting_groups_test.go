@@ -91,12 +91,12 @@ func TestConsumersHearThatTheirStreamExpires(t *testing.T) {
 // TestAConsumerGetsNothingTwice has an answer be lost, and the request come again.
 func TestAConsumerGetsNothingTwice(t *testing.T) {
 	a := newGroups(t)
-	first := a.submit(once(consume("g", "a")))
+	first := a.submit(idempotent(consume("g", "a")))
 	a.submit(add("1-0"))
 	a.sync()
 	a.expect(first, "s 1-0 f v1-0    ")
 	a.submit(add("2-0"))
-	again := a.submit(once(consume("g", "a")))
+	again := a.submit(idempotent(consume("g", "a")))
 	a.sync()
 	a.expect(again, "s 1-0 f v1-0    ")
 }

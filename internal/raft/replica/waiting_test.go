@@ -180,15 +180,15 @@ func TestAWaitThatComesLate(t *testing.T) {
 // TestAWaitThatComesAgain has an id. It takes the place of the former one, and what it was given is given again.
 func TestAWaitThatComesAgain(t *testing.T) {
 	a := newAlone(t)
-	first, other := a.submit(once(do("blpop", "q", "0"))), a.submit(do("blpop", "q", "0"))
-	again := a.submit(once(do("blpop", "q", "0")))
+	first, other := a.submit(idempotent(do("blpop", "q", "0"))), a.submit(do("blpop", "q", "0"))
+	again := a.submit(idempotent(do("blpop", "q", "0")))
 	a.sync()
 	a.submit(do("rpush", "q", "a"))
 	a.sync()
 	a.expect(first, katakv.CodeTryAgain.String())
 	a.expect(again, "q a ")
 	a.expect(other, "")
-	last := a.submit(once(do("blpop", "q", "0")))
+	last := a.submit(idempotent(do("blpop", "q", "0")))
 	a.sync()
 	a.expect(last, "q a ")
 }
@@ -198,8 +198,8 @@ func TestAWaitThatComesAgain(t *testing.T) {
 func TestAWaitThatComesAgainTooLate(t *testing.T) {
 	a := newAlone(t)
 	a.cfg.Now = &Time{Monotonic: time.Hour}
-	first := a.submit(once(do("blpop", "q", "1")))
-	late := &Request{Shard: 1, Operations: []command.Operation{once(do("blpop", "q", "1"))}, Until: time.Hour}
+	first := a.submit(idempotent(do("blpop", "q", "1")))
+	late := &Request{Shard: 1, Operations: []command.Operation{idempotent(do("blpop", "q", "1"))}, Until: time.Hour}
 	a.Submit(late, &Output{})
 	a.sync()
 	a.expect(late, "nil")
@@ -212,17 +212,17 @@ func TestAWaitThatComesAgainTooLate(t *testing.T) {
 // TestAnAttemptThatComesAfterTheAnswer takes nothing: its client was told that there is nothing.
 func TestAnAttemptThatComesAfterTheAnswer(t *testing.T) {
 	own := func(op command.Operation) command.Operation {
-		op.Once = command.NodeOnce(2, 1)
+		op.Idempotent = command.NodeIdempotent(2, 1)
 		return op
 	}
 	again := func(op command.Operation) command.Operation {
-		op.Once = command.NodeOnce(2, 1).Repeated()
+		op.Idempotent = command.NodeIdempotent(2, 1).Repeated()
 		return op
 	}
 	for name, tag := range map[string]struct {
 		first, second func(command.Operation) command.Operation
 	}{
-		"the client's id": {once, once},
+		"the client's id": {idempotent, idempotent},
 		"a node's id":     {own, again},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -248,7 +248,7 @@ func TestAnAttemptThatComesAfterTheAnswer(t *testing.T) {
 // TestWaitsThatRaftDidNotTake are as they were before: nobody waits twice, or is answered twice.
 func TestWaitsThatRaftDidNotTake(t *testing.T) {
 	request := func(op command.Operation) *Request { return &Request{Operations: []command.Operation{op}} }
-	first, again, other := request(once(do("blpop", "q", "0"))), request(once(do("blpop", "q", "0"))), request(do("blpop", "q", "0"))
+	first, again, other := request(idempotent(do("blpop", "q", "0"))), request(idempotent(do("blpop", "q", "0"))), request(do("blpop", "q", "0"))
 	var w waits
 	w.add(first)
 	w.settle()
@@ -284,8 +284,8 @@ func TestCancelledWaitsAreRemovedTogether(t *testing.T) {
 // TestAReplacedWaitIsNotCancelled has the client's request come again before the first one is cancelled.
 func TestAReplacedWaitIsNotCancelled(t *testing.T) {
 	a := newAlone(t)
-	first := a.submit(once(do("blpop", "q", "0")))
-	again := a.submit(once(do("blpop", "q", "0")))
+	first := a.submit(idempotent(do("blpop", "q", "0")))
+	again := a.submit(idempotent(do("blpop", "q", "0")))
 	a.sync()
 	a.Cancel(first)
 	a.submit(do("rpush", "q", "a"))
@@ -310,11 +310,11 @@ func TestAWaitThatWasCancelledIsAnsweredByItsID(t *testing.T) {
 		a := newAlone(t)
 		a.cfg.Now = &Time{Monotonic: time.Hour}
 		if given {
-			a.submit(once(do("blpop", "q", "0")))
+			a.submit(idempotent(do("blpop", "q", "0")))
 			a.submit(do("rpush", "q", "a"))
 			a.sync()
 		}
-		wait := &Request{Shard: 1, Operations: []command.Operation{once(do("blpop", "q", "0"))}, Until: 1}
+		wait := &Request{Shard: 1, Operations: []command.Operation{idempotent(do("blpop", "q", "0"))}, Until: 1}
 		a.Submit(wait, &Output{})
 		a.sync()
 		a.expect(wait, want)

@@ -81,7 +81,7 @@ func TestUnknownScriptEntryIsMalformed(t *testing.T) {
 func TestInvalidForwardFailsAlone(t *testing.T) {
 	for name, spoil := range map[string]func(ops []command.Operation){
 		"unknown command": func(ops []command.Operation) { ops[0].Args[0] = []byte("future") },
-		"id on a read":    func(ops []command.Operation) { ops[0].Once = &command.Once{ID: []byte("id")} },
+		"id on a read":    func(ops []command.Operation) { ops[0].Idempotent = &command.Idempotent{ID: []byte("id")} },
 		"long key":        func(ops []command.Operation) { ops[0].Args[1] = make([]byte, 1<<20) },
 		"invalid script":  func(ops []command.Operation) { ops[1].Args[2] = []byte("9") },
 	} {

@@ -26,10 +26,10 @@ import (
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
 const (
-	onceMark     = 0x80
-	rulesMark    = 0x40
-	internalMark = 0x20
-	allMarks     = onceMark | rulesMark | internalMark
+	requestIDMark = 0x80
+	rulesMark     = 0x40
+	internalMark  = 0x20
+	allMarks      = requestIDMark | rulesMark | internalMark
 
 	untraced, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
 )
@@ -57,9 +57,9 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	at := len(dst)
 	dst = append(dst, op.DB)
-	if op.Once != nil {
-		dst[at] |= onceMark
-		dst = appendOnce(dst, op.Once)
+	if op.Idempotent != nil {
+		dst[at] |= requestIDMark
+		dst = appendRequestID(dst, op.Idempotent)
 	}
 	if op.Internal {
 		dst[at] |= internalMark
@@ -86,12 +86,12 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	if len(data) < 2 || data[0]&^allMarks > slot.Indexes {
 		return op, nil, Malformed("operation of %d bytes", len(data))
 	}
-	var once *Once
+	var idempotent *Idempotent
 	var rules []byte
 	database, marks := data[0]&^allMarks, data[0]
 	data = data[1:]
-	if marks&onceMark != 0 {
-		if once, data, err = takeOnce(data); err != nil {
+	if marks&requestIDMark != 0 {
+		if idempotent, data, err = takeRequestID(data); err != nil {
 			return op, nil, err
 		}
 	}
@@ -112,7 +112,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 		}
 	}
 	op, refusal := newOperation(args)
-	op.DB, op.Once, op.ScriptRules, op.Internal = database, once, rules, marks&internalMark != 0
+	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
 	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
 	if refusal != nil {
 		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
@@ -144,7 +144,7 @@ func (op *Operation) Check() error {
 	if op.Dated && op.Writes() {
 		return Malformed("dated write")
 	}
-	return checkOnce(op)
+	return checkRequestID(op)
 }
 
 // AppendBytes appends the length of b, then b.

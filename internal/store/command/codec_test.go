@@ -19,9 +19,9 @@ import (
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
-// withOnce returns the operation with a request id.
-func withOnce(op command.Operation, id string, retention time.Duration) command.Operation {
-	op.Once = &command.Once{ID: []byte(id), Retention: retention}
+// withRequestID returns the operation with a request id.
+func withRequestID(op command.Operation, id string, retention time.Duration) command.Operation {
+	op.Idempotent = &command.Idempotent{ID: []byte(id), Retention: retention}
 	return op
 }
 
@@ -56,8 +56,8 @@ func withoutPrepares() []command.Operation {
 		internode.AwaitShardStatus(7, 8),
 		internode.AskAudit(7),
 		internode.AskAuditReport(7),
-		withOnce(command.New("incr", []byte("n")), "a", time.Minute),
-		withOnce(command.New("mset", commandtest.List("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
+		withRequestID(command.New("incr", []byte("n")), "a", time.Minute),
+		withRequestID(command.New("mset", commandtest.List("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
 	}
 }
 

@@ -17,7 +17,7 @@ type Operation struct {
 	// Args are the whole command: its name, that of the subcommand if there is one, and the arguments.
 	Args [][]byte
 	// Idempotent is set for a write with a request id.
-	Once *Once
+	Idempotent *Idempotent
 	// Wait says how the operation waits if it finds nothing; nil: it does not wait, as in a transaction or script.
 	Wait *Wait
 	// ScriptRules are the access rules of the user, with which a shard checks the commands that a script calls; see
@@ -240,8 +240,8 @@ func (op *Operation) Bytes() int {
 	for _, arg := range op.Args {
 		n += 24 + len(arg)
 	}
-	if op.Once != nil {
-		n += 48 + len(op.Once.ID)
+	if op.Idempotent != nil {
+		n += 48 + len(op.Idempotent.ID)
 	}
 	return n
 }

@@ -12,7 +12,7 @@ import (
 // time, and answers a repeated request with the stored reply instead of executing it again. All keys of such a write
 // must be in one slot, because request ids are stored by slot: the router divides an operation by slot instead of by
 // shard.
-type Once struct {
+type Idempotent struct {
 	// ID is chosen by the client: 1 to katakv.MaxRequestIDBytes arbitrary bytes.
 	ID []byte
 	// Retention is how long the shard stores the request, in whole milliseconds of its clock. The router sets it. It is
@@ -26,12 +26,12 @@ type Once struct {
 //	| retention in ms (uvarint)  | id            |
 //	| 1..4 B                     | uvarint+bytes |
 //	+----------------------------+---------------+
-func appendOnce(dst []byte, o *Once) []byte {
+func appendRequestID(dst []byte, o *Idempotent) []byte {
 	return AppendBytes(binary.AppendUvarint(dst, uint64(o.Retention.Milliseconds())), o.ID)
 }
 
-// takeOnce decodes a request id, which aliases data.
-func takeOnce(data []byte) (o *Once, rest []byte, err error) {
+// takeRequestID decodes a request id, which aliases data.
+func takeRequestID(data []byte) (o *Idempotent, rest []byte, err error) {
 	ms, data, ok := TakeUvarint(data)
 	if !ok || ms > uint64(katakv.MaxRequestRetention.Milliseconds()) {
 		return nil, nil, Malformed("retention of a request")
@@ -40,7 +40,7 @@ func takeOnce(data []byte) (o *Once, rest []byte, err error) {
 	if !ok {
 		return nil, nil, Malformed("request id with %d bytes left", len(data))
 	}
-	return &Once{ID: id, Retention: time.Duration(ms) * time.Millisecond}, data, nil
+	return &Idempotent{ID: id, Retention: time.Duration(ms) * time.Millisecond}, data, nil
 }
 
 // TakesRequestID reports whether the operation may change keys. Others may be repeated freely: reads, and writes whose
@@ -49,13 +49,13 @@ func (op *Operation) TakesRequestID() bool {
 	return op.Writes() && (op.NumKeys() > 0 || op.Spec.Flags.Has(SpecScript))
 }
 
-// KeylessOnce reports whether the operation is a script that has a request id and declares no keys. Nodes below
+// KeylessIdempotent reports whether the operation is a script that has a request id and declares no keys. Nodes below
 // feature level 12 cannot decode it.
-func (op *Operation) KeylessOnce() bool { return op.Once != nil && op.NumKeys() == 0 }
+func (op *Operation) KeylessIdempotent() bool { return op.Idempotent != nil && op.NumKeys() == 0 }
 
-// checkOnce returns an error if the request id is invalid, or if the operation must not have one.
-func checkOnce(op *Operation) error {
-	o := op.Once
+// checkRequestID returns an error if the request id is invalid, or if the operation must not have one.
+func checkRequestID(op *Operation) error {
+	o := op.Idempotent
 	switch {
 	case o == nil:
 		return nil
@@ -69,13 +69,13 @@ func checkOnce(op *Operation) error {
 	return nil
 }
 
-// NewOnce returns a request id with the given bytes, which it keeps.
-func NewOnce(id []byte) (*Once, *katakv.Error) {
+// NewIdempotent returns a request id with the given bytes, which it keeps.
+func NewIdempotent(id []byte) (*Idempotent, *katakv.Error) {
 	if len(id) == 0 || len(id) > katakv.MaxRequestIDBytes {
 		return nil, syntax.Invalidf("request id of %d bytes: it must have 1 to %d",
 			len(id), katakv.MaxRequestIDBytes)
 	}
-	return &Once{ID: id}, nil
+	return &Idempotent{ID: id}, nil
 }
 
 // ErrReleasedRequest rejects an attempt whose client has since sent a later request of the same sequence; see package
@@ -100,22 +100,26 @@ const (
 	repeatedRetention = 2 * NodeRetention
 )
 
-// NodeOnce returns a request id that a node chooses. It is unique if the node never uses a number twice.
-func NodeOnce(node katakv.NodeID, number uint64) *Once {
+// NodeIdempotent returns a request id that a node chooses. It is unique if the node never uses a number twice.
+func NodeIdempotent(node katakv.NodeID, number uint64) *Idempotent {
 	id := binary.BigEndian.AppendUint64([]byte(nodeIDPrefix), uint64(node))
-	return &Once{ID: binary.BigEndian.AppendUint64(id, number), Retention: NodeRetention}
+	return &Idempotent{ID: binary.BigEndian.AppendUint64(id, number), Retention: NodeRetention}
 }
 
 // FromNode reports whether a node has chosen the id. The client does not know about such an id, so it is not held to
 // the limits for ids of clients.
-func (o *Once) FromNode() bool {
+func (o *Idempotent) FromNode() bool {
 	return len(o.ID) == len(nodeIDPrefix)+16 && string(o.ID[:len(nodeIDPrefix)]) == nodeIDPrefix
 }
 
 // Repeated returns the same id for the next attempt of a node, when an earlier one may still take effect.
-func (o *Once) Repeated() *Once { return &Once{ID: o.ID, Retention: repeatedRetention} }
+func (o *Idempotent) Repeated() *Idempotent {
+	return &Idempotent{ID: o.ID, Retention: repeatedRetention}
+}
 
 // MayHaveOtherAttempts reports whether another attempt of the request may still arrive. If so, the shard must store the
 // request even if it has changed nothing. A client may repeat its id at any time; a node marks repeated requests, and
-// those of a pipeline from the first attempt on, with [Once.Repeated].
-func (o *Once) MayHaveOtherAttempts() bool { return !o.FromNode() || o.Retention >= repeatedRetention }
+// those of a pipeline from the first attempt on, with [Idempotent.Repeated].
+func (o *Idempotent) MayHaveOtherAttempts() bool {
+	return !o.FromNode() || o.Retention >= repeatedRetention
+}

@@ -11,14 +11,14 @@ import (
 )
 
 // What cannot be remembered by its keys' slot has no request id, and nothing beyond the limits is decoded.
-func TestOnceIsChecked(t *testing.T) {
+func TestRequestIDIsChecked(t *testing.T) {
 	incr := command.New("incr", []byte("n"))
 	for name, op := range map[string]command.Operation{
-		"read":      withOnce(command.New("get", []byte("k")), "id", 0),
-		"no keys":   withOnce(internode.ChangeMap([]byte("{}")), "id", 0),
-		"no id":     withOnce(incr, "", 0),
-		"long id":   withOnce(incr, strings.Repeat("i", katakv.MaxRequestIDBytes+1), 0),
-		"retention": withOnce(incr, "id", katakv.MaxRequestRetention+time.Millisecond),
+		"read":      withRequestID(command.New("get", []byte("k")), "id", 0),
+		"no keys":   withRequestID(internode.ChangeMap([]byte("{}")), "id", 0),
+		"no id":     withRequestID(incr, "", 0),
+		"long id":   withRequestID(incr, strings.Repeat("i", katakv.MaxRequestIDBytes+1), 0),
+		"retention": withRequestID(incr, "id", katakv.MaxRequestRetention+time.Millisecond),
 	} {
 		if op.Check() == nil {
 			t.Errorf("%s: Check accepts it", name)

@@ -46,7 +46,7 @@ func (x *execution) execute(op *operation) error {
 	case !x.ownsKeys(op):
 		return nil
 	case op.id != nil:
-		return x.executeOnce(op)
+		return x.executeIdempotent(op)
 	}
 	_, err := x.write(op)
 	return err

@@ -234,7 +234,7 @@ func (g *gatherer) command() command.Operation {
 		return command.BulkReply(make([]byte, katakv.MaxRememberedReplyBytes))
 	})
 	if refused {
-		op = once(fmt.Sprint(g.rng.Uint64()), 0, op)
+		op = idempotent(fmt.Sprint(g.rng.Uint64()), 0, op)
 	}
 	return op
 }

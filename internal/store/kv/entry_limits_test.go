@@ -51,7 +51,7 @@ func TestEntriesFit(t *testing.T) {
 		}
 		return ops
 	}
-	expires := once("id", time.Minute, do("set", "{"+long+"}", largest, "px", "1000"))
+	expires := idempotent("id", time.Minute, do("set", "{"+long+"}", largest, "px", "1000"))
 	for name, tt := range map[string]struct {
 		before, ops []command.Operation
 		entries     int

@@ -79,7 +79,7 @@ func TestIncrementsAreOneEffect(t *testing.T) {
 
 func TestEntryOfNothing(t *testing.T) {
 	l := newLeader(t)
-	first, _ := l.propose(t, noon, set("k", "v"), once("id", time.Minute, set("once", "1")))
+	first, _ := l.propose(t, noon, set("k", "v"), idempotent("id", time.Minute, set("once", "1")))
 	for _, applied := range []bool{false, true} {
 		if applied {
 			l.apply(t, first)
@@ -88,7 +88,7 @@ func TestEntryOfNothing(t *testing.T) {
 			get("k"), do("set", "k", "w", "nx"), do("set", "absent", "w", "xx", "get"), do("setnx", "k", "w"), do("del", "absent"),
 			do("getdel", "absent"), do("incr", "k"), do("setrange", "k", "7", ""), do("kata|set", "k", "w", "if", "absent"),
 			do("kata|del", "k", "if", "4711-0"), do("append", "k", strings.Repeat("x", katakv.MaxValueBytes)),
-			once("id", time.Minute, set("once", "1")), keyspace.CountKeys(7),
+			idempotent("id", time.Minute, set("once", "1")), keyspace.CountKeys(7),
 		} {
 			if data, replies := l.propose(t, noon, op); data != nil {
 				t.Errorf("applied %v: %s, which answers %s, makes an entry: %x", applied, op.Spec.FullName(), replies, data)
@@ -100,8 +100,8 @@ func TestEntryOfNothing(t *testing.T) {
 // An entry that was evaluated and not proposed is forgotten.
 func TestEntryThatWasNotProposed(t *testing.T) {
 	l := newLeader(t)
-	evaluate(t, l.evaluator, l.next, noon, set("k", "lost"), once("id", time.Minute, set("n", "7")))
-	data, got := l.propose(t, noon, get("k"), once("id", time.Minute, do("incr", "n")))
+	evaluate(t, l.evaluator, l.next, noon, set("k", "lost"), idempotent("id", time.Minute, set("n", "7")))
+	data, got := l.propose(t, noon, get("k"), idempotent("id", time.Minute, do("incr", "n")))
 	if got != "nil; 1; " {
 		t.Errorf("got %s", got)
 	}
@@ -152,7 +152,7 @@ func effects(t testing.TB) (entries [][]byte) {
 	for _, ops := range [][]command.Operation{
 		{set("a", "1"), set("b", strings.Repeat("x", 4<<20))},
 		{do("del", "a", "b")},
-		{once("id", time.Minute, do("incr", "n")), in(3, set("a", "1"))},
+		{idempotent("id", time.Minute, do("incr", "n")), in(3, set("a", "1"))},
 		{do("beginaudit", "1")},
 	} {
 		data, _ := l.propose(t, noon, ops...)

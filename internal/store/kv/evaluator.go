@@ -206,8 +206,8 @@ func (e *Evaluator) Execute(ops []command.Operation) ([]command.Reply, error) {
 			break
 		}
 		var reply command.Reply
-		if ops[i].Once != nil {
-			reply = e.once(&ops[i])
+		if ops[i].Idempotent != nil {
+			reply = e.executeIdempotent(&ops[i])
 		} else {
 			reply = e.tx.execute(&ops[i])
 		}

@@ -90,9 +90,9 @@ func read(m *kv.ShardState, r engine.Reader, op command.Operation) command.Reply
 	return m.Read(r, &op)
 }
 
-// once gives op a request id.
-func once(id string, retention time.Duration, op command.Operation) command.Operation {
-	op.Once = &command.Once{ID: []byte(id), Retention: retention}
+// idempotent gives op a request id.
+func idempotent(id string, retention time.Duration, op command.Operation) command.Operation {
+	op.Idempotent = &command.Idempotent{ID: []byte(id), Retention: retention}
 	return op
 }
 

@@ -242,7 +242,7 @@ func TestReplayOfTheHistory(t *testing.T) {
 			w, m := kv.NewWriter(e), makeReplica(t, e, 1, every())
 			low, high, at := halves()
 			changeHistory(t, w, m, 1)
-			applyAt(t, w, m, noon, set(low, "1"), do("rpush", high, "a", "b"), once("x", time.Hour, incrBy("n", 1)))
+			applyAt(t, w, m, noon, set(low, "1"), do("rpush", high, "a", "b"), idempotent("x", time.Hour, incrBy("n", 1)))
 			replay, copied := kv.NewReplay(scratch), copyOf(t, e)
 			if err := replay.Install(1, *every(), stream(copied)); err != nil {
 				t.Fatal(err)
@@ -250,7 +250,7 @@ func TestReplayOfTheHistory(t *testing.T) {
 			from := m.Meta().Applied
 			applyEntry(t, w, m, nil)
 			applyAt(t, w, m, noon+1, do("lpop", high), in(3, set(high, "9")), in(3, do("flushdb")), set(high, "3"))
-			applyAt(t, w, m, noon+2, once("y", time.Hour, incrBy(high+"n", 1)), do("pexpire", high, "5"))
+			applyAt(t, w, m, noon+2, idempotent("y", time.Hour, incrBy(high+"n", 1)), do("pexpire", high, "5"))
 			applyEntry(t, w, m, splitAt(at, m.Meta().Replica).Entry(every()))
 			child := openState(t, e, 7)
 			apply(t, w, m, set(low, "4"))

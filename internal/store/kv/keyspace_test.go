@@ -126,7 +126,7 @@ func TestFlushLeavesRequestsAlone(t *testing.T) {
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	long := strings.Repeat("x", 100_000)
 	for _, database := range []uint8{0, 3, slot.Single} {
-		applyAt(t, w, m, noon, once("id", time.Hour, in(database, set("a", long))), in(database, expiring("b", long, noon+1000)))
+		applyAt(t, w, m, noon, idempotent("id", time.Hour, in(database, set("a", long))), in(database, expiring("b", long, noon+1000)))
 	}
 	left := func() (prefixes string) {
 		for prefix := byte('A'); prefix <= 'z'; prefix++ {

@@ -162,8 +162,8 @@ func TestRefusedCommandWritesNothing(t *testing.T) {
 	l.apply(t, data)
 	for _, op := range []command.Operation{do("getdel", "k"), do("getset", "k", "v"), do("set", "k", "v", "get")} {
 		id := op.Spec.FullName()
-		_, first := l.propose(t, noon, once(id, 0, op))
-		again, second := l.propose(t, noon, once(id, 0, op), do("strlen", "k"))
+		_, first := l.propose(t, noon, idempotent(id, 0, op))
+		again, second := l.propose(t, noon, idempotent(id, 0, op), do("strlen", "k"))
 		if !strings.HasPrefix(first, "error too-large") || second != first+fmt.Sprint(len(long))+"; " || again != nil {
 			t.Errorf("%s: got %s, then %s and an entry of %d bytes", id, first, second, len(again))
 		}

@@ -119,8 +119,8 @@ func TestTransactionChangesAllOrNothing(t *testing.T) {
 	}
 }
 
-// TestTransactionOnce repeats a transaction that has changed the key that it watches.
-func TestTransactionOnce(t *testing.T) {
+// TestIdempotentTransaction repeats a transaction that has changed the key that it watches.
+func TestIdempotentTransaction(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	revision := func() katakv.Revision {
@@ -129,7 +129,7 @@ func TestTransactionOnce(t *testing.T) {
 	}
 	attempt := func(id string, delta int64) string {
 		op := transaction(0, []txn.Watched{{Key: []byte("n"), Revision: revision()}}, incrBy("n", delta), get("n"))
-		return texts(applyAt(t, w, m, noon, once(id, time.Minute, op)))
+		return texts(applyAt(t, w, m, noon, idempotent(id, time.Minute, op)))
 	}
 	for _, tt := range []struct {
 		id    string
@@ -150,7 +150,7 @@ func TestTransactionOnce(t *testing.T) {
 	for i := range many {
 		many[i] = incrBy("n", 1)
 	}
-	if got := texts(applyAt(t, w, m, noon, once("c", time.Minute, transaction(0, nil, many...)), get("n"))); !strings.HasPrefix(got, "error too-large") || !strings.HasSuffix(got, `"2"; `) {
+	if got := texts(applyAt(t, w, m, noon, idempotent("c", time.Minute, transaction(0, nil, many...)), get("n"))); !strings.HasPrefix(got, "error too-large") || !strings.HasSuffix(got, `"2"; `) {
 		t.Errorf("got %.300s", got)
 	}
 	if got := apply(t, w, m, transaction(0, nil, many...)); len(got[0].Array) != len(many) {

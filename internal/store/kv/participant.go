@@ -165,7 +165,7 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 // its commands write.
 func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
 	d := x.pending
-	if p.Once != nil {
+	if p.Idempotent != nil {
 		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
 	}
@@ -199,7 +199,7 @@ func (x *participant) endPrepared(s katakv.Slot, id txn.ID, logged *locks.Prepar
 			// For instance, the entry is full. The step is rolled back and the keys stay locked until it is repeated.
 			return
 		}
-		if p.Once != nil {
+		if p.Idempotent != nil {
 			x.rememberReplies(p, replies)
 		}
 	}
@@ -248,7 +248,7 @@ func sharesOf(p *txn.Participant) []slotShare {
 func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
 	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
-	seq := x.executor.sequenceOf(p.Once.ID)
+	seq := x.executor.sequenceOf(p.Idempotent.ID)
 	if seq.released() {
 		x.refuse(command.ErrReleasedRequest)
 		return answer, false
@@ -257,7 +257,7 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 		if !x.executor.ownsSlot(share.slot) {
 			return answer, false
 		}
-		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Once.ID})
+		r, found := x.recall(&seq, layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID})
 		switch {
 		case !found || x.pending.state.Clock >= r.Until:
 			continue
@@ -294,10 +294,10 @@ func (x *participant) rememberReplies(p *txn.Participant, replies []command.Repl
 				reply.Array = append(reply.Array, replies[i])
 			}
 		}
-		id := layout.RequestID{Slot: share.slot, ID: p.Once.ID}
+		id := layout.RequestID{Slot: share.slot, ID: p.Idempotent.ID}
 		x.requests.discard(id)
 		kept = append(kept, slotReply(id, share.fingerprint, &reply))
 	}
-	seq := x.executor.sequenceOf(p.Once.ID)
-	x.requests.store(&seq, p.Once, kept...)
+	seq := x.executor.sequenceOf(p.Idempotent.ID)
+	x.requests.store(&seq, p.Idempotent, kept...)
 }

@@ -237,10 +237,10 @@ func TestAnySlotOfOneShard(t *testing.T) {
 		t.Errorf("a later operation has overtaken: %s", texts(replies))
 	}
 
-	p.want("with a request id", lacks, once("id", 1e10, anySlot(do("rename", a, foreign))))
+	p.want("with a request id", lacks, idempotent("id", 1e10, anySlot(do("rename", a, foreign))))
 	p.do(do("del", a), manyElements("sadd", a, 0, 1000))
 	for range 2 {
-		p.want("a rename with a request id", "OK", once("id", 1e10, anySlot(do("rename", a, b))))
+		p.want("a rename with a request id", "OK", idempotent("id", 1e10, anySlot(do("rename", a, b))))
 	}
 	p.want("the parts have moved", "0; 1000; 1", do("exists", a), do("scard", b), do("sismember", b, "element-999"))
 	p.do(do("sadd", b, strings.Repeat("x", 3<<20)))

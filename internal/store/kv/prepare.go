@@ -68,7 +68,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if e.RefuseParticipants {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
-	if p.Once != nil {
+	if p.Idempotent != nil {
 		if answer, recalled := t.writer.participant.recallReplies(p); recalled || t.refusal != nil {
 			return answer
 		}
@@ -93,12 +93,12 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.taking = logged.Lock
 	before, changes := e.pending.mark(), t.changes
-	if p.Once != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
+	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
 	replies, unchanged := t.executeParticipant(p)
 	all := command.Reply{Kind: command.ReplyArray, Array: replies}
-	if p.Once != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
+	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
 		t.refuse(errLargeReply)
 	}
 	changed := e.pending.bytes - before.bytes
@@ -112,7 +112,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if !unchanged {
-		if p.Once != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
+		if p.Idempotent != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
 			t.writer.participant.rememberReplies(p, nil)
 		}
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}

@@ -237,7 +237,7 @@ func TestWatchedParticipants(t *testing.T) {
 	// With a request id the slot remembers that a key had changed, whatever the key holds when a late attempt comes.
 	for number, what := range []string{"changed", "a late attempt"} {
 		again := participantOf(attempt(uint64(2+number)), "a", set("a", "3"))
-		again.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
+		again.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
 		again.Watched = []txn.WatchedIn{{Watched: txn.Watched{Key: []byte("a")}}}
 		if got := p.prepare(again); got.Outcome != txn.ParticipantChanged {
 			t.Errorf("%s: got %d", what, got.Outcome)
@@ -309,7 +309,7 @@ func TestRepliesOfTrials(t *testing.T) {
 			p.do(draw())
 		}
 		participant := participantOf(attempt(n), "a", draw(), draw(), draw())
-		participant.Once = &command.Once{ID: fmt.Append(nil, n), Retention: time.Minute}
+		participant.Idempotent = &command.Idempotent{ID: fmt.Append(nil, n), Retention: time.Minute}
 		before := []command.Operation{draw(), participant.Operation()} // the part uses what the same entry has written
 		if rng.IntN(2) == 0 {
 			before = before[1:]
@@ -349,11 +349,11 @@ func evaluateMany(p *place, ops []command.Operation) (blocked bool, replies []co
 func TestRequestIDOfAnotherTransaction(t *testing.T) {
 	p := newPlace(t)
 	participant := participantOf(attempt(1), "a", set("a", "1"))
-	participant.Once = &command.Once{ID: []byte("id"), Retention: time.Minute}
+	participant.Idempotent = &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
 	p.prepare(participant)
 	p.step(attempt(1), "a", txn.StepCommit)
 	other := participantOf(attempt(2), "a", set("a", "2"))
-	other.Once = participant.Once
+	other.Idempotent = participant.Idempotent
 	if got := p.do(other.Operation()); !strings.Contains(got, "used for another command") {
 		t.Errorf("got %s", got)
 	}
@@ -423,14 +423,14 @@ func TestSplitAndParticipants(t *testing.T) {
 
 // TestRetryAfterSplit repeats a request id in two parts that was executed in one.
 func TestRetryAfterSplit(t *testing.T) {
-	p, once := newPlace(t), &command.Once{ID: []byte("id"), Retention: time.Minute}
+	p, idempotent := newPlace(t), &command.Idempotent{ID: []byte("id"), Retention: time.Minute}
 	first := shardParticipant(attempt(1), incrBy("a", 1), incrBy("b", 5), incrBy("a", 2))
-	first.Once = once
+	first.Idempotent = idempotent
 	p.prepare(first)
 	p.commit(attempt(1))
 	child := p.splitBetween()
 	low, high := shardParticipant(attempt(2), incrBy("b", 5)), participantOf(attempt(2), "a", incrBy("a", 1), incrBy("a", 2))
-	low.Once, high.Once = once, once
+	low.Idempotent, high.Idempotent = idempotent, idempotent
 	if got := p.prepare(low); got.Outcome != txn.ParticipantRecalled || texts(got.Replies) != "5; " {
 		t.Errorf("the old shard: got %d, %s", got.Outcome, texts(got.Replies))
 	}
@@ -514,7 +514,7 @@ func TestParticipantBeforeFeatureLevel(t *testing.T) {
 // TestParticipantThatOnlyRemembers has a part whose trial writes nothing, though the part does when it is applied.
 func TestParticipantThatOnlyRemembers(t *testing.T) {
 	p := newPlace(t)
-	r := &txn.Remembered{Once: command.Once{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
+	r := &txn.Remembered{Idempotent: command.Idempotent{ID: []byte("id"), Retention: time.Minute}, Reply: command.IntReply(7)}
 	p.prepare(shardParticipant(attempt(1), txn.Remember([]byte("a"), r)))
 	p.commit(attempt(1))
 	if got := p.do(txn.Recall([]byte("a"), r)); !strings.Contains(got, "7") {

@@ -41,7 +41,7 @@ func (r *recorded) work(rng *rand.Rand, n int) {
 		}[min(rng.IntN(51)/10, 5)]
 		index, stamp := r.state.Meta().Applied+1, r.state.Meta().Time+int64(rng.IntN(200))
 		if op.Spec.Target != command.TargetSlot && rng.IntN(4) == 0 {
-			op = once(fmt.Sprint("id", index), time.Minute, op)
+			op = idempotent(fmt.Sprint("id", index), time.Minute, op)
 		}
 		data, _ := evaluate(r.t, e, index, stamp, op)
 		r.apply(data)

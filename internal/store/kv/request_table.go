@@ -25,11 +25,11 @@ func (q *requestTable) discard(id layout.RequestID) {
 }
 
 func (q *requestTable) rememberReply(
-	id layout.RequestID, once *command.Once, fingerprint uint64, reply *command.Reply,
+	id layout.RequestID, idempotent *command.Idempotent, fingerprint uint64, reply *command.Reply,
 ) {
 	d := q.pending
 	q.remember(id, &layout.Request{
-		Until: q.endOfRetention(once.Retention), Made: d.state.Clock, Index: d.index,
+		Until: q.endOfRetention(idempotent.Retention), Made: d.state.Clock, Index: d.index,
 		Fingerprint: fingerprint, Reply: *reply,
 	})
 }

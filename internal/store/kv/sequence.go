@@ -80,16 +80,16 @@ func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found
 }
 
 // store remembers replies to a request of the sequence s. Any ordinary records of them must have been forgotten.
-func (q *requestTable) store(s *sequence, once *command.Once, replies ...layout.SlotReply) {
+func (q *requestTable) store(s *sequence, idempotent *command.Idempotent, replies ...layout.SlotReply) {
 	switch {
 	case s.released():
 		// The client got the reply to a committed transaction, and its next request has overtaken this participant.
 	case s.accepts(replies):
-		q.advance(s, once.Retention, replies)
+		q.advance(s, idempotent.Retention, replies)
 	default:
 		for i := range replies {
 			r := &replies[i]
-			q.rememberReply(layout.RequestID{Database: r.Database, Slot: r.Slot, ID: once.ID}, once, r.Fingerprint,
+			q.rememberReply(layout.RequestID{Database: r.Database, Slot: r.Slot, ID: idempotent.ID}, idempotent, r.Fingerprint,
 				&r.Reply)
 		}
 	}

@@ -24,7 +24,7 @@ func sequenceID(name string, number int) string { return fmt.Sprintf("~seq~%016s
 
 // sequenced gives op the id of a request of a sequence.
 func sequenced(name string, number int, op command.Operation) command.Operation {
-	return once(sequenceID(name, number), time.Minute, op)
+	return idempotent(sequenceID(name, number), time.Minute, op)
 }
 
 // sequenceShard is a shard with a clock and a feature level that the test sets.
@@ -70,7 +70,7 @@ func (s *sequenceShard) prepare(id string, commands ...command.Operation) (comma
 	home := commands[0].Slot()
 	p := txn.Participant{
 		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Primary: home,
-		Slots: []katakv.Slot{home}, Commands: commands, Once: &command.Once{ID: []byte(id), Retention: time.Minute},
+		Slots: []katakv.Slot{home}, Commands: commands, Idempotent: &command.Idempotent{ID: []byte(id), Retention: time.Minute},
 	}
 	return s.apply(p.Operation())[0], txn.StepOf(p.Transaction, home, txn.StepCommit)
 }
@@ -206,7 +206,7 @@ func TestSequenceOfCrossShardCommands(t *testing.T) {
 	s := newSequenceShard(t)
 	key := []byte("k")
 	r := &txn.Remembered{
-		Once: command.Once{ID: []byte(sequenceID("a", 1)), Retention: time.Minute}, Reply: command.IntReply(7),
+		Idempotent: command.Idempotent{ID: []byte(sequenceID("a", 1)), Retention: time.Minute}, Reply: command.IntReply(7),
 	}
 	s.expect("nil; OK; [7 ]; ", txn.Recall(key, r), txn.Remember(key, r), txn.Recall(key, r))
 	s.expect("OK; "+released, sequenced("a", 2, set("other", "v")), txn.Recall(key, r))
@@ -236,7 +236,7 @@ func TestOrdinaryIDOfSequenceRecord(t *testing.T) {
 	s := newSequenceShard(t)
 	key := slot.Range{}.Key("k")
 	chosen := func(name string) command.Operation {
-		return once(string(layout.SequenceID(0, fmt.Appendf(nil, "%016s", name)).ID), time.Minute, incrBy(key, 1))
+		return idempotent(string(layout.SequenceID(0, fmt.Appendf(nil, "%016s", name)).ID), time.Minute, incrBy(key, 1))
 	}
 	s.expect("1; 2; 1; 2; ", chosen("a"), sequenced("a", 1, incrBy(key, 1)), chosen("a"), sequenced("a", 1, incrBy(key, 1)))
 	if got := s.apply(sequenced("b", 1, incrBy(key, 1)), chosen("b"))[1]; got.Err == nil || got.Err.Code != katakv.CodeReused {

@@ -52,7 +52,7 @@ func TestShortageAdmitsByEffects(t *testing.T) {
 	} {
 		for i, low := range []bool{false, true} {
 			c := newShortLeader(t, space.Allowance{CommandBytes: mebibyte, OnlyDeletions: low})
-			data, reply := c.propose(t, noon+1, once("id", time.Minute, parseLine(line)))
+			data, reply := c.propose(t, noon+1, idempotent("id", time.Minute, parseLine(line)))
 			refused := strings.Contains(reply, "no space")
 			if refused != (i >= admitted) || refused && data != nil {
 				t.Errorf("%s, only deletions %v: got %.60s with an entry of %d bytes", line, low, reply, len(data))

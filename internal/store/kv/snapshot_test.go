@@ -53,7 +53,7 @@ func sample(t *testing.T, e engine.Engine, n int) {
 			key := fmt.Sprint("key", i)
 			apply(t, w, m, set(key, string(value))) // refused by one of the two
 			if i%3 == 0 {
-				apply(t, w, m, once(fmt.Sprint("id", i), time.Minute, do("set", key, string(value), "get")))
+				apply(t, w, m, idempotent(fmt.Sprint("id", i), time.Minute, do("set", key, string(value), "get")))
 			}
 		}
 	}

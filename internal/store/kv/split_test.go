@@ -26,7 +26,7 @@ func TestSplitDividesTheState(t *testing.T) {
 	e := engine.NewMemory()
 	w, m := kv.NewWriter(e), makeReplica(t, e, 1, every())
 	low, high, at := halves()
-	applyAt(t, w, m, 1000, once("a", time.Hour, set(low, "1")), once("b", time.Hour, set(high, "2")), once("c", time.Hour, incrBy(high+"n", 1)))
+	applyAt(t, w, m, 1000, idempotent("a", time.Hour, set(low, "1")), idempotent("b", time.Hour, set(high, "2")), idempotent("c", time.Hour, incrBy(high+"n", 1)))
 	before := *m.Meta()
 	split := splitAt(at, before.Replica)
 	applyEntry(t, w, m, split.Entry(every()))
@@ -46,7 +46,7 @@ func TestSplitDividesTheState(t *testing.T) {
 	if *p.Slots != (slot.Range{First: 0, Last: at - 1}) || c.Remembered == 0 || c.Remembered+p.Remembered != before.Remembered {
 		t.Errorf("the parent is left with %v and %d bytes of requests of %d, the child has %d", p.Slots, p.Remembered, before.Remembered, c.Remembered)
 	}
-	got := texts(apply(t, w, child, once("b", time.Hour, set(high, "2")), get(high))) + texts(apply(t, w, m, get(low), get(high)))
+	got := texts(apply(t, w, child, idempotent("b", time.Hour, set(high, "2")), get(high))) + texts(apply(t, w, m, get(low), get(high)))
 	if want := `OK; "2"; "1"; error not-leader: slot 9000 is not in s1: refresh the cluster map and retry; `; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}

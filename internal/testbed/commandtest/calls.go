@@ -46,7 +46,7 @@ func List(items ...string) [][]byte {
 
 // SameOperation reports whether two operations are equal.
 func SameOperation(a, b *command.Operation) bool {
-	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) && reflect.DeepEqual(a.Once, b.Once) &&
+	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) && reflect.DeepEqual(a.Idempotent, b.Idempotent) &&
 		a.Untraced == b.Untraced
 }
 
@@ -125,7 +125,7 @@ func Participants() []txn.Participant {
 			},
 		},
 		{
-			Slot: single, Primary: here, Once: &command.Once{ID: []byte("id"), Retention: time.Minute},
+			Slot: single, Primary: here, Idempotent: &command.Idempotent{ID: []byte("id"), Retention: time.Minute},
 			ScriptRules: []byte("rules"),
 			Watched: []txn.WatchedIn{
 				{DB: 3, Watched: txn.Watched{Key: []byte("x"), Revision: 7}},

@@ -23,8 +23,8 @@ type atomicCommands struct {
 }
 
 // batch returns the transaction as a batch of its own.
-func (a *atomicCommands) batch(once *command.Once) *router.Batch {
-	b := &router.Batch{Atomic: &router.Atomic{Watched: a.watched, Once: once}}
+func (a *atomicCommands) batch(idempotent *command.Idempotent) *router.Batch {
+	b := &router.Batch{Atomic: &router.Atomic{Watched: a.watched, Idempotent: idempotent}}
 	if !a.untraced {
 		b.Journey = journey.New()
 	}

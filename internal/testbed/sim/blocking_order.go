@@ -77,8 +77,8 @@ func (t *blockingOrder) received(n *Node, r *replica.Request) {
 
 // requestIDOf returns the request id of a blocking command, "" if it has none.
 func requestIDOf(r *replica.Request) []byte {
-	if once := r.Operations[0].Once; once != nil {
-		return once.ID
+	if idempotent := r.Operations[0].Idempotent; idempotent != nil {
+		return idempotent.ID
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func NewClients(c *Cluster, load Workload) *Clients {
 		if i < load.Readers || chance(rng, load.Loyal) {
 			cl.home = c.nodes[rng.IntN(len(c.nodes))]
 		}
-		cl.usesRequestIDs = chance(newRand(c.opts.Seed, purpose+" requests"), load.Once)
+		cl.usesRequestIDs = chance(newRand(c.opts.Seed, purpose+" requests"), load.Idempotent)
 		cl.gen.retries = cl.usesRequestIDs
 		cl.drawLevel()
 		cl.traced = chance(newRand(c.opts.Seed, purpose+" journeys"), tracedShare)

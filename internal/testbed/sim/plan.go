@@ -243,11 +243,11 @@ func (p *Plan) drawTransactions(rng *rand.Rand) {
 
 // drawRetries draws how many clients use request ids and send writes of unknown outcome again.
 func (p *Plan) drawRetries(rng *rand.Rand) {
-	p.Workload.Once = pick(rng, 0, 0.5, 1)
+	p.Workload.Idempotent = pick(rng, 0, 0.5, 1)
 	p.Workload.RetryFor = RunTime // shards remember request ids for longer
 	if p.Options.Pebble && p.Options.WindowBytes == SmallestWindow {
 		// frequent snapshots with all remembered requests, in small chunks, would take Pebble minutes
-		p.Workload.Once = 0
+		p.Workload.Idempotent = 0
 	}
 	if chance(rng, 0.2) {
 		p.forgetRequests(rng)
@@ -263,7 +263,7 @@ func (p *Plan) forgetRequests(rng *rand.Rand) {
 	o, w := &p.Options, &p.Workload
 	o.RequestRetention = between(rng, 18*time.Second, 30*time.Second).Round(time.Millisecond)
 	o.Timeout = between(rng, 300*time.Millisecond, time.Second)
-	w.Once, w.RetryFor = 1, o.RequestRetention/4
+	w.Idempotent, w.RetryFor = 1, o.RequestRetention/4
 	w.Counters, w.Lists = 2, 1
 	forgetting := []string{
 		"kill", "power", "crash-at-sync", "isolate", "cut-pair", "cut-one-way", "deaf", "mute", "partition",
@@ -408,9 +408,9 @@ func (p Plan) String() string {
 	if p.Workload.Database > 0 {
 		s += fmt.Sprintf("; also in database %d", p.Workload.Database)
 	}
-	if p.Workload.Once > 0 {
+	if p.Workload.Idempotent > 0 {
 		s += fmt.Sprintf("; requests of %d %% retried for %v",
-			int(100*p.Workload.Once), p.Workload.RetryFor.Round(time.Millisecond))
+			int(100*p.Workload.Idempotent), p.Workload.RetryFor.Round(time.Millisecond))
 	}
 	if o.RequestRetention > 0 {
 		s += fmt.Sprintf(", remembered for %v", o.RequestRetention.Round(time.Millisecond))

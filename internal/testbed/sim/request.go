@@ -162,16 +162,16 @@ func outcomeOf(reply *command.Reply) katakv.Outcome {
 
 // batch returns the batch for one attempt.
 func (e *request) batch() *router.Batch {
-	var once *command.Once
+	var idempotent *command.Idempotent
 	if e.id != "" {
-		once = &command.Once{ID: []byte(e.id)}
+		idempotent = &command.Idempotent{ID: []byte(e.id)}
 	}
 	if e.atomic != nil {
-		return e.atomic.batch(once)
+		return e.atomic.batch(idempotent)
 	}
 	op := e.op
-	if once != nil {
-		op.Once = once
+	if idempotent != nil {
+		op.Idempotent = idempotent
 	}
 	return &router.Batch{Calls: []router.Call{{Operation: op}}, Read: e.read}
 }

@@ -26,7 +26,7 @@ func (p *pipeline) calls() []router.Call {
 	for i := range p.ops {
 		op := toCommand(&p.ops[i])
 		if p.ids[i] != "" {
-			op.Once = &command.Once{ID: []byte(p.ids[i])}
+			op.Idempotent = &command.Idempotent{ID: []byte(p.ids[i])}
 		}
 		calls[i].Operation = op
 	}

@@ -20,8 +20,8 @@ type Workload struct {
 	Loyal float64
 	// Idempotent is the probability that a client gives its writes request ids, and sends those of unknown outcome
 	// again for RetryFor.
-	Once     float64
-	RetryFor time.Duration
+	Idempotent float64
+	RetryFor   time.Duration
 	// Levels is the probability that a client reads at another level than the default, for the whole run.
 	Levels float64
 	// Sweeping makes clients delete the registers of the previous generation, so that shards become empty.

@@ -22,10 +22,10 @@ var boots atomic.Uint64
 // Execute executes an atomic batch as a router does, and returns when no slot has anything left to do for it.
 func Execute(store Shards, b router.Batch) {
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, RepeatUntil: time.Minute, Deadline: time.Minute,
+		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, RepeatUntil: time.Minute, Deadline: time.Minute,
 	}
-	if t.Once != nil {
-		t.Once.Retention = katakv.DefaultRequestRetention
+	if t.Idempotent != nil {
+		t.Idempotent.Retention = katakv.DefaultRequestRetention
 	}
 	for i := range b.Calls {
 		t.Commands = append(t.Commands, b.Calls[i].Operation)

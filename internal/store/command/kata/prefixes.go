@@ -139,9 +139,9 @@ func parseOnce(args [][]byte) (command.Operation, *katakv.Error) {
 	if err != nil {
 		return command.Operation{}, err
 	}
-	once, err := command.NewOnce(args[onceCommandAt-1])
+	idempotent, err := command.NewIdempotent(args[onceCommandAt-1])
 	if err == nil && op.TakesRequestID() {
-		op.Once = once
+		op.Idempotent = idempotent
 	}
 	return op, err
 }

@@ -49,8 +49,8 @@ func TestParseWith(t *testing.T) {
 			continue
 		}
 		id := ""
-		if op.Once != nil {
-			id = string(op.Once.ID)
+		if op.Idempotent != nil {
+			id = string(op.Idempotent.ID)
 		}
 		spec, _ := command.Resolve(args)
 		if op.Spec.FullName() != tt.name || id != tt.id || op.NumKeys() != len(spec.Keys(args)) {
@@ -110,8 +110,8 @@ func TestParseOnce(t *testing.T) {
 			continue
 		}
 		id := ""
-		if op.Once != nil {
-			id = string(op.Once.ID)
+		if op.Idempotent != nil {
+			id = string(op.Idempotent.ID)
 		}
 		spec, _ := command.Resolve(args)
 		if op.Spec.FullName() != tt.name || id != tt.id || op.NumKeys() != tt.keys || len(spec.Keys(args)) != tt.keys {
@@ -121,7 +121,7 @@ func TestParseOnce(t *testing.T) {
 			t.Errorf("%q: %v", tt.line, checked)
 		}
 	}
-	if _, err := command.NewOnce(nil); err == nil {
+	if _, err := command.NewIdempotent(nil); err == nil {
 		t.Error("an empty request id: no error")
 	}
 }

@@ -51,7 +51,7 @@ type Participant struct {
 	Writers int
 	// Idempotent is the request id of the whole transaction; nil: it has none. With one, the keys of each command are
 	// in one slot, which remembers its reply.
-	Once *command.Once
+	Idempotent *command.Idempotent
 	// ScriptRules are those of [command.Operation.ScriptRules].
 	ScriptRules []byte
 	// Watched are keys whose revisions must be the given ones.
@@ -130,17 +130,17 @@ func (p *Participant) arguments() int {
 }
 
 func (p *Participant) appendHead(dst []byte) []byte {
-	once := command.Once{}
-	if p.Once != nil {
-		once = *p.Once
+	idempotent := command.Idempotent{}
+	if p.Idempotent != nil {
+		idempotent = *p.Idempotent
 	}
 	for _, n := range [...]uint64{
 		uint64(p.Transaction.Node), p.Transaction.Number, p.Repeats, uint64(p.Primary),
-		uint64(once.Retention.Milliseconds()),
+		uint64(idempotent.Retention.Milliseconds()),
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
-	dst = command.AppendBytes(dst, once.ID)
+	dst = command.AppendBytes(dst, idempotent.ID)
 	for _, s := range p.Slots {
 		dst = binary.AppendUvarint(dst, uint64(s))
 	}
@@ -166,7 +166,7 @@ func (p *Participant) takeHead(data []byte) bool {
 	p.Transaction = ID{Node: katakv.NodeID(n[0]), Number: n[1]}
 	p.Repeats, p.Primary = n[2], katakv.Slot(n[3])
 	if len(id) > 0 {
-		p.Once = &command.Once{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
+		p.Idempotent = &command.Idempotent{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
 	}
 	for len(data) > 0 {
 		var s uint64

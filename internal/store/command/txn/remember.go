@@ -16,7 +16,7 @@ import (
 
 // Remembered is a request with its reply.
 type Remembered struct {
-	command.Once
+	command.Idempotent
 	// Fingerprint is a checksum of the commands. It tells whether the client has used the id for other ones.
 	Fingerprint uint64
 	Reply       command.Reply
@@ -53,7 +53,7 @@ var _ = Commands.AddInternal(&command.Spec{
 
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := syntax.ParseInt(args[3])
-	r = &Remembered{Once: command.Once{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
+	r = &Remembered{Idempotent: command.Idempotent{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
 	sum, err := strconv.ParseUint(string(args[4]), 10, 64)
 	reply, rest, malformed := command.DecodeReply(args[5])
 	r.Fingerprint, r.Reply = sum, reply

@@ -147,7 +147,7 @@ func (r *Request) IsOf(op *command.Operation) bool {
 // Fingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
 // is 0 for ids that nodes make up, which are unique.
 func Fingerprint(op *command.Operation) uint64 {
-	if op.Once != nil && op.Once.FromNode() {
+	if op.Idempotent != nil && op.Idempotent.FromNode() {
 		return 0
 	}
 	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))

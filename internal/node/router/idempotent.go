@@ -10,9 +10,9 @@ import (
 
 // CompleteRetention sets for how long a request id is remembered, unless the client did. The time travels with the
 // request, so that all replicas forget the id at the same point.
-func (t *Topology) CompleteRetention(once *command.Once) {
-	if once.Retention == 0 {
-		once.Retention = cmp.Or(t.Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
+func (t *Topology) CompleteRetention(idempotent *command.Idempotent) {
+	if idempotent.Retention == 0 {
+		idempotent.Retention = cmp.Or(t.Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
 	}
 }
 

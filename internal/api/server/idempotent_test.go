@@ -23,7 +23,7 @@ func (r *recording) Run(ctx context.Context, batch router.Batch) {
 	for i := range batch.Calls {
 		op := batch.Calls[i].Operation
 		if batch.Atomic != nil {
-			op.Once = batch.Atomic.Once
+			op.Idempotent = batch.Atomic.Idempotent
 		}
 		r.ops = append(r.ops, op)
 	}
@@ -45,7 +45,7 @@ func (r *recording) take() []command.Operation {
 	return ops
 }
 
-func TestOnceGivesTheCommandAnID(t *testing.T) {
+func TestKataOnceGivesTheCommandAnID(t *testing.T) {
 	backend := &recording{}
 	n := startNode(t, router.Forward, func(c *server.Config, b *fakeBackend) {
 		backend.Backend = b
@@ -65,8 +65,8 @@ func TestOnceGivesTheCommandAnID(t *testing.T) {
 			t.Fatalf("%s: got %s, %d operations", tt.line, got, len(ops))
 		}
 		id := ""
-		if ops[0].Once != nil {
-			id = string(ops[0].Once.ID)
+		if ops[0].Idempotent != nil {
+			id = string(ops[0].Idempotent.ID)
 		}
 		if got != tt.reply || id != tt.id {
 			t.Errorf("%s: got %s with id %q, want %s with %q", tt.line, got, id, tt.reply, tt.id)
@@ -93,19 +93,19 @@ func TestOnceGivesTheCommandAnID(t *testing.T) {
 }
 
 // On the cluster port a request goes where its command's keys are.
-func TestOnceIsRedirected(t *testing.T) {
+func TestKataOnceIsRedirected(t *testing.T) {
 	nodes := startCluster(t, router.Redirect, 3)
 	c := connect(t, nodes[0].address())
 	moved, crossed := 0, 0
 	for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
-		plain, once := c.do("INCR", key), c.do("KATA", "ONCE", "id", "INCR", key)
+		plain, idempotent := c.do("INCR", key), c.do("KATA", "ONCE", "id", "INCR", key)
 		if strings.HasPrefix(plain, "-MOVED") {
 			moved++
-			if plain != once {
-				t.Errorf("%s: got %s, want %s", key, once, plain)
+			if plain != idempotent {
+				t.Errorf("%s: got %s, want %s", key, idempotent, plain)
 			}
-		} else if once != ":2" {
-			t.Errorf("%s: got %s, want :2", key, once)
+		} else if idempotent != ":2" {
+			t.Errorf("%s: got %s, want :2", key, idempotent)
 		}
 		if strings.HasPrefix(c.do("KATA", "ONCE", "id", "DEL", key, key+"x"), "-CROSSSLOT") {
 			crossed++

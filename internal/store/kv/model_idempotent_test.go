@@ -38,13 +38,13 @@ func (m modelRequests) after(rng *rand.Rand) modelRequests {
 
 // answer is what a client must see of an operation.
 func (m *modelEntry) answer(op *command.Operation) string {
-	if op.Once == nil {
+	if op.Idempotent == nil {
 		return m.execute(op)
 	}
 	if !op.OneSlot() {
 		return "error invalid: the keys of the request are in different slots: use a common hash tag"
 	}
-	id := fmt.Sprintf("%d %d %s", op.DB, op.Slot(), op.Once.ID)
+	id := fmt.Sprintf("%d %d %s", op.DB, op.Slot(), op.Idempotent.ID)
 	asked := shown([]command.Operation{*op})
 	clock := m.requests.clock
 	if r, ok := m.requests.known[id]; ok && clock < r.until {
@@ -58,7 +58,7 @@ func (m *modelEntry) answer(op *command.Operation) string {
 	if !m.answersTooMuch(op) {
 		reply = m.execute(op)
 	}
-	m.requests.known[id] = modelRequest{asked: asked, reply: reply, until: clock + max(1, op.Once.Retention.Milliseconds())}
+	m.requests.known[id] = modelRequest{asked: asked, reply: reply, until: clock + max(1, op.Idempotent.Retention.Milliseconds())}
 	return reply
 }
 
@@ -86,5 +86,5 @@ func (w *world) giveID(op command.Operation) command.Operation {
 	if w.rng.IntN(2) == 0 {
 		id = fmt.Sprintf("%.100q", op.Args[:2]) // the same one asks for the same, or nearly so
 	}
-	return once(id, time.Duration(w.rng.IntN(3)*w.rng.IntN(10_000))*time.Millisecond, op)
+	return idempotent(id, time.Duration(w.rng.IntN(3)*w.rng.IntN(10_000))*time.Millisecond, op)
 }

@@ -31,7 +31,7 @@ const (
 
 // executeIdempotent executes an operation with a request id, unless a request with that id is stored. It stores the
 // reply, also if that is an error of the command.
-func (x *execution) executeOnce(op *operation) error {
+func (x *execution) executeIdempotent(op *operation) error {
 	s := slot.Of(op.keys[0])
 	for _, key := range op.keys[1:] {
 		if slot.Of(key) != s {

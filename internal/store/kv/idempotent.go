@@ -50,7 +50,7 @@ const (
 )
 
 // executeIdempotent executes an operation with a request id, or returns the stored reply if it was executed before.
-func (e *Evaluator) once(op *command.Operation) command.Reply {
+func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	t, d := &e.tx, &e.pending
 	e.recalled = false
 	t.begin()
@@ -61,7 +61,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if !op.AnySlot && !op.OneSlot() {
 		return command.ErrorReply(errManySlots)
 	}
-	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
+	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
 	seq := t.sequenceOf(id.ID)
 	// A later request of the sequence has overwritten the reply to this one. This may be a delayed duplicate of a
 	// request that was executed, so it must not run.
@@ -75,10 +75,10 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 			return command.ErrorReply(errOtherRequest)
 		}
 		e.recalled = true
-		if op.Once.FromNode() && op.Once.MayHaveOtherAttempts() {
+		if op.Idempotent.FromNode() && op.Idempotent.MayHaveOtherAttempts() {
 			// This reply may be lost as well: remember it for longer.
 			e.requests.forget(id, known.Until)
-			known.Until = d.state.Clock + op.Once.Retention.Milliseconds()
+			known.Until = d.state.Clock + op.Idempotent.Retention.Milliseconds()
 			e.requests.remember(id, &known)
 		}
 		return known.Reply
@@ -88,8 +88,8 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	// own means that the write is not refused for the size of its reply: the client knows of no id, or has waited for
 	// elements. A full table refuses new requests, since dropping old ones would let their retries run again.
-	own, most := op.Wait != nil || op.Once.FromNode(), e.requests.budget.forClient(&seq)
-	if op.Once.FromNode() {
+	own, most := op.Wait != nil || op.Idempotent.FromNode(), e.requests.budget.forClient(&seq)
+	if op.Idempotent.FromNode() {
 		most = e.requests.budget.forNodes()
 	}
 	if d.state.Remembered >= most {
@@ -104,10 +104,10 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if t.refusal == errLargeReply { // its writes are rolled back, and use up no revisions either
 		d.position = position
 	}
-	if t.failure != nil || !decided(&reply, op.Once) {
+	if t.failure != nil || !decided(&reply, op.Idempotent) {
 		return reply
 	}
-	if op.AnySlot && reply.LacksSlots() && !op.Once.FromNode() { // a workspace executes it under the same id
+	if op.AnySlot && reply.LacksSlots() && !op.Idempotent.FromNode() { // a workspace executes it under the same id
 		return reply
 	}
 	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.RememberTimeout
@@ -115,7 +115,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	}
 	// An operation that has changed nothing may be executed again, unless a late retry could then change something
 	// after the client got this reply, or after later commands of the same pipeline.
-	if own && d.changes == before && !op.Once.MayHaveOtherAttempts() {
+	if own && d.changes == before && !op.Idempotent.MayHaveOtherAttempts() {
 		return reply
 	}
 	// Invariant: the reply is stored by the entry that has the operation's effects. So a retry finds both or neither,
@@ -124,7 +124,7 @@ func (e *Evaluator) once(op *command.Operation) command.Reply {
 	if own && !e.requests.hasCapacityFor(&reply) {
 		kept = command.ErrorReply(errLostReply)
 	}
-	e.requests.store(&seq, op.Once, slotReply(id, layout.Fingerprint(op), &kept))
+	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), &kept))
 	return reply
 }
 
@@ -155,12 +155,12 @@ func tooManyReplies(replies []command.Reply) bool {
 // out. The operation must just have been executed. reply is then remembered, so that a late retry does not take an
 // element that comes later.
 func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
-	if !op.Once.MayHaveOtherAttempts() || e.pending.state.Remembered > e.requests.budget.forTimeouts() {
+	if !op.Idempotent.MayHaveOtherAttempts() || e.pending.state.Remembered > e.requests.budget.forTimeouts() {
 		return
 	}
-	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Once.ID}
+	id := layout.RequestID{Database: op.DB, Slot: op.Slot(), ID: op.Idempotent.ID}
 	seq := e.tx.sequenceOf(id.ID)
-	e.requests.store(&seq, op.Once, slotReply(id, layout.Fingerprint(op), reply))
+	e.requests.store(&seq, op.Idempotent, slotReply(id, layout.Fingerprint(op), reply))
 }
 
 // Recalled reports whether the last operation with a request id was a retry and got the stored reply.
@@ -168,7 +168,7 @@ func (e *Evaluator) Recalled() bool { return e.recalled }
 
 // decided reports whether a reply is final, so that it is remembered. Most errors are final: a later retry could
 // succeed after the client was told of the failure. Errors that ask the client to try again are not.
-func decided(reply *command.Reply, once *command.Once) bool {
+func decided(reply *command.Reply, idempotent *command.Idempotent) bool {
 	if reply.Kind != command.ReplyError {
 		return true
 	}
@@ -178,7 +178,7 @@ func decided(reply *command.Reply, once *command.Once) bool {
 	case katakv.CodeClosed, katakv.CodeReadOnly:
 		// A client's retry must succeed once the shard accepts writes again. A node's retry must not: it repeats a
 		// whole pipeline, and the write would take effect behind later scripts whose replies are remembered.
-		return once.FromNode()
+		return idempotent.FromNode()
 	}
 	return true
 }
@@ -236,7 +236,7 @@ func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if found {
 		e.requests.forget(id, known.Until)
 	}
-	e.requests.store(&seq, &r.Once, slotReply(id, r.Fingerprint, &r.Reply))
+	e.requests.store(&seq, &r.Idempotent, slotReply(id, r.Fingerprint, &r.Reply))
 }
 
 // Fingerprint returns a checksum of commands that take effect together, to detect that a client uses one request id for

@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-func once(op command.Operation) command.Operation {
-	op.Once = &command.Once{ID: []byte("id")}
+func withRequestID(op command.Operation) command.Operation {
+	op.Idempotent = &command.Idempotent{ID: []byte("id")}
 	return op
 }
 
@@ -35,9 +35,9 @@ func (h *harness) forwarded() *wire.Forward {
 // A request whose outcome is unknown is sent again until it is answered, with the same id and retention.
 func TestRequestsAreRepeated(t *testing.T) {
 	h := newHarness(t)
-	b := h.start(router.Forward, once(set(h.key(2, 0))), once(set(h.key(2, 1))))
+	b := h.start(router.Forward, withRequestID(set(h.key(2, 0))), withRequestID(set(h.key(2, 1))))
 	first := h.forwarded()
-	if got := first.Operations[0].Once.Retention; got != katakv.DefaultRequestRetention {
+	if got := first.Operations[0].Idempotent.Retention; got != katakv.DefaultRequestRetention {
 		t.Errorf("remembered for %v", got)
 	}
 	h.router.PeerDown(2)
@@ -75,7 +75,7 @@ func TestRepeatedRequestsStayUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
-			b := h.start(router.Forward, once(set(h.key(2, 0))))
+			b := h.start(router.Forward, withRequestID(set(h.key(2, 0))))
 			h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: h.forwarded().ID, Err: unknown})
 			h.tick(time.Second)
 			end(h, h.forwarded())
@@ -88,7 +88,7 @@ func TestRepeatedRequestsStayUnknown(t *testing.T) {
 func TestRepeatedRequestsGetFinalErrors(t *testing.T) {
 	for _, code := range []katakv.Code{katakv.CodeNoGroup, katakv.CodeGroupExists} {
 		h := newHarness(t)
-		b := h.start(router.Forward, once(set(h.key(2, 0))))
+		b := h.start(router.Forward, withRequestID(set(h.key(2, 0))))
 		h.router.ForwardReply(h.now, 2, &wire.ForwardReply{ID: h.forwarded().ID, Err: unknown})
 		h.tick(time.Second)
 		final := command.ErrorReply(katakv.Errorf(code, "of the group"))
@@ -100,8 +100,8 @@ func TestRepeatedRequestsGetFinalErrors(t *testing.T) {
 // A read beside a request, a peer's forward and the cluster port leave the repeating to the client.
 func TestWhatIsNotRepeated(t *testing.T) {
 	h := newHarness(t)
-	mixed := h.start(router.Forward, once(set(h.key(1, 0))), get(h.key(1, 0)))
-	redirect := h.start(router.Redirect, once(set(h.key(1, 0))))
+	mixed := h.start(router.Forward, withRequestID(set(h.key(1, 0))), get(h.key(1, 0)))
+	redirect := h.start(router.Redirect, withRequestID(set(h.key(1, 0))))
 	fx := h.router.Effects()
 	for _, r := range fx.Submit {
 		h.router.Completed(h.now, []replica.Completion{{Request: r, Err: unknown}})
@@ -110,7 +110,7 @@ func TestWhatIsNotRepeated(t *testing.T) {
 	wantError(t, redirect, 0, katakv.CodeUnknown)
 
 	h.router.Effects()
-	h.router.Forward(h.now, 2, &wire.Forward{ID: 7, Shard: 1, Operations: []command.Operation{once(set(h.key(1, 0)))}})
+	h.router.Forward(h.now, 2, &wire.Forward{ID: 7, Shard: 1, Operations: []command.Operation{withRequestID(set(h.key(1, 0)))}})
 	fx = h.router.Effects()
 	h.router.Completed(h.now, []replica.Completion{{Request: fx.Submit[0], Err: unknown}})
 	fx = h.router.Effects()
@@ -124,7 +124,7 @@ func TestRequestsAreDividedBySlot(t *testing.T) {
 	h := newHarness(t)
 	a, b, c := h.key(1, 0), h.key(1, 1), h.key(2, 0)
 	tagged := append([]byte("{"), append(append([]byte{}, a...), "}x"...)...)
-	call := h.start(router.Forward, once(command.New("del", a, b, c, tagged)))
+	call := h.start(router.Forward, withRequestID(command.New("del", a, b, c, tagged)))
 	fx := h.router.Effects()
 	if len(fx.Submit) != 1 || len(fx.Submit[0].Operations) != 2 || len(fx.Frames) != 1 {
 		t.Fatalf("got %+v, %d frames", fx.Submit, len(fx.Frames))
@@ -134,7 +134,7 @@ func TestRequestsAreDividedBySlot(t *testing.T) {
 		t.Errorf("divided into %q and %q", ops[0].Args, ops[1].Args)
 	}
 	for i := range ops {
-		if ops[i].Once == nil || string(ops[i].Once.ID) != "id" || ops[i].Check() != nil {
+		if ops[i].Idempotent == nil || string(ops[i].Idempotent.ID) != "id" || ops[i].Check() != nil {
 			t.Errorf("fragment %d: %+v", i, ops[i])
 		}
 	}

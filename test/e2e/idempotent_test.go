@@ -14,17 +14,17 @@ import (
 	"github.com/katakv/katakv/test/harness"
 )
 
-// onceCounters are how many clients count, each on a key of its own and all on a shared one.
-const onceCounters = 8
+// idempotentCounters are how many clients count, each on a key of its own and all on a shared one.
+const idempotentCounters = 8
 
-// oncePatience is how long a client waits for its first attempts: shorter than an election, so that attempts overlap.
-const oncePatience = 400 * time.Millisecond
+// idempotentPatience is how long a client waits for its first attempts: shorter than an election, so that attempts overlap.
+const idempotentPatience = 400 * time.Millisecond
 
-// onceKills are how often a node is killed meanwhile.
-const onceKills = 6
+// idempotentKills are how often a node is killed meanwhile.
+const idempotentKills = 6
 
-// onceCounter is a client that retries every INCR with its request id until it has an answer.
-type onceCounter struct {
+// idempotentCounter is a client that retries every INCR with its request id until it has an answer.
+type idempotentCounter struct {
 	number             int
 	addrs              []string
 	at                 int // the node that it asks
@@ -33,18 +33,18 @@ type onceCounter struct {
 	shared             []int64 // what it was told of the shared key
 }
 
-// TestOnceThroughKilledLeaders kills nodes under clients that count, and the counters are exact in the end.
-func TestOnceThroughKilledLeaders(t *testing.T) {
+// TestIdempotentThroughKilledLeaders kills nodes under clients that count, and the counters are exact in the end.
+func TestIdempotentThroughKilledLeaders(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})
 	var stop atomic.Bool
 	var group sync.WaitGroup
 	defer group.Wait()
 	defer stop.Store(true)
-	counters := make([]*onceCounter, onceCounters)
-	acknowledged := make([]*atomic.Int64, onceCounters)
+	counters := make([]*idempotentCounter, idempotentCounters)
+	acknowledged := make([]*atomic.Int64, idempotentCounters)
 	for i := range counters {
-		counter := &onceCounter{number: i, at: i}
+		counter := &idempotentCounter{number: i, at: i}
 		for _, n := range c.Nodes {
 			counter.addrs = append(counter.addrs, n.Plain)
 		}
@@ -55,7 +55,7 @@ func TestOnceThroughKilledLeaders(t *testing.T) {
 			}
 		})
 	}
-	for i := range onceKills {
+	for i := range idempotentKills {
 		killAndRestart(t, c, c.Nodes[i%len(c.Nodes)], acknowledged...)
 	}
 	stop.Store(true)
@@ -79,10 +79,10 @@ func TestOnceThroughKilledLeaders(t *testing.T) {
 	harness.SameChecksums(t, c)
 }
 
-func (o *onceCounter) key() string { return fmt.Sprintf("once:%d", o.number) }
+func (o *idempotentCounter) key() string { return fmt.Sprintf("once:%d", o.number) }
 
 // count adds one to both keys and reports whether the test goes on.
-func (o *onceCounter) count(t *testing.T) bool {
+func (o *idempotentCounter) count(t *testing.T) bool {
 	id := fmt.Sprintf("%d-%d", o.number, o.requests)
 	own, ok := o.request(t, id, o.key())
 	if !ok {
@@ -98,10 +98,10 @@ func (o *onceCounter) count(t *testing.T) bool {
 }
 
 // request sends an INCR through one node after the other until it is answered.
-func (o *onceCounter) request(t *testing.T, id, key string) (int64, bool) {
+func (o *idempotentCounter) request(t *testing.T, id, key string) (int64, bool) {
 	for began := time.Now(); time.Since(began) < harness.Patience; {
 		o.attempts++
-		timeout := max(oncePatience, time.Since(began)/4) // grows until it suffices on a slow machine
+		timeout := max(idempotentPatience, time.Since(began)/4) // grows until it suffices on a slow machine
 		if value, err := o.try(t.Context(), timeout, id, key); err == nil {
 			return value, true
 		}
@@ -115,7 +115,7 @@ func (o *onceCounter) request(t *testing.T, id, key string) (int64, bool) {
 	return 0, false
 }
 
-func (o *onceCounter) try(ctx context.Context, timeout time.Duration, id, key string) (int64, error) {
+func (o *idempotentCounter) try(ctx context.Context, timeout time.Duration, id, key string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if o.conn == nil {
@@ -132,8 +132,8 @@ func (o *onceCounter) try(ctx context.Context, timeout time.Duration, id, key st
 	return value.Int, nil
 }
 
-// TestOnceByHand does what docs/consistency.md shows, on both ports.
-func TestOnceByHand(t *testing.T) {
+// TestRequestIDsByHand does what docs/consistency.md shows, on both ports.
+func TestRequestIDsByHand(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, localcluster.Options{})
 	for _, step := range []struct {

@@ -23,11 +23,11 @@ const (
 	minute = int64(60_000)
 )
 
-func TestOnce(t *testing.T) {
+func TestIdempotent(t *testing.T) {
 	const other = "error reused: this request id was used for another command: nothing was changed; choose a new id for each command; "
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
-	tag := func(op command.Operation, id string) command.Operation { return once(id, time.Minute, op) }
+	tag := func(op command.Operation, id string) command.Operation { return idempotent(id, time.Minute, op) }
 	steps := []struct {
 		name  string
 		stamp int64
@@ -56,11 +56,11 @@ func TestOnce(t *testing.T) {
 		{"until its time is over", noon + minute - 1, []command.Operation{tag(incrBy("n", 5), "a")}, "5; "},
 		{"the clock never goes back", noon - minute, []command.Operation{tag(incrBy("n", 1), "b")}, "7; "},
 		{"then it is forgotten", noon + minute, []command.Operation{tag(incrBy("n", 5), "a"), tag(incrBy("n", 5), "a")}, "12; 12; "},
-		{"no retention lasts an entry", noon, []command.Operation{once("z", 0, incrBy("z", 1)), once("z", 0, incrBy("z", 1))}, "1; 1; "},
-		{"and no longer", noon + minute + 1, []command.Operation{once("z", 0, incrBy("z", 1))}, "2; "},
+		{"no retention lasts an entry", noon, []command.Operation{idempotent("z", 0, incrBy("z", 1)), idempotent("z", 0, incrBy("z", 1))}, "1; 1; "},
+		{"and no longer", noon + minute + 1, []command.Operation{idempotent("z", 0, incrBy("z", 1))}, "2; "},
 		{
 			"many slots", noon,
-			[]command.Operation{once("f", time.Minute, do("del", "n", "m"))},
+			[]command.Operation{idempotent("f", time.Minute, do("del", "n", "m"))},
 			"error invalid: the keys of the request are in different slots: use a common hash tag; ",
 		},
 		{"one slot", noon, []command.Operation{
@@ -77,8 +77,8 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// TestOnceWithFunctions repeats calls of a function after its library was changed, and after it was deleted.
-func TestOnceWithFunctions(t *testing.T) {
+// TestIdempotentWithFunctions repeats calls of a function after its library was changed, and after it was deleted.
+func TestIdempotentWithFunctions(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	call := do("fcall", "add", "1", "n")
@@ -94,19 +94,19 @@ func TestOnceWithFunctions(t *testing.T) {
 	for _, source := range sources {
 		function := scripting.WithSource(&call, source)
 		transaction, _ := (&txn.Transaction{Commands: []command.Operation{function}}).Operation()
-		got := texts(applyAt(t, w, m, noon, once("a", time.Minute, function), once("b", time.Minute, transaction), get("n")))
+		got := texts(applyAt(t, w, m, noon, idempotent("a", time.Minute, function), idempotent("b", time.Minute, transaction), get("n")))
 		if want := `10; [20 ]; "20"; `; got != want {
 			t.Errorf("%.20q: got %s, want %s", source, got, want)
 		}
 	}
 }
 
-// TestOwnOnce executes what a node has given an id: once, if it changes anything, and whatever it answers.
-func TestOwnOnce(t *testing.T) {
+// TestNodeRequestID executes what a node has given an id: once, if it changes anything, and whatever it answers.
+func TestNodeRequestID(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	tag := func(number uint64, op command.Operation) command.Operation {
-		op.Once = command.NodeOnce(3, number)
+		op.Idempotent = command.NodeIdempotent(3, number)
 		return op
 	}
 	if got := texts(applyAt(t, w, m, noon, tag(1, do("rpush", "q", "a", "b")), tag(1, do("rpush", "q", "a", "b")), tag(2, do("lpop", "q")), tag(2, do("lpop", "q")))); got != `2; 2; "a"; "a"; ` {
@@ -117,7 +117,7 @@ func TestOwnOnce(t *testing.T) {
 		t.Errorf("what has changed nothing is remembered: %s", got)
 	}
 	again := func(number uint64, op command.Operation) command.Operation {
-		op.Once = command.NodeOnce(3, number).Repeated()
+		op.Idempotent = command.NodeIdempotent(3, number).Repeated()
 		return op
 	}
 	if after := m.Meta().Remembered; after <= before || after > before+200 {
@@ -155,7 +155,7 @@ func TestRepeatedPipeline(t *testing.T) {
 				applyAt(t, w, m, noon, set("k", "his"))
 			}
 			for i := range tt.ops {
-				tt.ops[i].Once = command.NodeOnce(3, uint64(i)).Repeated()
+				tt.ops[i].Idempotent = command.NodeIdempotent(3, uint64(i)).Repeated()
 			}
 			for attempt := range 2 {
 				if got := texts(applyAt(t, w, m, noon, tt.ops...)); got != tt.want {
@@ -169,9 +169,9 @@ func TestRepeatedPipeline(t *testing.T) {
 	}
 }
 
-// TestOwnOnceWithoutRoom executes what a node has given an id although its reply is too large to be remembered, or the shard remembers much already. An attempt
+// TestNodeRequestIDWithoutCapacity executes what a node has given an id although its reply is too large to be remembered, or the shard remembers much already. An attempt
 // that comes later changes nothing, and is told so.
-func TestOwnOnceWithoutRoom(t *testing.T) {
+func TestNodeRequestIDWithoutCapacity(t *testing.T) {
 	const lost = "error unknown: the write was applied, but its reply was lost and is too large to replay: read the key instead of retrying; "
 	large := strings.Repeat("v", katakv.MaxRememberedReplyBytes+1)
 	for name, tt := range map[string]struct {
@@ -191,8 +191,8 @@ func TestOwnOnceWithoutRoom(t *testing.T) {
 			rememberBytes(t, e, m, tt.remembered)
 			m = openState(t, e, 1)
 			pop := do("lpop", "q")
-			if pop.Once = command.NodeOnce(3, 1); tt.wait {
-				pop = once("id", time.Minute, do("blpop", "q", "0"))
+			if pop.Idempotent = command.NodeIdempotent(3, 1); tt.wait {
+				pop = idempotent("id", time.Minute, do("blpop", "q", "0"))
 			}
 			if got := applyAt(t, w, m, noon, pop); got[0].Kind == command.ReplyError || !strings.Contains(text(got[0]), text(command.Reply{Kind: command.ReplyBulk, Bulk: []byte(tt.value)})) {
 				t.Errorf("the first attempt got %.100s", text(got[0]))
@@ -212,7 +212,7 @@ func TestMemoryOfNodesEnds(t *testing.T) {
 	m = openState(t, e, 1)
 	for i, want := range []string{"1", "nil"} { // the first one takes the last room
 		op := incrBy(fmt.Sprint("n", i), 1)
-		op.Once = command.NodeOnce(3, uint64(i+1))
+		op.Idempotent = command.NodeIdempotent(3, uint64(i+1))
 		got := applyAt(t, w, m, noon, op, get(fmt.Sprint("n", i)))
 		if refused := got[0].Kind == command.ReplyError && got[0].Err.Code == katakv.CodeTryAgain; refused != (i == 1) || strings.Trim(text(got[1]), `"`) != want {
 			t.Errorf("request %d: got %s", i+1, texts(got))
@@ -238,9 +238,9 @@ func TestRequestBudgetFollowsShares(t *testing.T) {
 		m := openState(t, e, 1)
 		evaluator, fromNode := kv.NewEvaluator(e, m), incrBy("b", 1)
 		evaluator.SetRequestBudget(test.budget)
-		fromNode.Once = command.NodeOnce(3, 1)
+		fromNode.Idempotent = command.NodeIdempotent(3, 1)
 		data, got := evaluate(t, evaluator, m.Meta().Applied+1, noon,
-			once("id", time.Minute, incrBy("a", 1)), fromNode, set("c", "1"))
+			idempotent("id", time.Minute, incrBy("a", 1)), fromNode, set("c", "1"))
 		applyEntry(t, kv.NewWriter(e), m, data)
 		if (got[0].Err == nil) != test.takesClients || (got[1].Err == nil) != test.takesNodes {
 			t.Errorf("%s: got %s", name, texts(got))
@@ -260,22 +260,22 @@ func rememberBytes(t *testing.T, e engine.Engine, m *kv.ShardState, n int64) {
 	}
 }
 
-func TestOnceRefuses(t *testing.T) {
+func TestIdempotentRefuses(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	large := strings.Repeat("v", katakv.MaxRememberedReplyBytes+1)
-	got := applyAt(t, w, m, noon, set("k", large), once("id", time.Minute, do("set", "k", "small", "get")), get("k"))
+	got := applyAt(t, w, m, noon, set("k", large), idempotent("id", time.Minute, do("set", "k", "small", "get")), get("k"))
 	if got[1].Kind != command.ReplyError || got[1].Err.Code != katakv.CodeTooLarge || len(got[2].Bulk) != len(large) {
 		t.Errorf("a large old value: got %s", text(got[1]))
 	}
-	got = applyAt(t, w, m, noon, set("k", large[1:]), once("id2", time.Minute, do("set", "k", "small", "get")), get("k"))
+	got = applyAt(t, w, m, noon, set("k", large[1:]), idempotent("id2", time.Minute, do("set", "k", "small", "get")), get("k"))
 	if len(got[1].Bulk) != len(large)-1 || text(got[2]) != `"small"` {
 		t.Errorf("the largest old value: got %s", text(got[1])[:100])
 	}
 
 	rememberBytes(t, e, m, katakv.MaxRememberedBytes)
 	m = openState(t, e, 1)
-	got = applyAt(t, w, m, noon, once("id3", time.Minute, incrBy("n", 1)), get("n"), once("id2", time.Minute, do("set", "k", "small", "get")))
+	got = applyAt(t, w, m, noon, idempotent("id3", time.Minute, incrBy("n", 1)), get("n"), idempotent("id2", time.Minute, do("set", "k", "small", "get")))
 	if got[0].Kind != command.ReplyError || got[0].Err.Code != katakv.CodeTryAgain || text(got[1]) != "nil" || got[2].Kind != command.ReplyBulk {
 		t.Errorf("a full shard: got %s", texts(got[:2]))
 	}
@@ -283,13 +283,13 @@ func TestOnceRefuses(t *testing.T) {
 
 // The limit applies to the reply, not to what a command reads. Below its feature level, a part of a transaction is
 // limited as an older leader would limit it.
-func TestOnceReadsLargeValues(t *testing.T) {
+func TestIdempotentReadsLargeValues(t *testing.T) {
 	s := newSequenceShard(t)
 	large := strings.Repeat("v", 100_000)
 	s.apply(set("{k}a", large), set("{k}b", large))
 	union := do("bitop", "or", "{k}c", "{k}a", "{k}b")
 	transaction, _ := (&txn.Transaction{Commands: []command.Operation{union}}).Operation()
-	s.expect("100000; [100000 ]; ", once("alone", time.Minute, union), once("together", time.Minute, transaction))
+	s.expect("100000; [100000 ]; ", idempotent("alone", time.Minute, union), idempotent("together", time.Minute, transaction))
 
 	if reply, _ := s.prepare("large reply", do("getdel", "{k}a")); reply.Err == nil || reply.Err.Code != katakv.CodeTooLarge {
 		t.Errorf("a part with a large reply: got %.100s", text(reply))
@@ -321,7 +321,7 @@ func TestRequestsAreForgotten(t *testing.T) {
 			e := open()
 			m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 			for i := range requests {
-				applyAt(t, w, m, noon, once(fmt.Sprint("id", i), time.Minute, set(fmt.Sprint("key", i%100), "x")))
+				applyAt(t, w, m, noon, idempotent(fmt.Sprint("id", i), time.Minute, set(fmt.Sprint("key", i%100), "x")))
 			}
 			if n := requestKeys(t, e); n != 2*requests || m.Meta().Remembered < requests*30 {
 				t.Fatalf("%d keys, %d bytes of %d requests", n, m.Meta().Remembered, requests)
@@ -357,7 +357,7 @@ func TestForgettingKeepsUp(t *testing.T) {
 		for j := range underWay {
 			ops := make([]command.Operation, perEntry)
 			for k := range ops {
-				ops[k] = once(fmt.Sprint("id", i+j, " ", k), time.Second, set("k", "v"))
+				ops[k] = idempotent(fmt.Sprint("id", i+j, " ", k), time.Second, set("k", "v"))
 			}
 			data, _ := l.propose(t, noon+int64(i+j)*1000, ops...)
 			proposed = append(proposed, data)
@@ -381,7 +381,7 @@ func TestSnapshotRemembers(t *testing.T) {
 			source, target := open(), open()
 			m, w := makeReplica(t, source, 1, every()), kv.NewWriter(source)
 			makeReplica(t, target, 1, every())
-			applyAt(t, w, m, noon, once("id", time.Minute, incrBy("n", 1)), incrBy("n", 1))
+			applyAt(t, w, m, noon, idempotent("id", time.Minute, incrBy("n", 1)), incrBy("n", 1))
 			if _, err := install(target, every(), chunks(t, source, 100)); err != nil {
 				t.Fatal(err)
 			}
@@ -389,7 +389,7 @@ func TestSnapshotRemembers(t *testing.T) {
 			if m.Meta().Clock != noon || m.Meta().Remembered == 0 {
 				t.Errorf("the clock shows %d, %d bytes are remembered", m.Meta().Clock, m.Meta().Remembered)
 			}
-			if got := texts(applyAt(t, w, m, noon, once("id", time.Minute, incrBy("n", 1)), get("n"))); got != `1; "2"; ` {
+			if got := texts(applyAt(t, w, m, noon, idempotent("id", time.Minute, incrBy("n", 1)), get("n"))); got != `1; "2"; ` {
 				t.Errorf("got %s", got)
 			}
 			if err := errors.Join(source.Close(), target.Close()); err != nil {
@@ -406,9 +406,9 @@ func TestRepeatedPipelineAfterRefusedWrite(t *testing.T) {
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	pipeline := []command.Operation{set("k", "new"), do("eval", "return redis.call('get', KEYS[1])", "1", "k")}
 	for i := range pipeline {
-		pipeline[i].Once = command.NodeOnce(1, uint64(i)).Repeated()
+		pipeline[i].Idempotent = command.NodeIdempotent(1, uint64(i)).Repeated()
 	}
-	own := once("client", time.Minute, incrBy("n", 1))
+	own := idempotent("client", time.Minute, incrBy("n", 1))
 
 	full := kv.NewEvaluator(e, m)
 	full.WriteRefusal = katakv.Errorf(katakv.CodeReadOnly, "the disk is nearly full")
