@@ -91,7 +91,7 @@ func (l *coreLoop) pass() (running bool) {
 	if len(l.spare) > 0 {
 		l.queued.record(1, began-since)
 	}
-	if err := l.node.machine.Turn(l, l.core, l.spare); err != nil {
+	if err := l.node.machine.RunPass(l, l.core, l.spare); err != nil {
 		l.stopped, l.failure = true, err
 		return false
 	}

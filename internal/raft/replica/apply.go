@@ -144,7 +144,7 @@ func (r *Replica) Finish(out *Output) {
 	if r.writes.evaluator != nil {
 		out.Expired += r.writes.evaluator.TakeExpired()
 		out.Exhausted = out.Exhausted || r.writes.evaluator.Exhausted()
-		r.writes.evaluator.EndTurn()
+		r.writes.evaluator.EndPass()
 	}
 	if r.clocks.stepped != nil {
 		out.ClockStep, r.clocks.stepped = r.clocks.stepped, nil

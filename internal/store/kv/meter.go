@@ -30,7 +30,7 @@ type meter struct {
 	goOn func() bool
 	busy *func() // [Evaluator.Busy]; nil outside an evaluator
 	// passSteps are the steps of all operations since [Evaluator.EndPass].
-	turnSteps int
+	passSteps int
 }
 
 // replySize counts the bytes of replies. own is what the current command has read for its reply, and used what the
@@ -63,17 +63,17 @@ func (m *meter) begin() {
 const busySteps = 1 << 13
 
 // maxPassSteps is after how many steps an evaluator yields its core. Hundreds of ordinary writes take fewer.
-const maxTurnSteps = 4 * busySteps
+const maxPassSteps = 4 * busySteps
 
 // Exhausted reports whether further operations should wait until the core has handled its other events.
-func (e *Evaluator) Exhausted() bool { return e.tx.meter.turnSteps >= maxTurnSteps }
+func (e *Evaluator) Exhausted() bool { return e.tx.meter.passSteps >= maxPassSteps }
 
 // EndPass renews the budget of Exhausted.
-func (e *Evaluator) EndTurn() { e.tx.meter.turnSteps = 0 }
+func (e *Evaluator) EndPass() { e.tx.meter.passSteps = 0 }
 
 // step counts a read or write of a subkey.
 func (m *meter) step() {
-	m.turnSteps++
+	m.passSteps++
 	if m.steps++; m.steps%busySteps == 0 && m.busy != nil && *m.busy != nil {
 		(*m.busy)()
 	}

@@ -109,7 +109,7 @@ func (n *crowdNode) step() {
 	if len(n.events) > 0 || n.wakes {
 		events := n.events
 		n.events, n.wakes = nil, false
-		if err := n.machine.Turn(n, n.core, events); err != nil {
+		if err := n.machine.RunPass(n, n.core, events); err != nil {
 			n.fail(err)
 		}
 	}

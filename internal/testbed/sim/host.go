@@ -192,7 +192,7 @@ func (h host) Wake() {
 func (n *Node) runPass() {
 	events := n.events
 	n.events = nil
-	if err := n.machine.Turn(host{n}, n.core, events); err != nil {
+	if err := n.machine.RunPass(host{n}, n.core, events); err != nil {
 		n.cluster.fail(fmt.Errorf("%v: %w", n.id, err))
 		return
 	}

@@ -65,7 +65,7 @@ func deliverAll(state *core.Core, events []Event) error {
 
 // RunPass gives a core all events that wait for it, runs one pass, and carries out the effects. After an error the node
 // must stop.
-func (m *Machine) Turn(c Core, state *core.Core, events []Event) error {
+func (m *Machine) RunPass(c Core, state *core.Core, events []Event) error {
 	if err := deliverAll(state, events); err != nil {
 		return err
 	}
@@ -114,8 +114,8 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if fx.Map != nil {
 		m.host.Adopt(fx.Map)
 	}
-	for _, count := range fx.Counts {
-		c.Count(count)
+	for _, read := range fx.Counts {
+		c.Count(read)
 	}
 	for _, measure := range fx.Measures {
 		c.Measure(measure)
