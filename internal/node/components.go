@@ -39,16 +39,16 @@ type components struct {
 	Standby       *replication.Standby
 	Steering      *steering.Director
 
-	admission *membership.Admission
-	auditor   *auditor
-	blocking  *blocking.Hub
-	executor  *executor.Executor
-	fence     replication.Fence
-	histories *evictionHistories
-	receiver  *snapshots.Receiver
-	scripts   *scripts.Cache
-	sender    *snapshots.Sender
-	transport *transport.Transport
+	admission   *membership.Admission
+	auditor     *auditor
+	blocking    *blocking.Hub
+	executor    *executor.Executor
+	fence       replication.Fence
+	accessStats *accessStats
+	receiver    *snapshots.Receiver
+	scripts     *scripts.Cache
+	sender      *snapshots.Sender
+	transport   *transport.Transport
 }
 
 // wireCommands builds the components that execute clients' commands.
@@ -66,7 +66,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.scripts = scripts.New(n, n.Search)
 	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
-	n.histories = &evictionHistories{group: n.group, peers: h}
+	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
 		Host: executorHost{h, make(chan struct{}, maxComputingLanes), make(chan *executor.Lane)},

@@ -66,19 +66,19 @@ func (n *Node) SharedBytes() (bytes int64, counted bool) {
 
 // accessStatsLife is how long a former leader keeps its access statistics. The successor asks once it has counted its
 // keys.
-const evictionHistoryLife = time.Minute
+const accessStatsLife = time.Minute
 
 // shardAccessStats is the table of a shard that this node leads or recently led. The struct is immutable.
-type evictionHistory struct {
+type shardAccessStats struct {
 	table   *traces.Table
 	retired bool
 }
 
-func (h *evictionHistory) inUse() bool { return h != nil && !h.retired }
+func (h *shardAccessStats) inUse() bool { return h != nil && !h.retired }
 
 // accessStats has the access statistics by shard.
-type evictionHistories struct {
-	places[atomic.Pointer[evictionHistory]]
+type accessStats struct {
+	places[atomic.Pointer[shardAccessStats]]
 	group *group.Group
 	peers interface {
 		Send(to katakv.NodeID, m wire.Message) bool
@@ -86,7 +86,7 @@ type evictionHistories struct {
 	}
 }
 
-func (e *evictionHistories) get(shard katakv.ShardID) *evictionHistory {
+func (e *accessStats) get(shard katakv.ShardID) *shardAccessStats {
 	if place := e.find(shard); place != nil {
 		return place.Load()
 	}
@@ -94,37 +94,37 @@ func (e *evictionHistories) get(shard katakv.ShardID) *evictionHistory {
 }
 
 // track records the tables that leaders report, and starts the fetch for each new leader.
-func (e *evictionHistories) track(reports []replica.DatabaseSizes) {
+func (e *accessStats) track(reports []replica.DatabaseSizes) {
 	for _, r := range reports {
 		place := e.of(r.Shard)
 		switch h := place.Load(); {
-		case r.Traces == nil && h.inUse():
-			retired := &evictionHistory{table: h.table, retired: true}
+		case r.AccessStats == nil && h.inUse():
+			retired := &shardAccessStats{table: h.table, retired: true}
 			place.Store(retired)
-			e.group.After(evictionHistoryLife, func() { place.CompareAndSwap(retired, nil) })
-		case r.Traces == nil:
+			e.group.After(accessStatsLife, func() { place.CompareAndSwap(retired, nil) })
+		case r.AccessStats == nil:
 		case !h.inUse():
-			place.Store(&evictionHistory{table: r.Traces})
+			place.Store(&shardAccessStats{table: r.AccessStats})
 			// Ask every peer, because the former leader's replica may have been moved away.
-			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.TracesRequest{Shard: r.Shard})
-		case h.table != r.Traces:
-			place.Store(&evictionHistory{table: r.Traces})
+			e.peers.Broadcast(feature.AccessStatsTransfer, &wire.AccessStatsRequest{Shard: r.Shard})
+		case h.table != r.AccessStats:
+			place.Store(&shardAccessStats{table: r.AccessStats})
 		}
 	}
 }
 
 // receive serves a new leader's request for a page of access statistics, or merges a page and asks for the next.
-func (e *evictionHistories) receive(from katakv.NodeID, message wire.Message) {
+func (e *accessStats) receive(from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
-	case *wire.TracesRequest:
+	case *wire.AccessStatsRequest:
 		if h := e.get(m.Shard); h != nil {
 			page, next := h.table.Page(m.Cursor)
-			e.peers.Send(from, &wire.TracesPage{Shard: m.Shard, Next: next, Page: page})
+			e.peers.Send(from, &wire.AccessStatsPage{Shard: m.Shard, Next: next, Page: page})
 		}
-	case *wire.TracesPage:
+	case *wire.AccessStatsPage:
 		if h := e.get(m.Shard); h.inUse() {
 			if h.table.Merge(m.Page); m.Next != 0 {
-				e.peers.Send(from, &wire.TracesRequest{Shard: m.Shard, Cursor: m.Next})
+				e.peers.Send(from, &wire.AccessStatsRequest{Shard: m.Shard, Cursor: m.Next})
 			}
 		}
 	}

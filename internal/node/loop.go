@@ -132,7 +132,7 @@ func (l *coreLoop) Passed(fx core.Effects) {
 	l.node.expired.Add(int64(fx.Expired))
 	l.node.Invalidations.Send(fx.Written)
 	l.node.limited.record(fx.Sizes)
-	l.node.histories.track(fx.Sizes)
+	l.node.accessStats.track(fx.Sizes)
 	l.node.survey.completed(fx.Completions)
 	l.inline.beforeAnswers()
 }

@@ -32,8 +32,8 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		n.Invalidations.ReportTo(from, m.Now)
 	case *wire.WrittenReports:
 		n.Invalidations.Tracking().Report(from, m.Reports, clock.Boot())
-	case *wire.TracesRequest, *wire.TracesPage:
-		n.histories.receive(from, m)
+	case *wire.AccessStatsRequest, *wire.AccessStatsPage:
+		n.accessStats.receive(from, m)
 	case *wire.Gossip:
 		if n.Directory.Removed(from) {
 			n.transport.Refresh(from) // it connected just before this node had the map without it

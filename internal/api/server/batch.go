@@ -177,7 +177,7 @@ var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request
 // parse turns a data command into an operation, and checks it against limits, feature level and slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
-	op.DB, op.ScriptRules, op.Untraced = c.db.current(), c.identity.scriptRules(&op), c.leavesNoTraces(topology)
+	op.DB, op.ScriptRules, op.NoTouch = c.db.current(), c.identity.scriptRules(&op), c.skipsAccessStats(topology)
 	if err == nil {
 		err = c.checkOperation(&op, topology)
 	}

@@ -166,7 +166,7 @@ func (r *request) runTransaction(idempotent *command.Idempotent, traced *journey
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return call, err
 	}
-	op.ScriptRules, op.Untraced = r.identity.scriptRules(&op), r.leavesNoTraces(r.Topology)
+	op.ScriptRules, op.NoTouch = r.identity.scriptRules(&op), r.skipsAccessStats(r.Topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
 	if traced != nil {
 		r.runTraced(calls, traced)

@@ -138,6 +138,6 @@ func (r *request) clientNoTouch() {
 
 // skipsAccessStats reports whether the connection's commands leave the access statistics (LRU, LFU) of their keys
 // unchanged.
-func (c *conn) leavesNoTraces(topology *router.Topology) bool {
+func (c *conn) skipsAccessStats(topology *router.Topology) bool {
 	return c.noTouch && topology.Map.FeatureLevel >= feature.NoTouch
 }

@@ -32,7 +32,7 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 		c.parser.Rewind(bookmark)
 		return false
 	}
-	call.Operation.Untraced = c.leavesNoTraces(topology)
+	call.Operation.NoTouch = c.skipsAccessStats(topology)
 	if len(w.calls) == 0 {
 		w.firstArgs = execArgs
 	}

@@ -168,7 +168,7 @@ var frequencySpec, _ = command.Resolve([][]byte{[]byte("object"), []byte("freq")
 // estimateFrequencies answers OBJECT FREQ from the hub's samples where the shard keeps no LFU counters.
 func (c *conn) estimateFrequencies(calls []router.Call) {
 	for i := range calls {
-		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksTraces(&calls[i].Reply) {
+		if op := &calls[i].Operation; op.Spec == frequencySpec && keyspace.LacksAccessStats(&calls[i].Reply) {
 			calls[i].Reply = command.IntReply(c.server.config.Activity.Frequency(c.server.ctx, op.DB, op.Key(0)))
 		}
 	}

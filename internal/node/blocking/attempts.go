@@ -91,7 +91,7 @@ func (p *pop) probe(ctx context.Context) ([]command.Reply, []katakv.Served) {
 	reads := make([]command.Operation, op.Wait.Keys-1)
 	for i := range reads {
 		reads[i] = command.New("exists", op.Key(i+1))
-		reads[i].DB, reads[i].Untraced = op.DB, op.Untraced
+		reads[i].DB, reads[i].NoTouch = op.DB, op.NoTouch
 	}
 	strong := p.batch
 	strong.Read = katakv.Consistency{}

@@ -154,7 +154,7 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	}
 	w.clocks.heldFrom = 0
 	if step.Distance < 0 {
-		w.raft.state.ForgetTraces()
+		w.raft.state.ForgetAccessStats()
 	}
 	if step.Distance > 0 && step.Shift == 0 || isStep(w.cfg.now().Wall-step.Time) { // downtime, or an old entry
 		return

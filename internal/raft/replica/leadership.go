@@ -49,7 +49,7 @@ func (r *Replica) updateLeadership(out *Output) {
 		return
 	}
 	r.reads.refuseQuestions()
-	r.raft.state.ForgetTraces()
+	r.raft.state.ForgetAccessStats()
 	if lost {
 		r.Election.revoking = ended
 	}

@@ -18,17 +18,17 @@ type DatabaseSizes struct {
 	Evicted uint64
 	// AccessStats has the leader's access statistics for eviction. It is nil until the first count has determined its
 	// size.
-	Traces *traces.Table
+	AccessStats *traces.Table
 	// Usage is what counts toward a limit that all databases share. Without one it has no databases.
 	Usage quota.Usage
 }
 
 // limits records what a leader has reported of the databases with a limit.
 type limits struct {
-	reported []kv.DatabaseSize
-	evicted  uint64 // by the present evaluator
-	traces   *traces.Table
-	usage    []quota.Database
+	reported    []kv.DatabaseSize
+	evicted     uint64 // by the present evaluator
+	accessStats *traces.Table
+	usage       []quota.Database
 	// usages are those of all shards.
 	usages []quota.Usage
 }
@@ -37,11 +37,11 @@ type limits struct {
 // The engine must hold exactly what is applied.
 func (w *writePath) followLimits(out *Output) {
 	if w.evaluator != nil {
-		before := w.raft.state.Traces()
+		before := w.raft.state.AccessStats()
 		w.evaluator.SetLimits(w.target.Limits)
 		w.evaluator.SetUsages(w.limits.usages)
-		w.evaluator.GrowTraces()
-		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.Traces() != before {
+		w.evaluator.GrowAccessStats()
+		if w.raft.state.RecordLastUses(w.clocks.keys.highest(w.cfg.now())) || w.raft.state.AccessStats() != before {
 			w.lease.ResetReadLease() // readers record key accesses in the tables that the read lease names
 		}
 		if m := w.evaluator.BeginMeasure(w.cfg.Engine.NewSnapshot); m != nil {
@@ -62,17 +62,17 @@ func (w *writePath) reportSizes(out *Output) {
 		usage = w.evaluator.Usage()
 	}
 	var table *traces.Table
-	if t := w.raft.state.Traces(); t != nil && (len(sizes) > 0 || l.traces != nil) {
+	if t := w.raft.state.AccessStats(); t != nil && (len(sizes) > 0 || l.accessStats != nil) {
 		table = t.Table
 	}
-	if slices.Equal(sizes, l.reported) && table == l.traces && evicted == l.evicted &&
+	if slices.Equal(sizes, l.reported) && table == l.accessStats && evicted == l.evicted &&
 		slices.Equal(usage.Databases, l.usage) {
 		return
 	}
 	out.Sizes = append(out.Sizes, DatabaseSizes{
-		Shard: w.raft.shard, Databases: sizes, Evicted: evicted - l.evicted, Traces: table, Usage: usage,
+		Shard: w.raft.shard, Databases: sizes, Evicted: evicted - l.evicted, AccessStats: table, Usage: usage,
 	})
-	l.reported, l.evicted, l.traces, l.usage = sizes, evicted, table, usage.Databases
+	l.reported, l.evicted, l.accessStats, l.usage = sizes, evicted, table, usage.Databases
 }
 
 // SetUsages sets what all shards hold of a limit that they share. Afterwards the replica may have work.

@@ -12,35 +12,35 @@ import (
 type kind byte
 
 const (
-	kindHello             kind = 1
-	kindRaftBatch         kind = 2
-	kindForward           kind = 3
-	kindForwardReply      kind = 4
-	kindGossip            kind = 5
-	kindMapRequest        kind = 6
-	kindMapReply          kind = 7
-	kindSnapshotChunk     kind = 8
-	kindSnapshotAck       kind = 9
-	kindProbe             kind = 10
-	kindProbeAnswer       kind = 11
-	kindPublication       kind = 12
-	kindSubscriptionsAsk  kind = 13
-	kindSubscriptions     kind = 14
-	kindWrittenRequest    kind = 15
-	kindWrittenReports    kind = 16
-	kindTracesRequest     kind = 17
-	kindTracesPage        kind = 18
-	kindActivity          kind = 20
-	kindSubscriberCounts  kind = 24
-	kindSubscriberAck     kind = 25
-	kindIndexTransfer     kind = 26
-	kindNodeStatusRequest kind = 32
-	kindNodeStatus        kind = 33
-	kindBootstrapRequest  kind = 34
-	kindBootstrapReply    kind = 35
-	kindAdminError        kind = 36
-	kindJoinRequest       kind = 37
-	kindJoinReply         kind = 38
+	kindHello              kind = 1
+	kindRaftBatch          kind = 2
+	kindForward            kind = 3
+	kindForwardReply       kind = 4
+	kindGossip             kind = 5
+	kindMapRequest         kind = 6
+	kindMapReply           kind = 7
+	kindSnapshotChunk      kind = 8
+	kindSnapshotAck        kind = 9
+	kindProbe              kind = 10
+	kindProbeAnswer        kind = 11
+	kindPublication        kind = 12
+	kindSubscriptionsAsk   kind = 13
+	kindSubscriptions      kind = 14
+	kindWrittenRequest     kind = 15
+	kindWrittenReports     kind = 16
+	kindAccessStatsRequest kind = 17
+	kindAccessStatsPage    kind = 18
+	kindActivity           kind = 20
+	kindSubscriberCounts   kind = 24
+	kindSubscriberAck      kind = 25
+	kindIndexTransfer      kind = 26
+	kindNodeStatusRequest  kind = 32
+	kindNodeStatus         kind = 33
+	kindBootstrapRequest   kind = 34
+	kindBootstrapReply     kind = 35
+	kindAdminError         kind = 36
+	kindJoinRequest        kind = 37
+	kindJoinReply          kind = 38
 )
 
 // Append appends the payload of m, its kind and its body, to dst and returns the longer slice. It keeps no reference to
@@ -83,30 +83,30 @@ func Aliases(payload []byte) bool {
 }
 
 var decoders = [256]func(*decoder) Message{
-	kindHello:             decodeHello,
-	kindRaftBatch:         decodeBatch,
-	kindForward:           decodeForward,
-	kindForwardReply:      decodeForwardReply,
-	kindGossip:            decodeGossip,
-	kindMapRequest:        decodeMapRequest,
-	kindMapReply:          decodeMapReply,
-	kindSnapshotChunk:     decodeSnapshotChunk,
-	kindSnapshotAck:       decodeSnapshotAck,
-	kindProbe:             decodeProbe,
-	kindProbeAnswer:       decodeProbeAnswer,
-	kindActivity:          decodeActivity,
-	kindIndexTransfer:     decodeIndexTransfer,
-	kindPublication:       decodePublication,
-	kindSubscriptionsAsk:  decodeSubscriptionsRequest,
-	kindSubscriptions:     decodeSubscriptions,
-	kindSubscriberCounts:  decodeSubscriberCounts,
-	kindSubscriberAck:     decodeSubscriberCountsAck,
-	kindWrittenRequest:    func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
-	kindWrittenReports:    decodeWrittenReports,
-	kindTracesRequest:     decodeTracesRequest,
-	kindTracesPage:        decodeTracesPage,
-	kindNodeStatusRequest: func(*decoder) Message { return &NodeStatusRequest{} },
-	kindNodeStatus:        decodeNodeStatus,
+	kindHello:              decodeHello,
+	kindRaftBatch:          decodeBatch,
+	kindForward:            decodeForward,
+	kindForwardReply:       decodeForwardReply,
+	kindGossip:             decodeGossip,
+	kindMapRequest:         decodeMapRequest,
+	kindMapReply:           decodeMapReply,
+	kindSnapshotChunk:      decodeSnapshotChunk,
+	kindSnapshotAck:        decodeSnapshotAck,
+	kindProbe:              decodeProbe,
+	kindProbeAnswer:        decodeProbeAnswer,
+	kindActivity:           decodeActivity,
+	kindIndexTransfer:      decodeIndexTransfer,
+	kindPublication:        decodePublication,
+	kindSubscriptionsAsk:   decodeSubscriptionsRequest,
+	kindSubscriptions:      decodeSubscriptions,
+	kindSubscriberCounts:   decodeSubscriberCounts,
+	kindSubscriberAck:      decodeSubscriberCountsAck,
+	kindWrittenRequest:     func(d *decoder) Message { return &WrittenRequest{Now: d.bool()} },
+	kindWrittenReports:     decodeWrittenReports,
+	kindAccessStatsRequest: decodeAccessStatsRequest,
+	kindAccessStatsPage:    decodeAccessStatsPage,
+	kindNodeStatusRequest:  func(*decoder) Message { return &NodeStatusRequest{} },
+	kindNodeStatus:         decodeNodeStatus,
 	kindBootstrapRequest: func(d *decoder) Message {
 		return &BootstrapRequest{
 			Node: katakv.NodeID(d.uvarint()), Activate: d.bool(), Map: d.bytes(placement.MaxMapBytes),

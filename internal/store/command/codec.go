@@ -31,7 +31,7 @@ const (
 	internalMark  = 0x20
 	allMarks      = requestIDMark | rulesMark | internalMark
 
-	untraced, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
+	noTouchMark, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -43,8 +43,8 @@ var ErrInvalidOperation = errors.New("invalid operation")
 
 // AppendOperation appends the binary form of op to dst and returns the extended slice, which does not alias op.
 func AppendOperation(dst []byte, op *Operation) []byte {
-	if op.Untraced {
-		dst = append(dst, untraced)
+	if op.NoTouch {
+		dst = append(dst, noTouchMark)
 	}
 	if op.Dated {
 		dst = append(dst, dated)
@@ -79,7 +79,7 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 // data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments
 // but perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
-	leavesNoTraces, data := takeMark(data, untraced)
+	isNoTouch, data := takeMark(data, noTouchMark)
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
@@ -113,7 +113,7 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	}
 	op, refusal := newOperation(args)
 	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
-	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
+	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot = isNoTouch, isDated, reports, usesAnySlot
 	if refusal != nil {
 		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
 	} else {

@@ -37,7 +37,7 @@ func operations() []command.Operation {
 func withoutPrepares() []command.Operation {
 	scan := internode.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
 	inDatabase := command.New("get", []byte("k"))
-	inDatabase.DB, inDatabase.Untraced = 15, true
+	inDatabase.DB, inDatabase.NoTouch = 15, true
 	return []command.Operation{
 		command.New("get", commandtest.List("k")...),
 		command.New("mget", commandtest.List("a", "", "a")...),

@@ -31,7 +31,7 @@ type Operation struct {
 	// script that is allowed there. It reaches other nodes only within a [txn.Participant], from feature level 11 on.
 	AllowOOM bool
 	// NoTouch keeps the operation from updating the access statistics of its keys, unless it is a TOUCH.
-	Untraced bool
+	NoTouch bool
 	// Dated is set for a read whose reply also says since when its keys are as it has found them; see [DatedReply].
 	Dated bool
 	// ReportsReads is set if the replies of scripts also name the undeclared keys that they have read; see

@@ -96,7 +96,7 @@ type Spec struct {
 	// needs is the result of KeyNeeds for a command without VariableNeeds.
 	needs [2]Needs
 	// noTouch is the opposite of CountsAsAccess.
-	traceless bool
+	noTouch bool
 }
 
 // Func is the code of a command; see [Spec.Exec].

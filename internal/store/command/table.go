@@ -43,8 +43,8 @@ func Install(types []*DataType, others ...*Family) {
 	sorted = buildSorted(public)
 	table, nodeTable = buildTable(sorted), buildTable(internal)
 	addKeyNeeds(sorted)
-	markTraceless(sorted)
-	markTraceless(internal)
+	markNoTouch(sorted)
+	markNoTouch(internal)
 }
 
 // checkInstalled stops a program that would otherwise take every command and type for unknown.

@@ -264,7 +264,7 @@ func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 	case policy == placement.VolatileTTL:
 		return math.MaxUint64 - uint64(expireAt)
 	default:
-		use, _ := e.shard.traces.Of(traces.Hash(database, key), e.pending.state.Time)
+		use, _ := e.shard.accessStats.Of(traces.Hash(database, key), e.pending.state.Time)
 		if policy == placement.AllKeysLRU || policy == placement.VolatileLRU {
 			return uint64(use.Idle)
 		}

@@ -33,7 +33,7 @@ func (c *cache) do(t testing.TB, ops ...command.Operation) string {
 	if data != nil {
 		c.apply(t, data)
 	}
-	c.evaluator.GrowTraces()
+	c.evaluator.GrowAccessStats()
 	return replies
 }
 
@@ -192,13 +192,13 @@ func TestUsedKeysStay(t *testing.T) {
 	}
 }
 
-// TestUntraced lets clients with CLIENT NO-TOUCH read keys: that is no use, but for TOUCH.
-func TestUntraced(t *testing.T) {
+// TestNoTouch lets clients with CLIENT NO-TOUCH read keys: that is no use, but for TOUCH.
+func TestNoTouch(t *testing.T) {
 	c := newCache(t, limit(mebibyte, placement.AllKeysLRU, 0))
 	c.do(t, set("k", "v"))
 	idle := func(ops ...command.Operation) int64 {
 		for i := range ops {
-			ops[i].Untraced = true
+			ops[i].NoTouch = true
 			read(c.machine, c.engine, ops[i])
 		}
 		return read(c.machine, c.engine, do("object", "idletime", "k")).Int
@@ -222,7 +222,7 @@ func TestNextLeaderEvictsWhatIsNotUsedSince(t *testing.T) {
 	for _, key := range keys {
 		c.do(t, set(key, value))
 	}
-	c.machine.ForgetTraces()
+	c.machine.ForgetAccessStats()
 	c.evaluator = kv.NewEvaluator(c.engine, c.machine)
 	c.evaluator.SetLimits(limit(mebibyte, placement.AllKeysLRU, 0))
 	c.do(t, set("before the count", value))

@@ -27,7 +27,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	l := e.limited
 	switch {
 	case limits == placement.DatabaseLimits{}:
-		e.limited, e.shard.traces = nil, nil
+		e.limited, e.shard.accessStats = nil, nil
 		return
 	case l != nil && l.limits == limits:
 		return
@@ -41,10 +41,10 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 		e.limited = l
 	}
 	l.limits, l.hands, l.shedTo = limits, [layout.Databases]hand{}, [layout.Databases]int64{}
-	if e.shard.traces == nil {
-		e.shard.traces = &Traces{Table: traces.New(0, e.shard.meta.Time)}
+	if e.shard.accessStats == nil {
+		e.shard.accessStats = &AccessStats{Table: traces.New(0, e.shard.meta.Time)}
 	}
-	e.shard.traces = &Traces{Table: e.shard.traces.Table, of: limits}
+	e.shard.accessStats = &AccessStats{Table: e.shard.accessStats.Table, of: limits}
 }
 
 // sameDatabases reports whether the same databases have a limit.

@@ -60,7 +60,7 @@ func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, 
 	if reply.Err == nil {
 		reply = t.call(op)
 	}
-	t.trace(op)
+	t.recordAccess(op)
 	t.addMissEvents(op)
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))

@@ -40,7 +40,7 @@ type ShardState struct {
 	random random
 
 	// accessStats records the uses of keys, for eviction; nil: they are not recorded.
-	traces *Traces
+	accessStats *AccessStats
 	// lastUses is a leader's table of the most recently used keys, for OBJECT IDLETIME in databases without a limit.
 	// It keeps its minimum size of 32 KiB, because every command writes to it.
 	lastUses *traces.Table
@@ -93,7 +93,7 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 // or the replica's state is replaced.
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
-		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), traces: m.traces,
+		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
 		lastUses: m.lastUses, TellsMisses: m.TellsMisses,
 	}
 }

@@ -120,7 +120,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if reply.Err == nil {
 		reply = t.call(op)
 	}
-	t.trace(op)
+	t.recordAccess(op)
 	t.op = nil // so that its memory can be freed before the next command
 	t.addMissEvents(op)
 	if t.opened {

@@ -51,7 +51,7 @@ func TestFrequencyIsLogarithmic(t *testing.T) {
 }
 
 // Nearly all keys keep their statistics while the table grows with them, and the newest ones when it is full.
-func TestTracesStay(t *testing.T) {
+func TestStatisticsStay(t *testing.T) {
 	table := traces.New(0, noon)
 	const keys = 20_000
 	for i := range keys {

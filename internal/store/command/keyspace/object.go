@@ -59,7 +59,7 @@ func objectRefcount(tx command.Tx, args [][]byte) command.Reply {
 }
 
 // errNoAccessStats is the reply of a shard that keeps no access statistics for the key.
-var errNoTraces = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
+var errNoAccessStats = &katakv.Error{Code: subcode.NoAccessHistory, Message: subcode.NoAccessHistoryText}
 
 var _ = Commands.Add(&command.Spec{
 	Name: "object|idletime", Syntax: "key", Arity: 3, Flags: command.SpecReadOnly, Since: "2.2.3",
@@ -72,7 +72,7 @@ var _ = Commands.Add(&command.Spec{
 })
 
 // LacksAccessStats reports whether the reply says that the shard keeps no access statistics.
-func LacksTraces(r *command.Reply) bool {
+func LacksAccessStats(r *command.Reply) bool {
 	return r.Kind == command.ReplyError && r.Err.Code == subcode.NoAccessHistory
 }
 
@@ -90,7 +90,7 @@ func objectFrequency(tx command.Tx, args [][]byte) command.Reply {
 	}
 	_, frequency, known := tx.Used(args[2])
 	if !known {
-		return command.ErrorReply(errNoTraces)
+		return command.ErrorReply(errNoAccessStats)
 	}
 	return command.IntReply(int64(frequency))
 }

@@ -127,7 +127,7 @@ func (s *SpreadRead) each(operation func(i int) command.Operation) []command.Ope
 	operations := make([]command.Operation, s.options.Keys)
 	for i := range operations {
 		operations[i] = operation(i)
-		operations[i].DB, operations[i].Untraced = s.whole.DB, s.whole.Untraced
+		operations[i].DB, operations[i].NoTouch = s.whole.DB, s.whole.NoTouch
 	}
 	return operations
 }

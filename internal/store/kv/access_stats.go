@@ -9,14 +9,14 @@ import (
 
 // AccessStats holds a shard's LRU and LFU statistics, and says which databases record them. A leader shares it with the
 // goroutines that read under its read lease.
-type Traces struct {
+type AccessStats struct {
 	*traces.Table
 	of placement.DatabaseLimits
 }
 
 // AccessStats returns the statistics that commands on this state update, or nil. A copy of the state keeps them until
 // it is replaced.
-func (m *ShardState) Traces() *Traces { return m.traces }
+func (m *ShardState) AccessStats() *AccessStats { return m.accessStats }
 
 // RecordLastUses makes a leader record the latest uses of keys from now on. It reports whether that is a change.
 func (m *ShardState) RecordLastUses(now int64) bool {
@@ -28,15 +28,15 @@ func (m *ShardState) RecordLastUses(now int64) bool {
 }
 
 // recordAccess records that a command has used its keys.
-func (t *tx) trace(op *command.Operation) {
-	limited, lastUses := t.shard.traces.covers(t.database), t.shard.lastUses
-	if !limited && lastUses == nil || !op.Spec.LeavesTraces() || t.op.Untraced && op.Spec.Name != "touch" {
+func (t *tx) recordAccess(op *command.Operation) {
+	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
+	if !limited && lastUses == nil || !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
 		return
 	}
 	for i := range op.NumKeys() {
 		hash := traces.Hash(t.database, op.Key(i))
 		if limited {
-			t.shard.traces.Use(hash, t.Now(), t.random.next())
+			t.shard.accessStats.Use(hash, t.Now(), t.random.next())
 		}
 		if lastUses != nil {
 			lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
@@ -45,13 +45,13 @@ func (t *tx) trace(op *command.Operation) {
 }
 
 // covers reports whether a database has a limit, and so has access statistics. s may be nil.
-func (s *Traces) covers(database uint8) bool {
+func (s *AccessStats) covers(database uint8) bool {
 	return s != nil && int(database) < layout.Databases && s.of[database].MaxBytes != 0
 }
 
 // Used implements [command.Tx].
 func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
-	s := t.shard.traces
+	s := t.shard.accessStats
 	if !s.covers(t.database) {
 		if last := t.shard.lastUses; last != nil {
 			idle = last.LeastIdle(traces.Hash(t.database, key), t.Now())
@@ -63,11 +63,11 @@ func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 }
 
 // ForgetAccessStats must be called when a leadership ends.
-func (m *ShardState) ForgetTraces() { m.traces, m.lastUses = nil, nil }
+func (m *ShardState) ForgetAccessStats() { m.accessStats, m.lastUses = nil, nil }
 
 // GrowAccessStats enlarges the table of access statistics to hold all keys. Afterwards [ShardState.AccessStats] may
 // return another table.
-func (e *Evaluator) GrowTraces() {
+func (e *Evaluator) GrowAccessStats() {
 	l := e.limited
 	if l == nil || !l.held.known {
 		return
@@ -76,7 +76,7 @@ func (e *Evaluator) GrowTraces() {
 	for _, n := range l.held.keys {
 		keys += n
 	}
-	if table := e.shard.traces.Grown(int(keys)); table != e.shard.traces.Table {
-		e.shard.traces = &Traces{Table: table, of: l.limits}
+	if table := e.shard.accessStats.Grown(int(keys)); table != e.shard.accessStats.Table {
+		e.shard.accessStats = &AccessStats{Table: table, of: l.limits}
 	}
 }

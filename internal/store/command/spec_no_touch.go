@@ -2,19 +2,19 @@ package command
 
 // noTouch lists the commands that do not update the access statistics of their keys, by which eviction chooses. As in
 // Redis, these are the commands that reveal nothing of the value.
-var traceless = ByCommand(map[string]string{
+var noTouch = ByCommand(map[string]string{
 	"looks only": "exists type kata|type ttl pttl expiretime pexpiretime memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount",
 	"holds other commands": "transaction readtransaction",
 })
 
 // markNoTouch copies that property into the specs, so that reads need no map lookup. Scripts get it too.
-func markTraceless(specs []*Spec) {
+func markNoTouch(specs []*Spec) {
 	for _, s := range specs {
-		s.traceless = traceless[s.FullName()] != "" || s.Flags.Has(SpecScript)
-		markTraceless(s.Subcommands)
+		s.noTouch = noTouch[s.FullName()] != "" || s.Flags.Has(SpecScript)
+		markNoTouch(s.Subcommands)
 	}
 }
 
 // CountsAsAccess reports whether the command updates the access statistics of its keys.
-func (s *Spec) LeavesTraces() bool { return !s.traceless }
+func (s *Spec) CountsAsAccess() bool { return !s.noTouch }
