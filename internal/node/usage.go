@@ -113,7 +113,7 @@ func (s *survey) completed(completions []replica.Completion) {
 		reads, writes, multiSlot := uint64(0), uint64(0), uint64(0)
 		for j := range c.Request.Operations {
 			switch op := &c.Request.Operations[j]; {
-			case op.NamesShard(), keyspace.TakesCensus(op): // the node's own requests, not a client's
+			case op.NamesShard(), keyspace.AsksKeyCounts(op): // the node's own requests, not a client's
 			case op.Writes():
 				if writes++; op.AnySlot || txn.IsStep(op) {
 					multiSlot++

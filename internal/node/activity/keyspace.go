@@ -164,7 +164,7 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 
 // askShards renews k.results, and returns how long to rest afterwards.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
-	operation := keyspace.CensusRange
+	operation := keyspace.KeyCountsRange
 	if t.Map.FeatureLevel < feature.KeyCounts {
 		operation = keyspace.CountRange
 	}
@@ -177,7 +177,7 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
 		for i, part := range parts[:len(calls)] {
-			result, next, err := keyspace.DecodeCensus(&calls[i].Reply)
+			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
 			if err != nil || next <= int(part.Slots.First) {
 				result = k.results[part]

@@ -49,7 +49,7 @@ func (r *readPath) count(q read, done Completion) *Count {
 	if !c.reads && r.writes.evaluable {
 		c.state = r.raft.state.FrozenAt(r.writes.countingTime())
 	}
-	r.raft.state.ShareCensus(c.state, q.Operations)
+	r.raft.state.ShareKeyCounts(c.state, q.Operations)
 	return c
 }
 

@@ -19,7 +19,7 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 		return err
 	}
 	meta := &m.meta
-	m.recent.forgotten, m.censuses = index, nil
+	m.recent.forgotten, m.keyCounts = index, nil
 	m.dirtyKeys.Interrupt()
 	s := commandlog.Shard{
 		Slots: meta.Slots, Clock: meta.Clock,

@@ -109,6 +109,6 @@ func (m *ShardState) applyClockStep(e *layout.Entry) (err error) {
 	if e.Stamp.Time < m.meta.Time && m.meta.Step.Shift == 0 {
 		m.dirtyKeys.Interrupt() // a standby shows keys again that its search indexes have dropped as expired
 	}
-	m.meta.Time, m.censuses = e.Stamp.Time, nil
+	m.meta.Time, m.keyCounts = e.Stamp.Time, nil
 	return nil
 }

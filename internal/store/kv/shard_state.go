@@ -46,8 +46,8 @@ type ShardState struct {
 	lastUses *traces.Table
 
 	// keyCounts caches key counts; nil: no keys were counted. Only a frozen copy has keyCountViews, by database.
-	censuses    *censuses
-	censusViews map[uint8]*census.View
+	keyCounts     *keyCountIndexes
+	keyCountViews map[uint8]*census.View
 
 	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
 	TellsMisses bool

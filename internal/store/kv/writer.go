@@ -243,7 +243,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err := m.recent.record(index, kind, key, value); err != nil {
 			return err
 		}
-		m.censuses.record(kind, key)
+		m.keyCounts.record(kind, key)
 		m.dirtyKeys.Add(kind, key, value)
 		switch kind {
 		case layout.EffectPut:
@@ -267,7 +267,7 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 // applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
 func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	slots := m.meta.Slots
-	m.censuses = nil
+	m.keyCounts = nil
 	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
 		return err
 	}

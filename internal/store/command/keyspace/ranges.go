@@ -14,7 +14,7 @@ var _ = Commands.AddInternal(&command.Spec{
 	Name: "countkeys", Arity: 3, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
 	Options: checkNumbers(1, 2),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
-		c, next := tx.Census(walkOf(args))
+		c, next := tx.KeyCounts(walkOf(args))
 		page := KeyPage{Next: uint64(next), Count: c.Keys}
 		return page.Reply()
 	},

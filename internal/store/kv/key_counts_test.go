@@ -15,20 +15,20 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// beginCensus prepares a count as a leader does. The function finishes it, and compares it with a walk over all keys.
-func beginCensus(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now int64) func() census.Result {
+// beginKeyCount prepares a count as a leader does. The function finishes it, and compares it with a walk over all keys.
+func beginKeyCount(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now int64) func() census.Result {
 	slots := slot.All
 	if db != 0 {
 		slots = slot.Range{First: slot.In(db, nil), Last: slot.In(db, nil)}
 	}
-	op, view, cached, plain := in(db, keyspace.CensusRange(slots)), e.NewSnapshot(), m.FrozenAt(now), m.FrozenAt(now)
-	m.ShareCensus(cached, []command.Operation{op})
+	op, view, cached, plain := in(db, keyspace.KeyCountsRange(slots)), e.NewSnapshot(), m.FrozenAt(now), m.FrozenAt(now)
+	m.ShareKeyCounts(cached, []command.Operation{op})
 	return func() census.Result {
 		t.Helper()
 		defer view.Close()
 		a, b := read(cached, view, op), read(plain, view, op)
-		got, next, err := keyspace.DecodeCensus(&a)
-		want, wantNext, _ := keyspace.DecodeCensus(&b)
+		got, next, err := keyspace.DecodeKeyCounts(&a)
+		want, wantNext, _ := keyspace.DecodeKeyCounts(&b)
 		if err != nil || next != wantNext || got.Totals != want.Totals || !slices.Equal(got.Big, want.Big) {
 			t.Fatalf("database %d: got %+v up to slot %d (%v), want %+v up to %d", db, got, next, err, want, wantNext)
 		}
@@ -36,7 +36,7 @@ func beginCensus(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now 
 	}
 }
 
-func TestCensusEqualsAWalk(t *testing.T) {
+func TestKeyCountsEqualAWalk(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
@@ -73,7 +73,7 @@ func TestCensusEqualsAWalk(t *testing.T) {
 		if round == 700 {
 			applyEntry(t, w, m, splitAt(9000, m.Meta().Replica).Entry(every()))
 		}
-		open = append(open, beginCensus(t, e, m, db, now+rng.Int64N(100)))
+		open = append(open, beginKeyCount(t, e, m, db, now+rng.Int64N(100)))
 		for len(open) > rng.IntN(4) { // counts finish in any order
 			i := rng.IntN(len(open))
 			open[i]()
@@ -82,7 +82,7 @@ func TestCensusEqualsAWalk(t *testing.T) {
 	}
 }
 
-func TestCensusReadsOnlyWhatChanged(t *testing.T) {
+func TestKeyCountsReadOnlyWhatChanged(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	for _, db := range []uint8{0, 3} {
@@ -91,7 +91,7 @@ func TestCensusReadsOnlyWhatChanged(t *testing.T) {
 			ops[i] = in(db, set(fmt.Sprint(i), "v"))
 		}
 		applyAt(t, w, m, noon, ops...)
-		beginCensus(t, e, m, db, noon)()
+		beginKeyCount(t, e, m, db, noon)()
 		applyAt(t, w, m, noon, in(db, do("set", "new", "v", "px", "500")))
 		for _, step := range []struct {
 			after, mostRead int64
@@ -101,7 +101,7 @@ func TestCensusReadsOnlyWhatChanged(t *testing.T) {
 			{100, 0, census.Totals{Keys: 10_001, Expires: 1, TTL: 400}},
 			{500, 129, census.Totals{Keys: 10_000}},
 		} {
-			if got := beginCensus(t, e, m, db, noon+step.after)(); got.Totals != step.want || got.Read > step.mostRead {
+			if got := beginKeyCount(t, e, m, db, noon+step.after)(); got.Totals != step.want || got.Read > step.mostRead {
 				t.Errorf("database %d: got %+v, want %+v", db, got, step)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 
 // keyCountIndexes has an index of cached key counts for each database whose keys were counted lately. Writes to other
 // databases cost nothing.
-type censuses [slot.Single + 1]*census.Index
+type keyCountIndexes [slot.Single + 1]*census.Index
 
 // record invalidates the cached counts that an effect changes. c may be nil.
-func (c *censuses) record(kind layout.Effect, key []byte) {
+func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 	switch {
 	case c == nil || !layout.IsRecordKey(key):
 	case kind == layout.EffectDeleteRange && key[0] == layout.PrefixRecord:
@@ -30,33 +30,33 @@ func (c *censuses) record(kind layout.Effect, key []byte) {
 
 // ShareKeyCounts lets the operations reuse cached key counts when they read frozen, which must be a copy of m as it is
 // now.
-func (m *ShardState) ShareCensus(frozen *ShardState, ops []command.Operation) {
+func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
 		db := ops[i].DB
-		if !keyspace.TakesCensus(&ops[i]) || slot.Internal(db) {
+		if !keyspace.AsksKeyCounts(&ops[i]) || slot.Internal(db) {
 			continue
 		}
-		if m.censuses == nil {
-			m.censuses = new(censuses)
+		if m.keyCounts == nil {
+			m.keyCounts = new(keyCountIndexes)
 		}
-		if m.censuses[db] == nil {
-			m.censuses[db] = new(census.Index)
+		if m.keyCounts[db] == nil {
+			m.keyCounts[db] = new(census.Index)
 		}
-		if frozen.censusViews == nil {
-			frozen.censusViews = make(map[uint8]*census.View)
+		if frozen.keyCountViews == nil {
+			frozen.keyCountViews = make(map[uint8]*census.View)
 		}
-		frozen.censusViews[db] = m.censuses[db].View()
+		frozen.keyCountViews[db] = m.keyCounts[db].View()
 	}
 }
 
 // KeyCounts implements [command.Tx].
-func (t *tx) Census(w command.Walk) (result census.Result, next int) {
-	view := t.shard.censusViews[t.database]
+func (t *tx) KeyCounts(w command.Walk) (result census.Result, next int) {
+	view := t.shard.keyCountViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {
 		result, _ = new(census.View).Count(t.clock.time(), func(_, _ string, visit func(*census.Record)) bool {
 			var r census.Record
 			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
-				r = censusRecord(key, v)
+				r = keyCountRecord(key, v)
 				visit(&r)
 				return true
 			})
@@ -64,7 +64,7 @@ func (t *tx) Census(w command.Walk) (result census.Result, next int) {
 		})
 		return result, next
 	}
-	result, ok := view.Count(t.clock.time(), t.scanForCensus)
+	result, ok := view.Count(t.clock.time(), t.scanForKeyCounts)
 	if !ok {
 		return result, 0
 	}
@@ -80,7 +80,7 @@ func (m *ShardState) coversDatabase(database uint8, w command.Walk) bool {
 	return slots != nil && w.First == slot.In(database, nil) && w.Last >= w.First && slots.Contains(w.First)
 }
 
-func censusRecord(name []byte, v command.KeyInfo) census.Record {
+func keyCountRecord(name []byte, v command.KeyInfo) census.Record {
 	return census.Record{
 		Name: name, Size: census.Size{Type: v.Type.String(), Length: int64(v.Size)},
 		ExpireAt: v.ExpireAt, RecheckAt: v.ExpireAt,
@@ -88,7 +88,7 @@ func censusRecord(name []byte, v command.KeyInfo) census.Record {
 }
 
 // scanForKeyCounts is a [census.Scan] of the shard's records in the command's database.
-func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
+func (t *tx) scanForKeyCounts(start, end string, visit func(*census.Record)) bool {
 	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {
 		span.Start = []byte(start)
@@ -105,7 +105,7 @@ func (t *tx) scanForCensus(start, end string, visit func(*census.Record)) bool {
 			t.refuseDamaged(name, err)
 			return false
 		}
-		counted = censusRecord(name, valueOf(&r))
+		counted = keyCountRecord(name, valueOf(&r))
 		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, layout.SlotOf(key), &r)
 		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
 			counted.RecheckAt = at
