@@ -166,11 +166,11 @@ func (c *Client) anyNode() *node {
 	if known := c.routes.Load(); known != nil {
 		addrs = known.addrs
 	}
-	turn := int(c.nextNode.Add(1) % uint64(len(addrs)))
+	start := int(c.nextNode.Add(1) % uint64(len(addrs)))
 	for i := range addrs {
-		if n := c.node(addrs[(turn+i)%len(addrs)]); !n.avoided() {
+		if n := c.node(addrs[(start+i)%len(addrs)]); !n.avoided() {
 			return n
 		}
 	}
-	return c.node(addrs[turn])
+	return c.node(addrs[start])
 }

@@ -34,7 +34,7 @@ func TestWritesAreSentAgainUnderTheirID(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := startScripted(t, 1, false)
 			c := f.open(nil)
-			f.on(once("KATA ONCE", append(tt.answers, ":7\r\n")...))
+			f.on(inSequence("KATA ONCE", append(tt.answers, ":7\r\n")...))
 			n, err := c.Incr(t.Context(), "k")
 			if n != 7 || err != nil {
 				t.Fatalf("got %d, %v", n, err)
@@ -43,7 +43,7 @@ func TestWritesAreSentAgainUnderTheirID(t *testing.T) {
 			if len(seen) != len(tt.answers)+1 || len(slices.Compact(seen)) != 1 {
 				t.Errorf("sent %q: want the same %d times", seen, len(tt.answers)+1)
 			}
-			f.on(once("KATA ONCE", ":8\r\n"))
+			f.on(inSequence("KATA ONCE", ":8\r\n"))
 			_, _ = c.Incr(t.Context(), "k")
 			if again := f.take(); len(again) != 1 || again[0] == seen[0] {
 				t.Errorf("another command is sent as %q", again)
@@ -78,7 +78,7 @@ func TestOutcomes(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := startScripted(t, 1, false)
 			c := f.open(nil)
-			f.on(once(tt.prefix, tt.answers...))
+			f.on(inSequence(tt.prefix, tt.answers...))
 			_, err := c.With(tt.options...).Incr(t.Context(), "k")
 			var failure *client.Error
 			if !errors.Is(err, tt.want) || errors.Is(err, tt.not) || !errors.As(err, &failure) || failure.Attempts != tt.attempts {
@@ -119,7 +119,7 @@ func TestAnswersOfAShardEndDoubt(t *testing.T) {
 			t.Fatalf("%v was executed", tt.command)
 		}
 		f := startScripted(t, 1, false)
-		f.on(once("KATA ONCE", hangUp, "-"+refused.Error()+"\r\n"))
+		f.on(inSequence("KATA ONCE", hangUp, "-"+refused.Error()+"\r\n"))
 		if _, err := f.open(nil).Do(t.Context(), tt.command...); !errors.Is(err, client.ErrNotApplied) {
 			t.Errorf("%v: got %v, want that it was not applied", tt.command, err)
 		}
@@ -135,7 +135,7 @@ func TestClosingReplies(t *testing.T) {
 	} {
 		f := startScripted(t, 1, false)
 		c := f.open(nil)
-		f.on(once("INCRBY", closing+hangUp, ":1\r\n", ":2\r\n"))
+		f.on(inSequence("INCRBY", closing+hangUp, ":1\r\n", ":2\r\n"))
 		var b client.Batch
 		first, second := b.Incr("a"), b.Incr("b")
 		err := c.With(client.WithoutRequestID()).Run(t.Context(), &b)
@@ -164,7 +164,7 @@ func TestTheContextEndsRetries(t *testing.T) {
 				c := f.open(func(config *client.Config) {
 					config.CallTimeout, config.Addresses = short, config.Addresses[:1]
 				})
-				script := once("KATA ONCE", tt.answers...)
+				script := inSequence("KATA ONCE", tt.answers...)
 				f.on(func(node int, command string) string {
 					if answer := script(node, command); answer != "" || !strings.HasPrefix(command, "KATA ONCE") {
 						return answer
@@ -303,7 +303,7 @@ func TestOldMapsAreRefused(t *testing.T) {
 	f.mu.Lock()
 	f.epoch, f.leader = 4, 1
 	f.mu.Unlock()
-	f.on(once("GET", "-CLUSTERDOWN no leader\r\n", bulk("v"), bulk("v")))
+	f.on(inSequence("GET", "-CLUSTERDOWN no leader\r\n", bulk("v"), bulk("v")))
 	for range 2 {
 		if _, err := c.Get(t.Context(), "k"); err != nil {
 			t.Fatal(err)
@@ -507,7 +507,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 // Open waits for a node that is still starting.
 func TestOpenWaits(t *testing.T) {
 	f := startScripted(t, 1, false)
-	f.on(once("KATA SESSION", "-LOADING starting\r\n", "-LOADING starting\r\n"))
+	f.on(inSequence("KATA SESSION", "-LOADING starting\r\n", "-LOADING starting\r\n"))
 	if c := f.open(nil); c.Cluster() != fakeID {
 		t.Errorf("opened %v", c.Cluster())
 	}
@@ -542,7 +542,7 @@ func TestPlainPorts(t *testing.T) {
 		if asked := f.asked(); asked["2"] > 15 {
 			t.Errorf("a node that fails is asked again and again: %v", asked)
 		}
-		f.on(once("MGET", "*2\r\n$1\r\n1\r\n$-1\r\n"))
+		f.on(inSequence("MGET", "*2\r\n$1\r\n1\r\n$-1\r\n"))
 		values, err := c.MGet(t.Context(), "a", "b")
 		if err != nil || len(values) != 2 || string(values[0]) != "1" || values[1] != nil {
 			t.Errorf("got %q, %v", values, err)

@@ -244,8 +244,8 @@ func (f *scripted) open(change func(*client.Config)) *client.Client {
 	return c
 }
 
-// once answers a list of answers in turn, each to the next command that begins so, and then the usual.
-func once(prefix string, answers ...string) func(int, string) string {
+// inSequence answers a list of answers in turn, each to the next command that begins so, and then the usual.
+func inSequence(prefix string, answers ...string) func(int, string) string {
 	var mu sync.Mutex
 	return func(_ int, command string) string {
 		mu.Lock()

@@ -348,7 +348,7 @@ func TestWaitsAreSentAgain(t *testing.T) {
 	f := startScripted(t, 2, false)
 	c := f.open(nil)
 	answer := "*2\r\n" + bulk("q") + bulk("job")
-	f.on(once("KATA ONCE", hangUp, "-TRYAGAIN wait again\r\n", "*-1\r\n", answer))
+	f.on(inSequence("KATA ONCE", hangUp, "-TRYAGAIN wait again\r\n", "*-1\r\n", answer))
 	if key, element, err := c.BLPop(t.Context(), 25*time.Second, "q"); key != "q" || string(element) != "job" || err != nil {
 		t.Fatalf("got %q, %q, %v", key, element, err)
 	}
@@ -370,7 +370,7 @@ func TestWaitsUnderACallersID(t *testing.T) {
 	id := strings.Repeat("i", katakv.MaxRequestIDBytes)
 	var calls [2][]string
 	for i := range calls {
-		f.on(once("KATA ONCE", "*-1\r\n", "*-1\r\n", "*2\r\n"+bulk("q")+bulk("job")))
+		f.on(inSequence("KATA ONCE", "*-1\r\n", "*-1\r\n", "*2\r\n"+bulk("q")+bulk("job")))
 		c, prefix := f.open(nil).With(client.RequestID(id)), []any{"KATA", "ONCE", id}
 		if i == 0 {
 			prefix = nil
@@ -437,7 +437,7 @@ func TestWaitsForStreamsMissNothing(t *testing.T) {
 	f := startScripted(t, 2, false)
 	c := f.open(nil)
 	answer := "*1\r\n*2\r\n" + bulk("s") + "*0\r\n"
-	rounds := once("XREAD", hangUp, "*-1\r\n", answer)
+	rounds := inSequence("XREAD", hangUp, "*-1\r\n", answer)
 	f.on(func(n int, command string) string {
 		if strings.HasSuffix(command, " XREVRANGE s + - COUNT 1") { // behind KATA WITH, whose reply has two more elements
 			return "*3\r\n*1\r\n*2\r\n" + bulk("7-1") + "*0\r\n*0\r\n:1\r\n"

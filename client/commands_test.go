@@ -35,7 +35,7 @@ func TestSessionsCarryWhatTheySaw(t *testing.T) {
 	c := f.open(nil)
 	s := c.NewSession()
 	empty := s.Token()
-	f.on(once("KATA WITH", with("+OK\r\n", 7, 100, 3), with(bulk("v"), 8, 200, 4), with(bulk("v"), 7, 90, 4)))
+	f.on(inSequence("KATA WITH", with("+OK\r\n", 7, 100, 3), with(bulk("v"), 8, 200, 4), with(bulk("v"), 7, 90, 4)))
 	if err := s.Set(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -280,7 +280,7 @@ func TestFragmentsHaveOneOutcome(t *testing.T) {
 		{[]string{"-WRONGTYPE no\r\n", "+OK\r\n"}, client.ErrUnknown},
 		{[]string{"+OK\r\n", "+OK\r\n"}, nil},
 	} {
-		f.on(once("KATA ONCE", tt.answers...))
+		f.on(inSequence("KATA ONCE", tt.answers...))
 		if err := c.MSet(t.Context(), map[string][]byte{"a": nil, "b": nil}); !errors.Is(err, tt.want) {
 			t.Errorf("%q: got %v, want %v", tt.answers, err, tt.want)
 		}
@@ -332,7 +332,7 @@ func TestDo(t *testing.T) {
 		}
 	}
 	// What the client does not know to be a read is not sent twice.
-	f.on(once("NEWER", hangUp))
+	f.on(inSequence("NEWER", hangUp))
 	if _, err := c.Do(t.Context(), "NEWER"); !errors.Is(err, client.ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
@@ -359,7 +359,7 @@ func TestAnswersAreChecked(t *testing.T) {
 		{"MGET", "*2\r\n+OK\r\n:1\r\n", func() error { _, err := c.MGet(t.Context(), "{a}1", "{a}2"); return err }, client.ErrNotApplied},
 		{"KATA WITH", bulk("x"), func() error { _, err := c.With(client.Strong()).Get(t.Context(), "k"); return err }, client.ErrNotApplied},
 	} {
-		f.on(once(tt.name, tt.answer))
+		f.on(inSequence(tt.name, tt.answer))
 		if err := tt.do(); !errors.Is(err, tt.want) || !strings.Contains(err.Error(), "unexpected answer") && !strings.Contains(err.Error(), "no revision") {
 			t.Errorf("%s answered %q: got %v", tt.name, tt.answer, err)
 		}

@@ -70,7 +70,7 @@ type Conn struct {
 
 	mu struct {
 		sync.Mutex
-		turn        uint64 // counts watched contexts, so that the cancellation of an earlier one is ignored
+		generation  uint64 // counts watched contexts, so that the cancellation of an earlier one is ignored
 		stopWatched func() bool
 		closed      *ConnError
 	}

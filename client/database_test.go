@@ -139,7 +139,7 @@ func TestKeysGoOn(t *testing.T) {
 		}
 		return answer
 	}
-	f.on(once("KATA IN 0 SCAN", page("7", "a", ""), hangUp, "-TRYAGAIN full\r\n", page("9"), page("0", "\xff")))
+	f.on(inSequence("KATA IN 0 SCAN", page("7", "a", ""), hangUp, "-TRYAGAIN full\r\n", page("9"), page("0", "\xff")))
 	var keys []string
 	for key, err := range c.Keys(t.Context(), "*") {
 		if err != nil {
@@ -156,7 +156,7 @@ func TestKeysGoOn(t *testing.T) {
 			t.Fatalf("sent %q", seen)
 		}
 	}
-	f.on(once("KATA IN 0 SCAN", page("7", "a", "b"), "-ERR invalid cursor\r\n"))
+	f.on(inSequence("KATA IN 0 SCAN", page("7", "a", "b"), "-ERR invalid cursor\r\n"))
 	var last error
 	for _, last = range c.Keys(t.Context(), "*") {
 	}
@@ -164,7 +164,7 @@ func TestKeysGoOn(t *testing.T) {
 		t.Errorf("got %v", last)
 	}
 	f.take()
-	f.on(once("KATA IN 0 SCAN", page("7", "a", "b")))
+	f.on(inSequence("KATA IN 0 SCAN", page("7", "a", "b")))
 	for _, last = range c.Keys(t.Context(), "*") {
 		break
 	}

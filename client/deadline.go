@@ -69,8 +69,8 @@ func (c *Conn) watch(ctx context.Context) (changed bool) {
 	c.watched = done
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.turn++
-	turn := c.mu.turn
+	c.mu.generation++
+	generation := c.mu.generation
 	if c.mu.stopWatched != nil {
 		c.mu.stopWatched()
 		c.mu.stopWatched = nil
@@ -81,7 +81,7 @@ func (c *Conn) watch(ctx context.Context) (changed bool) {
 	c.mu.stopWatched = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.mu.turn == turn {
+		if c.mu.generation == generation {
 			_ = c.net.SetDeadline(past)
 		}
 	})
@@ -145,7 +145,7 @@ func (c *Conn) unwatch() {
 	c.watched, c.deadline = nil, time.Time{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.turn++
+	c.mu.generation++
 	if c.mu.stopWatched != nil {
 		c.mu.stopWatched()
 		c.mu.stopWatched = nil

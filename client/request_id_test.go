@@ -69,7 +69,7 @@ func TestReleaseOfRequestIDs(t *testing.T) {
 				if errors.As(err, &failure) && (failure.RequestID == "" || (failure.RequestID == id) != tt.sameID) {
 					t.Errorf("sent %q, and the error has %q", id, failure.RequestID)
 				}
-				f.on(once("KATA ONCE", ":1\r\n"))
+				f.on(inSequence("KATA ONCE", ":1\r\n"))
 				if _, err := c.Incr(t.Context(), "k"); err != nil {
 					t.Fatal(err)
 				}

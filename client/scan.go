@@ -8,11 +8,11 @@ import (
 
 // scan returns the elements that a command such as HSCAN finds, page by page. Each element consists of width values.
 func scan[T any](
-	ctx context.Context, c Commands, name, key, pattern string, parts int, decode func([]Value) (T, error),
+	ctx context.Context, c Commands, name, key, pattern string, width int, decode func([]Value) (T, error),
 ) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for cursor := "0"; ; {
-			page, err := do(ctx, c, readOperation(asPage(parts, decode),
+			page, err := do(ctx, c, readOperation(asPage(width, decode),
 				key, name, key, cursor, "MATCH", pattern, "COUNT", scanPageSize))
 			if err != nil {
 				var none T
@@ -37,24 +37,24 @@ type page[T any] struct {
 	elements []T
 }
 
-func asPage[T any](parts int, decode func([]Value) (T, error)) func(Value) (page[T], error) {
+func asPage[T any](width int, decode func([]Value) (T, error)) func(Value) (page[T], error) {
 	return func(v Value) (page[T], error) {
 		if len(v.Elems) != 2 || v.Elems[0].Kind != KindBulk {
 			return page[T]{}, unexpected(v)
 		}
-		elements, err := asSeveral(parts, decode)(v.Elems[1])
+		elements, err := asSeveral(width, decode)(v.Elems[1])
 		return page[T]{v.Elems[0].Text(), elements}, err
 	}
 }
 
 // asSeveral decodes a sequence of elements that consist of width values each.
-func asSeveral[T any](parts int, decode func([]Value) (T, error)) func(Value) ([]T, error) {
+func asSeveral[T any](width int, decode func([]Value) (T, error)) func(Value) ([]T, error) {
 	return func(v Value) ([]T, error) {
-		if !v.isSequenceOf(parts) {
+		if !v.isSequenceOf(width) {
 			return nil, unexpected(v)
 		}
-		list := make([]T, 0, len(v.Elems)/parts)
-		for element := range slices.Chunk(v.Elems, parts) {
+		list := make([]T, 0, len(v.Elems)/width)
+		for element := range slices.Chunk(v.Elems, width) {
 			one, err := decode(element)
 			if err != nil {
 				return nil, err
@@ -66,6 +66,6 @@ func asSeveral[T any](parts int, decode func([]Value) (T, error)) func(Value) ([
 }
 
 // isSequenceOf reports whether a value is a sequence of elements that consist of width values each.
-func (v *Value) isSequenceOf(parts int) bool {
-	return (v.Kind == KindArray || v.Kind == KindMap || v.Kind == KindSet) && len(v.Elems)%parts == 0
+func (v *Value) isSequenceOf(width int) bool {
+	return (v.Kind == KindArray || v.Kind == KindMap || v.Kind == KindSet) && len(v.Elems)%width == 0
 }

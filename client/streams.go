@@ -193,16 +193,16 @@ func asEntries(v Value) ([]StreamEntry, error) {
 }
 
 func asEntry(v []Value) (StreamEntry, error) {
-	parts := v[0].Elems
-	if len(parts) != 2 || parts[0].Kind != KindBulk {
+	elems := v[0].Elems
+	if len(elems) != 2 || elems[0].Kind != KindBulk {
 		return StreamEntry{}, unexpected(v[0])
 	}
-	entry := StreamEntry{ID: parts[0].Text()}
-	if parts[1].IsNull() {
+	entry := StreamEntry{ID: elems[0].Text()}
+	if elems[1].IsNull() {
 		return entry, nil
 	}
 	var err error
-	entry.Fields, err = asSeveral(2, asField)(parts[1])
+	entry.Fields, err = asSeveral(2, asField)(elems[1])
 	return entry, err
 }
 

@@ -100,12 +100,12 @@ func asConsumerInfo(v []Value) (ConsumerInfo, error) {
 }
 
 func asPending(v []Value) (PendingEntry, error) {
-	parts := v[0].Elems
-	if len(parts) != 4 {
+	elems := v[0].Elems
+	if len(elems) != 4 {
 		return PendingEntry{}, unexpected(v[0])
 	}
 	return PendingEntry{
-		ID: parts[0].Text(), Consumer: parts[1].Text(), Idle: milliseconds(parts[2]), Deliveries: parts[3].Int,
+		ID: elems[0].Text(), Consumer: elems[1].Text(), Idle: milliseconds(elems[2]), Deliveries: elems[3].Int,
 	}, nil
 }
 

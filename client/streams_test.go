@@ -129,7 +129,7 @@ func TestReadGroupIsSentAgain(t *testing.T) {
 	f := startScripted(t, 2, false)
 	c := f.open(nil)
 	entry := "*2\r\n" + bulk("1-0") + "*2\r\n" + bulk("f") + bulk("v")
-	f.on(once("KATA ONCE", hangUp, "*1\r\n*2\r\n"+bulk("s")+"*1\r\n"+entry))
+	f.on(inSequence("KATA ONCE", hangUp, "*1\r\n*2\r\n"+bulk("s")+"*1\r\n"+entry))
 	got, err := c.XReadGroup(t.Context(), "s", client.Consumer{Group: "g", Name: "c"}, 5, 9*time.Second)
 	check(t, "the entry", []client.StreamEntry{{ID: "1-0", Fields: []client.Field{{Name: "f", Value: []byte("v")}}}})(got, err)
 	seen := f.take()

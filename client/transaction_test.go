@@ -13,7 +13,7 @@ import (
 func TestTransactionsAreSentAgain(t *testing.T) {
 	f := startScripted(t, 1, false)
 	c := f.open(nil)
-	f.on(once("KATA ONCE", hangUp, "-UNKNOWN lost\r\n", "*3\r\n:8\r\n-ERR value is not an integer or out of range\r\n$-1\r\n"))
+	f.on(inSequence("KATA ONCE", hangUp, "-UNKNOWN lost\r\n", "*3\r\n:8\r\n-ERR value is not an integer or out of range\r\n$-1\r\n"))
 	var b client.Batch
 	n, wrong, none := b.Incr("{u}n"), b.Incr("{u}word"), b.Get("{u}none")
 	done, err := c.Transact(t.Context(), &b, client.Unchanged{Key: "{u}n", Revision: katakv.NewRevision(12, 3)}, client.Unchanged{Key: "{u}new"})
@@ -51,7 +51,7 @@ func TestTransactionsThatAreNotExecuted(t *testing.T) {
 		{"*2\r\n:1\r\n:2\r\n", client.ErrUnknown},
 		{"+OK\r\n", client.ErrUnknown},
 	} {
-		f.on(once("KATA ONCE", tt.answer))
+		f.on(inSequence("KATA ONCE", tt.answer))
 		var b client.Batch
 		n := b.Incr("n")
 		done, err := c.Transact(t.Context(), &b, client.Unchanged{Key: "n"})

@@ -66,12 +66,12 @@ func (r *itemReader) page(ctx context.Context, wanted int) ([]client.Value, erro
 		if err != nil {
 			return nil, err
 		}
-		return r.turn(v, count)
+		return r.advance(v, count)
 	}
 }
 
 // advance returns the items in the reply to a request for count of them, and records where the next page starts.
-func (r *itemReader) turn(page client.Value, count int) (parts []client.Value, err error) {
+func (r *itemReader) advance(page client.Value, count int) (parts []client.Value, err error) {
 	switch r.Start {
 	case command.AtIndex:
 		found := len(page.Elems) / len(r.Parts)

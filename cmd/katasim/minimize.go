@@ -130,9 +130,9 @@ func (m *minimizer) shorten(c planChanges) planChanges {
 	if err != nil {
 		return c
 	}
-	for _, part := range []time.Duration{16, 8, 4, 2} {
+	for _, divisor := range []time.Duration{16, 8, 4, 2} {
 		to := c
-		to.safety = (p.Safety / part).Round(time.Millisecond)
+		to.safety = (p.Safety / divisor).Round(time.Millisecond)
 		if c, ok := m.fails(to); ok {
 			return c
 		}

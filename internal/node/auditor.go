@@ -30,10 +30,10 @@ const (
 
 // auditor computes checksums for the cores, one at a time and at a limited speed.
 type auditor struct {
-	group *group.Group
-	log   *slog.Logger
-	turn  chan struct{} // a semaphore: one audit reads at a time
-	count atomic.Int32  // audits that run or wait
+	group   *group.Group
+	log     *slog.Logger
+	running chan struct{} // a semaphore: one audit reads at a time
+	count   atomic.Int32  // audits that run or wait
 	// verifyIndexes reports whether the search indexes of a replica were damaged.
 	verifyIndexes func(katakv.ShardID) bool
 
@@ -76,8 +76,8 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 // run waits until no other audit reads, computes a checksum, and verifies the search indexes. It closes the view.
 func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
+	case a.running <- struct{}{}:
+		defer func() { <-a.running }()
 	case <-a.group.Stopped():
 		return internode.AuditSum{}, errors.Join(group.ErrStopping, audit.View.Close())
 	}

@@ -18,15 +18,15 @@ func TestAuditVerifiesIndexesInItsTurn(t *testing.T) {
 	if err := e.Commit(b); err != nil {
 		t.Fatal(err)
 	}
-	a := &auditor{group: group.New(), turn: make(chan struct{}, 1)}
+	a := &auditor{group: group.New(), running: make(chan struct{}, 1)}
 	a.verifyIndexes = func(katakv.ShardID) bool {
-		if len(a.turn) == 0 {
+		if len(a.running) == 0 {
 			t.Error("other audits can read at the same time")
 		}
 		return true
 	}
 	result, err := a.run(&replica.Audit{Shard: 1, Replica: 1, Index: 1, View: e.NewSnapshot()})
-	if err != nil || !result.DamagedIndexes || len(a.turn) > 0 {
-		t.Errorf("got %+v, %v, with %d audits still running", result, err, len(a.turn))
+	if err != nil || !result.DamagedIndexes || len(a.running) > 0 {
+		t.Errorf("got %+v, %v, with %d audits still running", result, err, len(a.running))
 	}
 }

@@ -79,7 +79,7 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	h, log, rate := host{n}, n.cfg.Logger, n.cfg.SnapshotBytesPerSecond
 	n.sender, n.receiver = snapshots.NewSender(h, rate, log), snapshots.NewReceiver(h, n.machine, log)
-	n.auditor = &auditor{group: n.group, log: log, turn: make(chan struct{}, 1), verifyIndexes: n.verifyIndexes}
+	n.auditor = &auditor{group: n.group, log: log, running: make(chan struct{}, 1), verifyIndexes: n.verifyIndexes}
 	n.Changes = mapchange.New(n.ctx, mapchange.Config{
 		Node: n, Machine: n.machine, Logger: log, Admit: n.admitChange, Failing: h.Failing,
 		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below

@@ -38,15 +38,15 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 		l.writers[0].put(core, batch, seq)
 		return
 	}
-	parts := make([]raftlog.Batch, len(l.writers))
+	byLog := make([]raftlog.Batch, len(l.writers))
 	for i := range batch.Updates {
-		log := machine.CoreOf(batch.Updates[i].Shard, len(parts))
-		parts[log].Updates = append(parts[log].Updates, batch.Updates[i])
+		log := machine.CoreOf(batch.Updates[i].Shard, len(byLog))
+		byLog[log].Updates = append(byLog[log].Updates, batch.Updates[i])
 	}
 	// Every log gets the batch's number, even without updates. synced takes the minimum over all logs, so one that was
 	// skipped would hold back the core's acknowledgements.
 	for i, w := range l.writers {
-		w.put(core, &parts[i], seq)
+		w.put(core, &byLog[i], seq)
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	freeSpaceAdvice = "free space, then start the node again (nothing acknowledged is lost)"
 
 	// openFilesAdvice ends the last log message of a node that may not open more files.
-	allowFiles = "allow more open files (ulimit -n), then start the node again (nothing acknowledged is lost)"
+	openFilesAdvice = "allow more open files (ulimit -n), then start the node again (nothing acknowledged is lost)"
 )
 
 // diskWatch is what the node knows about its disk.

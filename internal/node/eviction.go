@@ -15,7 +15,7 @@ import (
 
 // limited has what the leaders on this node report of databases with a limit.
 type limited struct {
-	sizes   places[atomic.Pointer[replica.DatabaseSizes]]
+	sizes   shardMap[atomic.Pointer[replica.DatabaseSizes]]
 	evicted atomic.Uint64
 }
 
@@ -78,7 +78,7 @@ func (h *shardAccessStats) inUse() bool { return h != nil && !h.retired }
 
 // accessStats has the access statistics by shard.
 type accessStats struct {
-	places[atomic.Pointer[shardAccessStats]]
+	shardMap[atomic.Pointer[shardAccessStats]]
 	group *group.Group
 	peers interface {
 		Send(to katakv.NodeID, m wire.Message) bool

@@ -90,15 +90,15 @@ func (f *flusher) release() error {
 	if err != nil {
 		return err
 	}
-	parts := make([][]release, len(f.backend.writers))
+	byLog := make([][]release, len(f.backend.writers))
 	for i := range metas {
-		core := machine.CoreOf(metas[i].Shard, len(parts))
-		parts[core] = append(parts[core], release{
+		core := machine.CoreOf(metas[i].Shard, len(byLog))
+		byLog[core] = append(byLog[core], release{
 			shard: metas[i].Shard, replica: metas[i].Replica, upTo: metas[i].Applied,
 		})
 	}
-	for i, part := range parts {
-		f.backend.writers[i].release(part)
+	for i, releases := range byLog {
+		f.backend.writers[i].release(releases)
 	}
 	return nil
 }

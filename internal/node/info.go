@@ -56,7 +56,7 @@ type Metrics struct {
 	// Refused counts the batches of clients that were refused because nodes had too much to do.
 	Refused uint64
 	// Transactions counts the transactions over several slots that this node has coordinated.
-	Transactions coordinator.Figures
+	Transactions coordinator.Stats
 	// Measured has a row for each replica, some seconds old.
 	Measured []usage.Replica
 	Audits   AuditCounts

@@ -172,11 +172,11 @@ var counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(
 
 // longQueueWait is how long a long read may be queued before the node checks whether its client has gone, and may have
 // asked again. Before that a client that has closed only its sending side, which counts as gone, gets its answer.
-const longTurn = 500 * time.Millisecond
+const longQueueWait = 500 * time.Millisecond
 
 // RunLongRead answers a long read in a goroutine of its own, once fewer than maxCounts of its kind run. If nobody waits
 // for the answer by then, the read is dropped.
-func (l *coreLoop) Count(c *replica.Count) {
+func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 	if c.Request().Searches() {
 		l.node.answerSearch(c)
 		return
@@ -184,7 +184,7 @@ func (l *coreLoop) Count(c *replica.Count) {
 	n, asked := l.node, clock.BootByNow()
 	goOn := func() bool { return n.ctx.Err() == nil }
 	answer := func() {
-		if clock.BootByNow()-asked > longTurn && !n.machine.Awaited(c.Request()) {
+		if clock.BootByNow()-asked > longQueueWait && !n.machine.Awaited(c.Request()) {
 			n.coreAnswered([]replica.Completion{c.Drop()})
 			return
 		}
@@ -195,13 +195,13 @@ func (l *coreLoop) Count(c *replica.Count) {
 		}
 		n.coreAnswered([]replica.Completion{done})
 	}
-	turns := counting
+	limiter := counting
 	if c.Reads() {
-		turns = reading
+		limiter = reading
 	}
 	started := n.group.Start(func() {
-		if turns.Acquire(n.ctx, 1) == nil {
-			defer turns.Release(1)
+		if limiter.Acquire(n.ctx, 1) == nil {
+			defer limiter.Release(1)
 		}
 		answer()
 		for c.Reads() && goOn() && n.machine.Clogged() { // another answer now would only take memory
@@ -214,7 +214,7 @@ func (l *coreLoop) Count(c *replica.Count) {
 }
 
 // answerSearch answers a search in a goroutine of its own.
-func (n *Node) answerSearch(c *replica.Count) {
+func (n *Node) answerSearch(c *replica.LongRead) {
 	gone := func() bool { return !n.machine.Awaited(c.Request()) }
 	started := n.group.Start(func() {
 		for n.ctx.Err() == nil && n.machine.Clogged() && !gone() { // the answer could not be sent yet

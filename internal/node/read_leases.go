@@ -16,7 +16,7 @@ import (
 
 // readLeases has the read leases of a node's replicas. The cores store them, and readers look them up.
 type readLeases struct {
-	byShard places[atomic.Pointer[replica.ReadLease]]
+	byShard shardMap[atomic.Pointer[replica.ReadLease]]
 
 	// reading is held for reading while a goroutine reads the engine outside the cores. close waits for it, so that the
 	// engine stays open meanwhile.

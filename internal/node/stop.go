@@ -43,7 +43,7 @@ func (n *Node) Fail(err error) {
 	case disk.Full(err):
 		err = fmt.Errorf("%w: %s", err, freeSpaceAdvice)
 	case disk.TooManyFiles(err):
-		err = fmt.Errorf("%w: %s", err, allowFiles)
+		err = fmt.Errorf("%w: %s", err, openFilesAdvice)
 	}
 	n.failing.Store(true)
 	select {

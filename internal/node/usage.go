@@ -38,7 +38,7 @@ const (
 
 // survey measures the load and size of this node's replicas.
 type survey struct {
-	answered places[answered]
+	answered shardMap[answered]
 	// multiSlot counts the writes that may have used several slots, and the steps of cross-shard transactions.
 	multiSlot atomic.Uint64
 	// counted has the last measurements of this node's replicas, or nil. own has what other nodes get of them.
@@ -142,8 +142,8 @@ func (n *Node) measure() {
 	var sizes sizes
 	var now wire.Measured
 	var full uint64
-	for turn := 0; ; turn++ {
-		if turn%int(usage.Interval/copyInterval) == 0 {
+	for round := 0; ; round++ {
+		if round%int(usage.Interval/copyInterval) == 0 {
 			if replicas, err := n.measureReplicas(&sizes); err != nil {
 				n.cfg.Logger.Warn("cannot measure replica sizes; retrying", "error", err)
 			} else {
@@ -152,7 +152,7 @@ func (n *Node) measure() {
 				now.Usages = meter.Step(replicas)
 			}
 		}
-		if turn%int(affinity.MeterInterval/copyInterval) == 0 {
+		if round%int(affinity.MeterInterval/copyInterval) == 0 {
 			n.measureLoad(&load)
 		}
 		if bits := n.fullDatabases.bits(); bits != full {

@@ -36,7 +36,7 @@ const (
 	unbalancedShare = 0.5
 
 	// minSplitFraction is the least share of a shard's size or load that each half must get for a split to help.
-	leastSplitPart = 0.25
+	minSplitFraction = 0.25
 )
 
 func (l *SplitLimits) setDefaults(s *Settings) {
@@ -60,7 +60,7 @@ func Halfway(first katakv.Slot, weights []int64) katakv.Slot {
 			at, best = first+katakv.Slot(i), smaller
 		}
 	}
-	if float64(best) < leastSplitPart*float64(total) {
+	if float64(best) < minSplitFraction*float64(total) {
 		return 0
 	}
 	return at

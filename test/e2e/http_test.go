@@ -293,11 +293,11 @@ type listingLine struct {
 }
 
 // readListing reads a listing from target on, piece by piece where it has limits. Every record must come once.
-func readListing(t *testing.T, address, target string) (records map[string]string, pieces int) {
+func readListing(t *testing.T, address, target string) (records map[string]string, pages int) {
 	t.Helper()
 	records = map[string]string{}
 	for target != "" {
-		pieces++
+		pages++
 		response, err := harness.HTTPClient.Get("http://" + address + target)
 		if err != nil {
 			t.Fatal(err)
@@ -329,7 +329,7 @@ func readListing(t *testing.T, address, target string) (records map[string]strin
 		}
 		_ = response.Body.Close()
 	}
-	return records, pieces
+	return records, pages
 }
 
 // TestHTTPListing lists what was written, through every node, while other keys come and go.
@@ -375,8 +375,8 @@ func TestHTTPListing(t *testing.T) {
 				target += "&limit=61"
 			}
 			began := time.Now()
-			got, pieces := readListing(t, n.HTTP, target)
-			t.Logf("prefix %q through node %d: %d records in %v, in %d pieces", prefix, n.ID, len(got), time.Since(began).Round(time.Millisecond), pieces)
+			got, pages := readListing(t, n.HTTP, target)
+			t.Logf("prefix %q through node %d: %d records in %v, in %d pieces", prefix, n.ID, len(got), time.Since(began).Round(time.Millisecond), pages)
 			stable := 0
 			for key, value := range written {
 				if !strings.HasPrefix(key, prefix) {

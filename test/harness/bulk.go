@@ -56,26 +56,26 @@ func (b *Bulk) Value(i int) []byte {
 // Write stores all keys through the nodes in turn. What fails is tried again: a leader may be lost meanwhile.
 func (b *Bulk) Write(t *testing.T, nodes ...*localcluster.Node) {
 	t.Helper()
-	b.eachPart(t, nodes, func(conn *client.Conn, part []int) ([]int, error) {
-		for _, i := range part {
+	b.eachBatch(t, nodes, func(conn *client.Conn, batch []int) ([]int, error) {
+		for _, i := range batch {
 			if err := conn.Send("SET", b.Key(i), b.Value(i)); err != nil {
-				return part, err
+				return batch, err
 			}
 		}
-		return Receive(conn, part, nil)
+		return Receive(conn, batch, nil)
 	})
 }
 
 // Read compares every key, through the nodes in turn, with what was written.
 func (b *Bulk) Read(t *testing.T, nodes ...*localcluster.Node) {
 	t.Helper()
-	b.eachPart(t, nodes, func(conn *client.Conn, part []int) ([]int, error) {
-		for _, i := range part {
+	b.eachBatch(t, nodes, func(conn *client.Conn, batch []int) ([]int, error) {
+		for _, i := range batch {
 			if err := conn.Send("GET", b.Key(i)); err != nil {
-				return part, err
+				return batch, err
 			}
 		}
-		return Receive(conn, part, func(i int, value client.Value) {
+		return Receive(conn, batch, func(i int, value client.Value) {
 			if value.IsNull() || string(value.Bytes) != string(b.Value(i)) {
 				t.Errorf("%s read from %s differs from what was written: %v", b.Key(i), conn.Addr(), value)
 			}
@@ -84,16 +84,16 @@ func (b *Bulk) Read(t *testing.T, nodes ...*localcluster.Node) {
 }
 
 // Receive flushes and takes one reply for each element of part; it returns those that failed with the last error.
-func Receive(conn *client.Conn, part []int, each func(int, client.Value)) (failed []int, last error) {
+func Receive(conn *client.Conn, batch []int, each func(int, client.Value)) (failed []int, last error) {
 	ctx := context.Background() // the connection's own limits end each wait
 	if err := conn.Flush(ctx); err != nil {
-		return part, err
+		return batch, err
 	}
-	for at, i := range part {
+	for at, i := range batch {
 		value, err := conn.Receive(ctx)
 		switch {
 		case err != nil && conn.Err() != nil:
-			return append(failed, part[at:]...), err
+			return append(failed, batch[at:]...), err
 		case err != nil:
 			failed, last = append(failed, i), err
 		case each != nil:
@@ -103,9 +103,9 @@ func Receive(conn *client.Conn, part []int, each func(int, client.Value)) (faile
 	return failed, last
 }
 
-// eachPart hands the numbers of all keys to exchange, in pipelines over several connections, and hands those that
+// eachBatch hands the numbers of all keys to exchange, in pipelines over several connections, and hands those that
 // failed to it again.
-func (b *Bulk) eachPart(t *testing.T, nodes []*localcluster.Node, exchange func(*client.Conn, []int) ([]int, error)) {
+func (b *Bulk) eachBatch(t *testing.T, nodes []*localcluster.Node, exchange func(*client.Conn, []int) ([]int, error)) {
 	t.Helper()
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -129,14 +129,14 @@ func ExchangeAll(addr string, numbers []int, exchange func(*client.Conn, []int) 
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	for part := range slices.Chunk(numbers, bulkDepth) {
+	for batch := range slices.Chunk(numbers, bulkDepth) {
 		deadline := time.Now().Add(Patience)
-		for len(part) > 0 {
-			failed, err := exchange(conn, part)
+		for len(batch) > 0 {
+			failed, err := exchange(conn, batch)
 			if err != nil && (conn.Err() != nil || time.Now().After(deadline)) {
 				return fmt.Errorf("%d requests failed in the end: %w", len(failed), err)
 			}
-			if part = failed; err != nil {
+			if batch = failed; err != nil {
 				clock.SleepUnless(nil, failover.RetryPause)
 			}
 		}

@@ -103,14 +103,14 @@ type historyClient struct {
 	history   *history
 	user      workload.Client
 	addrs     []string
-	turn      int
+	addrIndex int
 	conn      *client.Conn
 	lastError error
 }
 
 func (h *history) newClient(c *localcluster.Cluster) *historyClient {
 	h.clients++
-	e := &historyClient{history: h, turn: h.clients}
+	e := &historyClient{history: h, addrIndex: h.clients}
 	e.user = workload.Client{Driver: e, Number: h.clients, Rand: rand.New(rand.NewPCG(require.Seed(h.t), uint64(h.clients)))}
 	for _, n := range c.Nodes {
 		e.addrs = append(e.addrs, n.Plain)
@@ -157,8 +157,8 @@ func (e *historyClient) Send(request workload.Request, done func(workload.Result
 func (e *historyClient) exchange(commands []workload.Command) (value client.Value, _ katakv.Outcome, err error) {
 	ctx := context.WithoutCancel(e.history.t.Context())
 	if e.conn == nil {
-		e.turn++
-		e.conn, err = client.Dial(ctx, e.addrs[e.turn%len(e.addrs)], client.Options{Timeout: harness.Patience})
+		e.addrIndex++
+		e.conn, err = client.Dial(ctx, e.addrs[e.addrIndex%len(e.addrs)], client.Options{Timeout: harness.Patience})
 	}
 	if len(commands) > 1 {
 		commands = slices.Concat([]workload.Command{{"MULTI"}}, commands, []workload.Command{{"EXEC"}})

@@ -20,9 +20,9 @@ import (
 type openPorts struct {
 	peer, cluster, http net.Listener
 	// plain merges plainListeners. It is nil until secure has added TLS to those.
-	plain      *mergedListener
-	plainParts []plainListener
-	advertised placement.Addresses
+	plain          *mergedListener
+	plainListeners []plainListener
+	advertised     placement.Addresses
 	// sentinel is nil unless the settings open that port.
 	sentinel           net.Listener
 	advertisedSentinel string
@@ -86,12 +86,12 @@ func (d *openPorts) listenPlain(cfg *Config) error {
 		if l == nil {
 			continue
 		}
-		d.plainParts = append(d.plainParts, plainListener{l, endpoint})
+		d.plainListeners = append(d.plainListeners, plainListener{l, endpoint})
 		if d.advertised.Plain == "" && !endpoint.Unix() {
 			d.advertised.Plain = advertisable(endpoint.Address, l, d.advertised.Peer)
 		}
 	}
-	if len(d.plainParts) == 0 {
+	if len(d.plainListeners) == 0 {
 		return fmt.Errorf("this machine has none of the addresses: %w", syscall.EADDRNOTAVAIL)
 	}
 	return nil
@@ -130,7 +130,7 @@ func advertisable(address string, l net.Listener, peer string) string {
 // describePlain lists the addresses at which the plain port listens.
 func (d *openPorts) describePlain() string {
 	var addresses []string
-	for _, l := range d.plainParts {
+	for _, l := range d.plainListeners {
 		switch {
 		case l.Unix():
 			addresses = append(addresses, "unix://"+l.Address)
@@ -155,7 +155,7 @@ func (d *openPorts) closeClientPorts() {
 	if d.plain != nil {
 		listeners = append(listeners, d.plain)
 	}
-	for _, l := range d.plainParts {
+	for _, l := range d.plainListeners {
 		listeners = append(listeners, l)
 	}
 	for _, l := range listeners {

@@ -172,7 +172,7 @@ func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 		clients = "No password is set, so protected mode refuses remote clients."
 	default:
 		clients = "No password is set."
-		if slices.ContainsFunc(ports.plainParts, r.isExposed) {
+		if slices.ContainsFunc(ports.plainListeners, r.isExposed) {
 			r.logger.Warn("no password is set, so anyone who can reach this server can read and change all data: " +
 				"set requirepass unless the network is private")
 		}

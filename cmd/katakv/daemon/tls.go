@@ -38,18 +38,18 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 			return err
 		}
 	}
-	var parts []net.Listener
-	for _, part := range d.plainParts {
+	var listeners []net.Listener
+	for _, listener := range d.plainListeners {
 		switch {
-		case part.RedisTLS:
-			parts = append(parts, secure.Listen(part, *redisClients))
-		case clients != nil && !part.Unix():
-			parts = append(parts, secure.Listen(part, *clients))
+		case listener.RedisTLS:
+			listeners = append(listeners, secure.Listen(listener, *redisClients))
+		case clients != nil && !listener.Unix():
+			listeners = append(listeners, secure.Listen(listener, *clients))
 		default:
-			parts = append(parts, part)
+			listeners = append(listeners, listener)
 		}
 	}
-	d.plain = merge(parts...)
+	d.plain = merge(listeners...)
 	return nil
 }
 

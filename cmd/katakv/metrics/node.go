@@ -77,7 +77,7 @@ func searchMetrics(m searches.Metrics) []admin.Metric {
 }
 
 // transactionMetrics returns the metrics of transactions over several slots.
-func transactionMetrics(f *coordinator.Figures) []admin.Metric {
+func transactionMetrics(f *coordinator.Stats) []admin.Metric {
 	return []admin.Metric{
 		counter("katakv_transactions_committed_total",
 			"Cross-slot transactions committed by this node.", f.Committed),

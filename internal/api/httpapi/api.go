@@ -95,7 +95,7 @@ func New(config Config) *API {
 	config = config.withDefaults()
 	return &API{
 		config: config, memory: newMemoryBudget(config.MaxMemoryBytes, config.MemoryWait),
-		feeds: make(chan struct{}, maxFeeds), cuts: sharedCuts{turn: make(chan struct{}, 1)},
+		feeds: make(chan struct{}, maxFeeds), cuts: sharedCuts{lock: make(chan struct{}, 1)},
 		stopped: make(chan struct{}), drained: make(chan struct{}),
 	}
 }

@@ -63,7 +63,7 @@ func (x *exchange) follow() *Problem {
 	x.w.Header().Set("X-Accel-Buffering", "no") // proxies must not hold lines back
 	x.w.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
-	if !f.Once {
+	if !f.OneShot {
 		f.writePosition(out)
 	}
 	for {

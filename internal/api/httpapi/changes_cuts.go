@@ -14,7 +14,7 @@ const minCutInterval = 500 * time.Millisecond
 
 // sharedCuts lets all atomic feeds of a node use the same cuts.
 type sharedCuts struct {
-	turn chan struct{} // holds a token while a feed uses the other fields
+	lock chan struct{} // holds a token while a feed uses the other fields
 	// began and ended are the times of the latest attempt, and cut and err its result.
 	began, ended time.Duration
 	cut          cuts.Cut
@@ -30,8 +30,8 @@ func (s *sharedCuts) next(ctx context.Context, take func(context.Context) (cuts.
 	}
 	called := clock.Monotonic()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
 	case <-ctx.Done():
 		return cuts.Cut{}, errFeedCanceled
 	}

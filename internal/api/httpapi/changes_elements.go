@@ -33,23 +33,23 @@ func writeCommands(out *bufio.Writer, c *cdc.KeyChange) {
 //	,"changed":[{"field":"colour","value":"red"},{"field":"size","deleted":true}]
 func writeChanged(out *bufio.Writer, c *cdc.KeyChange) {
 	_, _ = out.WriteString(`,"changed":[`)
-	parts := c.Type.DataType().Items.Parts
+	components := c.Type.DataType().Items.Parts
 	for i := range c.Elements {
 		e := &c.Elements[i]
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
 		_ = out.WriteByte('{')
-		writeField(out, parts[0], e.Name)
+		writeField(out, components[0], e.Name)
 		switch {
 		case e.Deleted:
 			_, _ = out.WriteString(`,"deleted":true`)
-		case len(parts) == 1:
-		case parts[1] == "score":
+		case len(components) == 1:
+		case components[1] == "score":
 			_, _ = out.WriteString(`,"score":` + score(e.Value))
 		default:
 			_ = out.WriteByte(',')
-			writeField(out, parts[1], e.Value)
+			writeField(out, components[1], e.Value)
 		}
 		if e.ExpireAt != 0 {
 			_, _ = out.WriteString(`,"expires":"` + formatExpires(e.ExpireAt) + `"`)

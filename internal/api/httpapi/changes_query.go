@@ -72,7 +72,7 @@ func (f *feed) set(name, value string) (wrong string) {
 	case name == "dumps":
 		f.Query.Dumps = value == "true"
 	default:
-		f.Once = value == "false"
+		f.OneShot = value == "false"
 	}
 	return wrong
 }

@@ -54,7 +54,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 		}
 	}
 	complete := !more && len(f.Position) == len(f.Pages) // else a shard was split off
-	ended, f.beforeCut = f.Once && complete, f.beforeCut && !complete
+	ended, f.beforeCut = f.OneShot && complete, f.beforeCut && !complete
 	if !f.beforeCut && (f.unconfirmed || ended || f.positionDue()) {
 		f.writePosition(out)
 	}

@@ -105,7 +105,7 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 		}
 		run := func(b router.Batch) { x.api.config.Backend.Run(x.r.Context(), b) }
 		started := clock.Wall()
-		if !batch.RunApart(run) {
+		if !batch.RunCrossSlot(run) {
 			run(batch)
 		}
 		x.recordActivity(op, &calls[0].Reply, started)

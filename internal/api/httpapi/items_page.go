@@ -14,11 +14,11 @@ import (
 
 // itemsPage is the description of a key with a page of its items.
 type itemsPage struct {
-	record kata.Record
-	kind   *command.Items // nil: a string, which has no items
-	wanted itemsRange
-	parts  []command.Reply // the components of all items, flattened, such as field, value, field, value
-	next   string          // start of the next page; "": this is the last one
+	record     kata.Record
+	kind       *command.Items // nil: a string, which has no items
+	wanted     itemsRange
+	components []command.Reply // the components of all items, flattened, such as field, value, field, value
+	next       string          // start of the next page; "": this is the last one
 }
 
 // askFor returns how many items to read. Of a stream it is one more than wanted: the next page starts at its id. But a
@@ -41,31 +41,31 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 		if p.next = string(reply.Array[0].Bulk); p.next == "0" {
 			p.next = ""
 		}
-		p.parts = reply.Array[1].Array
-		return len(p.parts)%width == 0
+		p.components = reply.Array[1].Array
+		return len(p.components)%width == 0
 	case command.AtIndex:
-		if p.parts = reply.Array; len(p.parts)%width != 0 {
+		if p.components = reply.Array; len(p.components)%width != 0 {
 			return false
 		}
-		p.parts = p.parts[:p.fitting()]
-		if end := p.firstIndex() + uint64(len(p.parts)/width); len(p.parts) > 0 && end < uint64(p.record.Elements) {
+		p.components = p.components[:p.fitting()]
+		if end := p.firstIndex() + uint64(len(p.components)/width); len(p.components) > 0 && end < uint64(p.record.Elements) {
 			p.next = strconv.FormatUint(end, 10)
 		}
 		return true
 	}
-	p.parts = make([]command.Reply, 0, width*len(reply.Array))
+	p.components = make([]command.Reply, 0, width*len(reply.Array))
 	for i := range reply.Array {
 		if len(reply.Array[i].Array) != width {
 			return false
 		}
-		p.parts = append(p.parts, reply.Array[i].Array...)
+		p.components = append(p.components, reply.Array[i].Array...)
 	}
-	if p.wanted.count == 1 && len(p.parts) > 0 && p.record.Elements > 1 {
-		p.next = stream.StartBehind(p.parts[0].Bulk)
+	if p.wanted.count == 1 && len(p.components) > 0 && p.record.Elements > 1 {
+		p.next = stream.StartBehind(p.components[0].Bulk)
 	}
-	if end := min(p.fitting(), width*p.wanted.count); end < len(p.parts) {
-		p.next = string(p.parts[end].Bulk)
-		p.parts = p.parts[:end]
+	if end := min(p.fitting(), width*p.wanted.count); end < len(p.components) {
+		p.next = string(p.components[end].Bulk)
+		p.components = p.components[:end]
 	}
 	return true
 }
@@ -79,21 +79,21 @@ func (p *itemsPage) firstIndex() uint64 {
 // fitting returns how many components belong to the items that fit into a page. The first item always fits.
 func (p *itemsPage) fitting() int {
 	width, size := len(p.kind.Parts), 0
-	for at := 0; at < len(p.parts); at += width {
+	for at := 0; at < len(p.components); at += width {
 		for i := range width {
-			size += textBytes(&p.parts[at+i])
+			size += textBytes(&p.components[at+i])
 		}
 		if at > 0 && size > maxItemsBytes {
 			return at
 		}
 	}
-	return len(p.parts)
+	return len(p.components)
 }
 
-func textBytes(part *command.Reply) int {
-	n := len(part.Bulk)
-	for i := range part.Array {
-		n += len(part.Array[i].Bulk)
+func textBytes(component *command.Reply) int {
+	n := len(component.Bulk)
+	for i := range component.Array {
+		n += len(component.Array[i].Bulk)
 	}
 	return n
 }
@@ -123,7 +123,7 @@ func (x *exchange) writeItems(p *itemsPage) {
 		_, _ = out.WriteString(`,"valueBytes":` + strconv.Itoa(p.record.Elements))
 	} else {
 		_, _ = out.WriteString(`,"items":[`)
-		if p.writeItems(out, "\n"); len(p.parts) > 0 {
+		if p.writeItems(out, "\n"); len(p.components) > 0 {
 			_ = out.WriteByte('\n')
 		}
 		_ = out.WriteByte(']')
@@ -138,7 +138,7 @@ func (x *exchange) writeItems(p *itemsPage) {
 // writeItems writes the items, each after a separator.
 func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 	width := len(p.kind.Parts)
-	for at := 0; at < len(p.parts); at += width {
+	for at := 0; at < len(p.components); at += width {
 		if at > 0 {
 			_ = out.WriteByte(',')
 		}
@@ -152,11 +152,11 @@ func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 			}
 			switch name {
 			case "score":
-				_, _ = out.WriteString(`"score":` + score(p.parts[at+i].Bulk))
+				_, _ = out.WriteString(`"score":` + score(p.components[at+i].Bulk))
 			case command.FieldsPart:
-				writeEntryFields(out, p.parts[at+i].Array)
+				writeEntryFields(out, p.components[at+i].Array)
 			default:
-				writeField(out, name, p.parts[at+i].Bulk)
+				writeField(out, name, p.components[at+i].Bulk)
 			}
 		}
 		_ = out.WriteByte('}')
@@ -164,16 +164,16 @@ func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 }
 
 // writeEntryFields writes the fields of an entry of a stream, which come as names and values in turn.
-func writeEntryFields(out *bufio.Writer, parts []command.Reply) {
+func writeEntryFields(out *bufio.Writer, components []command.Reply) {
 	_, _ = out.WriteString(`"fields":[`)
-	for i := 0; i+1 < len(parts); i += 2 {
+	for i := 0; i+1 < len(components); i += 2 {
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
 		_ = out.WriteByte('{')
-		writeField(out, "field", parts[i].Bulk)
+		writeField(out, "field", components[i].Bulk)
 		_ = out.WriteByte(',')
-		writeField(out, "value", parts[i+1].Bulk)
+		writeField(out, "value", components[i+1].Bulk)
 		_ = out.WriteByte('}')
 	}
 	_ = out.WriteByte(']')

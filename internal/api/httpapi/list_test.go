@@ -148,22 +148,22 @@ func TestListing(t *testing.T) {
 		}
 		// The same in pages, each requested with the link from the previous one.
 		for _, limit := range []int{1, 7, 1000} {
-			pieces := listed{values: map[string]string{}, revisions: map[string]string{}}
+			paged := listed{values: map[string]string{}, revisions: map[string]string{}}
 			target := fmt.Sprintf("/v1/kv?limit=%d&prefix=%s", limit, url.QueryEscape(prefix))
 			for target != "" {
-				piece := d.list(target)
-				if len(piece.order) > limit || (len(piece.order) < limit) != *piece.last.End && len(piece.order) != limit {
-					t.Fatalf("%s: %d records, the last line is %+v", target, len(piece.order), piece.last)
+				page := d.list(target)
+				if len(page.order) > limit || (len(page.order) < limit) != *page.last.End && len(page.order) != limit {
+					t.Fatalf("%s: %d records, the last line is %+v", target, len(page.order), page.last)
 				}
-				for _, key := range piece.order {
-					if _, twice := pieces.values[key]; twice {
+				for _, key := range page.order {
+					if _, twice := paged.values[key]; twice {
 						t.Fatalf("%s: %q is listed again", target, key)
 					}
-					pieces.values[key], pieces.revisions[key] = piece.values[key], piece.revisions[key]
+					paged.values[key], paged.revisions[key] = page.values[key], page.revisions[key]
 				}
-				target = piece.last.Next
+				target = page.last.Next
 			}
-			pieces.want(t, fmt.Sprintf("prefix %q by %d", prefix, limit), prefix, values, tags)
+			paged.want(t, fmt.Sprintf("prefix %q by %d", prefix, limit), prefix, values, tags)
 		}
 	}
 	// A client whose connection broke goes on behind the last key that it saw.

@@ -67,7 +67,7 @@ func isSpreadTransaction(op *command.Operation) bool {
 
 // runBatch executes a batch with the connection's order.
 func (c *conn) runBatch(batch router.Batch, topology *router.Topology) {
-	if batch.Atomic == nil && batch.RunApart(func(apart router.Batch) { c.runBatch(apart, topology) }) {
+	if batch.Atomic == nil && batch.RunCrossSlot(func(apart router.Batch) { c.runBatch(apart, topology) }) {
 		return
 	}
 	batch.Order, batch.TornReads = c.order(topology), &c.tornReads

@@ -105,7 +105,7 @@ func (c *conn) serve() {
 		if !c.read() || c.closing {
 			return
 		}
-		if !c.answerTurn() {
+		if !c.answerWhenResumed() {
 			break
 		}
 	}

@@ -114,12 +114,12 @@ func (r *request) keyspace() fanout.Database {
 }
 
 // countedRanges returns the slot ranges that DBSIZE covers on this port, for all databases.
-func (s *Server) countedRanges(t *router.Topology) (ranges []activity.Part) {
+func (s *Server) countedRanges(t *router.Topology) (ranges []activity.ShardRange) {
 	for db := range uint8(s.databases()) {
 		if db == 0 {
 			db = s.DefaultDatabase(t.Map)
 		}
-		ranges = append(ranges, activity.Parts(t, db, s.clustered())...)
+		ranges = append(ranges, activity.ShardRanges(t, db, s.clustered())...)
 	}
 	return ranges
 }

@@ -74,7 +74,7 @@ func (c *conn) outOfTime() bool {
 
 // answerWhenResumed answers the commands that were read, once the server is not suspended. It returns false if the
 // connection must end.
-func (c *conn) answerTurn() bool {
+func (c *conn) answerWhenResumed() bool {
 	defer c.answering.Store(false)
 	// A submitted batch has begun before any suspension, and its client must get the replies.
 	if !c.answering.Load() && !c.awaitResume() {

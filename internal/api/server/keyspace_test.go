@@ -131,8 +131,8 @@ func TestKeyspaceOfCluster(t *testing.T) {
 	counted := 0
 	for _, n := range nodes {
 		c := connect(t, n.address())
-		part, _ := scanKeys(c)
-		scanned = append(scanned, part...)
+		found, _ := scanKeys(c)
+		scanned = append(scanned, found...)
 		for _, key := range c.value("KEYS", "*").Elems {
 			listed = append(listed, string(key.Bytes))
 		}

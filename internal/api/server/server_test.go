@@ -617,18 +617,18 @@ func TestInputMemoryIsBounded(t *testing.T) {
 	})
 	value := strings.Repeat("v", 1<<20-100)
 	whole := encode("SET", "k", value)
-	part := whole[:len(whole)*7/8]
+	prefix := whole[:len(whole)*7/8]
 	first, second, watcher := connect(t, n.address()), connect(t, n.address()), connect(t, n.address())
-	first.send(part)
-	waitForInput(t, watcher, len(part))
-	second.send(part)
+	first.send(prefix)
+	waitForInput(t, watcher, len(prefix))
+	second.send(prefix)
 	if got := second.next(); !strings.Contains(got, "too many bytes of unfinished commands") {
 		t.Errorf("got %s", got)
 	}
 	if _, err := io.ReadAll(second.conn); err != nil {
 		t.Errorf("want a clean end, got %v", err)
 	}
-	first.send(whole[len(part):])
+	first.send(whole[len(prefix):])
 	if got := first.next(); got != "+OK" {
 		t.Errorf("got %s", got)
 	}
@@ -648,22 +648,22 @@ func TestPartialCommandsDoNotDeadlock(t *testing.T) {
 		config.MaxInputBytes, config.IdleAfter = 2*valueBytes, time.Millisecond
 	})
 	whole := encode("SET", "k", strings.Repeat("v", valueBytes-100))
-	part, watcher := whole[:valueBytes/5], connect(t, n.address())
+	prefix, watcher := whole[:valueBytes/5], connect(t, n.address())
 	var senders sync.WaitGroup
 	defer senders.Wait()
 	ready := make(chan struct{})
 	for range clients {
 		c := connect(t, n.address())
-		c.send(part)
+		c.send(prefix)
 		senders.Go(func() {
 			<-ready
-			c.send(whole[len(part):])
+			c.send(whole[len(prefix):])
 			if got := c.next(); got != "+OK" {
 				t.Errorf("got %s", got)
 			}
 		})
 	}
-	waitForInput(t, watcher, clients*len(part))
+	waitForInput(t, watcher, clients*len(prefix))
 	close(ready)
 }
 

@@ -24,21 +24,21 @@ func Boot() time.Duration {
 
 const (
 	// referenceLife is how long a reference point is used. Thousands of reads can happen in that time.
-	anchorLife = 5 * time.Millisecond
+	referenceLife = 5 * time.Millisecond
 	// referenceTolerance is how far the wall clock may seem to have moved against the monotonic one, since the two are
 	// read one after the other. A suspend of that length may go unnoticed. It is far shorter than the safety margins of
 	// what is measured with this clock.
-	anchorTolerance = 100 * time.Microsecond
+	referenceTolerance = 100 * time.Microsecond
 )
 
 // referencePoint is an instant at which all clocks were read.
-type anchor struct {
+type referencePoint struct {
 	taken time.Time     // has the wall clock and Go's monotonic clock
 	boot  time.Duration // read after taken, so times derived from it are never too early
 	lead  time.Duration // how far the wall clock is ahead of the monotonic one
 }
 
-var lastAnchor atomic.Pointer[anchor]
+var lastReference atomic.Pointer[referencePoint]
 
 // BootByNow returns the time of [Boot], mostly without its system call. The result is never earlier than that time, and
 // later at most by the pause between two system calls. It adds the time that has passed on Go's monotonic clock to a
@@ -52,15 +52,15 @@ func BootByNow() time.Duration { return BootAt(time.Now()) }
 
 // BootAt is [BootByNow] for callers that have just read [Wall].
 func BootAt(now time.Time) time.Duration {
-	if a := lastAnchor.Load(); a != nil {
+	if a := lastReference.Load(); a != nil {
 		passed := now.Sub(a.taken)
 		moved := lead(now) - a.lead
-		if passed < anchorLife && moved < anchorTolerance && moved > -anchorTolerance {
+		if passed < referenceLife && moved < referenceTolerance && moved > -referenceTolerance {
 			return a.boot + passed
 		}
 	}
-	a := &anchor{taken: now, boot: Boot(), lead: lead(now)}
-	lastAnchor.Store(a)
+	a := &referencePoint{taken: now, boot: Boot(), lead: lead(now)}
+	lastReference.Store(a)
 	return a.boot
 }
 

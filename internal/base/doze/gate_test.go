@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/doze"
 )
 
-func TestTurnsFollowTheGate(t *testing.T) {
+func TestPeriodicWorkFollowsTheGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const period = 100 * time.Millisecond
 		var gate doze.Gate

@@ -57,7 +57,7 @@ func TestDroppedShardsMayHaveBeenSeenUpToAnyIndex(t *testing.T) {
 }
 
 // A merged session must keep the guarantees of both inputs, especially for shards that one of them has evicted.
-func TestMergeKeepsBothPromises(t *testing.T) {
+func TestMergeKeepsBothGuarantees(t *testing.T) {
 	a, b := full(2), &session.Session{}
 	b.See(at(2, 99, katakv.LevelStrong))
 	b.See(at(3, 7, katakv.LevelStrong))

@@ -124,7 +124,7 @@ func (w *clients) addClient(c *clientsConfig, i int, plain, cluster []string) {
 		pause: time.Duration(float64(time.Second) * float64(c.clients) / float64(c.rate)),
 	}
 	w.workers = append(w.workers, k)
-	plainConn := plainConnection{addrs: plain, turn: i, options: options, tally: c.tally}
+	plainConn := plainConnection{addrs: plain, addrIndex: i, options: options, tally: c.tally}
 	switch {
 	case role.relaxed:
 		k.series = w.relaxed
@@ -134,7 +134,7 @@ func (w *clients) addClient(c *clientsConfig, i int, plain, cluster []string) {
 		}
 	case role.cluster:
 		k.connection = &clusterConnection{
-			addrs: cluster, turn: i, options: options, tally: c.tally,
+			addrs: cluster, addrIndex: i, options: options, tally: c.tally,
 			conns: map[string]*client.Conn{}, owners: map[katakv.Slot]string{},
 		}
 	default:

@@ -36,20 +36,20 @@ const maxRefusals = 3
 
 // plainConnection uses the plain port of one node at a time, and switches to the next node after errors.
 type plainConnection struct {
-	addrs    []string
-	turn     int
-	options  client.Options
-	tally    *tally
-	conn     *client.Conn
-	refusals int
+	addrs     []string
+	addrIndex int
+	options   client.Options
+	tally     *tally
+	conn      *client.Conn
+	refusals  int
 }
 
 func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 	if d.conn == nil {
-		conn, err := client.Dial(ctx, d.addrs[d.turn%len(d.addrs)], d.options)
+		conn, err := client.Dial(ctx, d.addrs[d.addrIndex%len(d.addrs)], d.options)
 		if err != nil {
 			d.tally.countError(err)
-			d.turn++
+			d.addrIndex++
 			return false
 		}
 		d.conn = conn
@@ -65,7 +65,7 @@ func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 
 func (d *plainConnection) leave() {
 	d.close()
-	d.turn++
+	d.addrIndex++
 }
 
 func (d *plainConnection) close() {
@@ -101,12 +101,12 @@ func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 
 // clusterConnection uses cluster ports and follows their redirects, with one call at a time.
 type clusterConnection struct {
-	addrs   []string // of all nodes
-	turn    int
-	options client.Options
-	tally   *tally
-	conns   map[string]*client.Conn
-	owners  map[katakv.Slot]string // target of the last redirect for each slot
+	addrs     []string // of all nodes
+	addrIndex int
+	options   client.Options
+	tally     *tally
+	conns     map[string]*client.Conn
+	owners    map[katakv.Slot]string // target of the last redirect for each slot
 }
 
 // maxRedirects bounds how many redirects a call follows.
@@ -134,13 +134,13 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 	for range maxRedirects {
 		addr, known := d.owners[s]
 		if !known {
-			addr = d.addrs[d.turn%len(d.addrs)]
+			addr = d.addrs[d.addrIndex%len(d.addrs)]
 		}
 		conn, err := d.dial(ctx, addr)
 		if err != nil {
 			d.tally.countError(err)
 			delete(d.owners, s)
-			d.turn++
+			d.addrIndex++
 			return false
 		}
 		pipeline(ctx, conn, []*call{c})
@@ -153,12 +153,12 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 		delete(d.owners, s)
 		var reply *client.ReplyError
 		if !errors.As(c.err, &reply) {
-			d.turn++
+			d.addrIndex++
 			return true
 		}
 		_, to, moved := reply.Moved()
 		if !moved {
-			d.turn++
+			d.addrIndex++
 			return true
 		}
 		d.owners[s] = to
@@ -180,7 +180,7 @@ func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn
 func (d *clusterConnection) leave() {
 	d.close()
 	clear(d.owners)
-	d.turn++
+	d.addrIndex++
 }
 
 func (d *clusterConnection) close() {

@@ -47,7 +47,7 @@ func TestClusterDoorFollowsRedirects(t *testing.T) {
 	}
 }
 
-func TestPlainDoorTurnsToTheNextNode(t *testing.T) {
+func TestPlainConnectionSwitchesToTheNextNode(t *testing.T) {
 	dead, alive := startFake(t), startFake(t)
 	_ = dead.listener.Close()
 	tally := newTally()

@@ -32,7 +32,7 @@ func (x *expiringKeys) step(c *workload.Client, done func()) {
 			Key: fmt.Sprintf("expiring:%d", x.count),
 			TTL: time.Duration(50+c.Rand.Int64N(maxTTL.Milliseconds())) * time.Millisecond,
 		}
-		c.Send(workload.Once(k.Set()), func(r workload.Result) {
+		c.Send(workload.NoRetry(k.Set()), func(r workload.Result) {
 			if k.Call, k.Return = r.Call, r.Return; r.Applied() { // otherwise the time of the write is unknown
 				x.keys = append(x.keys, k)
 			}
@@ -42,7 +42,7 @@ func (x *expiringKeys) step(c *workload.Client, done func()) {
 	}
 	at := c.Rand.IntN(len(x.keys))
 	k := x.keys[at]
-	c.Send(workload.Once(workload.Command{"get", k.Key}), func(r workload.Result) {
+	c.Send(workload.NoRetry(workload.Command{"get", k.Key}), func(r workload.Result) {
 		if r.Applied() {
 			if err := k.Observe(r.Reply.Kind != check.Nil, r.Call, r.Return); err != nil {
 				c.Fail(err)

@@ -55,8 +55,8 @@ func fillDisk(ctx context.Context, h *injector) error {
 	return nil
 }
 
-// mostSyncDelay and mostSyncJitter are the largest delay of a sync and its variation, in milliseconds.
-const mostSyncDelay, mostSyncJitter = 300, 200
+// maxSyncDelay and maxSyncJitter are the largest delay of a sync and its variation, in milliseconds.
+const maxSyncDelay, maxSyncJitter = 300, 200
 
 // slowDisk makes the syncs of one node or of all nodes slow, or makes those of one node hang.
 func slowDisk(ctx context.Context, h *injector) error {
@@ -68,8 +68,8 @@ func slowDisk(ctx context.Context, h *injector) error {
 		nodes, node, text = []*localcluster.Node{n}, n.ID, fmt.Sprintf("node %d", n.ID)
 	}
 	faults := faultfs.Faults{
-		SyncDelay:  h.randomMillis(20, mostSyncDelay),
-		SyncJitter: h.randomMillis(0, mostSyncJitter),
+		SyncDelay:  h.randomMillis(20, maxSyncDelay),
+		SyncJitter: h.randomMillis(0, maxSyncJitter),
 	}
 	what := "syncs take up to " + (faults.SyncDelay + faults.SyncJitter).Round(time.Millisecond).String()
 	if node != 0 && h.chance(40) {

@@ -18,7 +18,7 @@ import (
 
 const (
 	// lastingDelay is the duration of each sync or round trip of a node that stays slow.
-	lastingDelay = mostSyncDelay * time.Millisecond
+	lastingDelay = maxSyncDelay * time.Millisecond
 	// avoidLimit is how long the cluster may take to work around that node: twice the documented time, because one
 	// machine runs all nodes and the clients.
 	avoidLimit = time.Minute

@@ -11,7 +11,7 @@ import (
 // several times in that time. On slow disks a write may wait for two syncs, hence the limit.
 var outagePace = failover.Pace{
 	Rest:  150 * time.Millisecond,
-	Limit: 2 * (mostSyncDelay + mostSyncJitter) * time.Millisecond, Stay: true,
+	Limit: 2 * (maxSyncDelay + maxSyncJitter) * time.Millisecond, Stay: true,
 }
 
 // outages measures for how long a shard accepts no writes. Each shard has one small writer at each node, so one of them

@@ -42,7 +42,7 @@ func newStreams(c *clientsConfig, plain []string) []*stream {
 		s := &stream{
 			Writer: workload.Writer{Key: shard.slots.Key(fmt.Sprintf("%s:%d", name, i)), Kind: kind},
 			connection: &plainConnection{
-				addrs: plain, turn: i, options: client.Options{Timeout: clientTimeouts[1]},
+				addrs: plain, addrIndex: i, options: client.Options{Timeout: clientTimeouts[1]},
 				tally: c.tally,
 			},
 			rng: rand.New(rand.NewPCG(c.seed, 1<<32+uint64(i))),
@@ -104,9 +104,9 @@ func readAll(ctx context.Context, d connection, keys []string, clientNumber int)
 	t := newTally()
 	var read check.History
 	for len(keys) > 0 {
-		part := keys[:min(depth, len(keys))]
-		calls := make([]*call, len(part))
-		for i, key := range part {
+		batch := keys[:min(depth, len(keys))]
+		calls := make([]*call, len(batch))
+		for i, key := range batch {
 			calls[i] = &call{op: operation(check.Get, []string{key})}
 			calls[i].op.Client = clientNumber
 		}

@@ -17,12 +17,12 @@ import (
 // taskClient is the [workload.Driver] for real connections. It repeats one action for the whole run, in one database,
 // through the plain port of one node at a time. After an error it continues with the next node.
 type taskClient struct {
-	addrs  []string
-	turn   int
-	tally  *tally
-	shared *sharedData
-	action workload.Action
-	client workload.Client
+	addrs     []string
+	addrIndex int
+	tally     *tally
+	shared    *sharedData
+	action    workload.Action
+	client    workload.Client
 	// retryPercent is the percentage of retryable writes that get a request id.
 	retryPercent int
 
@@ -130,8 +130,8 @@ func (e *taskClient) connect() (err error) {
 	if e.conn != nil {
 		return nil
 	}
-	addr := e.addrs[e.turn%len(e.addrs)]
-	e.turn++
+	addr := e.addrs[e.addrIndex%len(e.addrs)]
+	e.addrIndex++
 	if e.conn, err = client.Dial(context.Background(), addr, client.Options{Timeout: clientTimeouts[1]}); err == nil {
 		_, err = e.do("SELECT", strconv.Itoa(e.shared.database))
 	}

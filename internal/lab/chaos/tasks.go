@@ -35,7 +35,7 @@ type sharedData struct {
 
 // newClient returns a client without an action.
 func (s *sharedData) newClient(addrs []string, number int, seed uint64, t *tally) *taskClient {
-	e := &taskClient{addrs: addrs, turn: number, tally: t, shared: s}
+	e := &taskClient{addrs: addrs, addrIndex: number, tally: t, shared: s}
 	e.client = workload.Client{Driver: e, Number: number, Rand: rand.New(rand.NewPCG(seed, 2<<32+uint64(number)))}
 	return e
 }

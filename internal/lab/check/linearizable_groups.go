@@ -149,7 +149,7 @@ func (g *group) history() []porcupine.Operation {
 func split(op *Operation) []*input {
 	unknown := op.Outcome == katakv.OutcomeUnknown
 	if op.Kind == Transaction {
-		return []*input{{Operation: *op, replyUnknown: unknown, steps: op.parts()}}
+		return []*input{{Operation: *op, replyUnknown: unknown, steps: op.stepInputs()}}
 	}
 	if len(op.Keys) == 1 && op.Kind != MGet {
 		return []*input{{Operation: *op, replyUnknown: unknown}}
@@ -188,12 +188,12 @@ func split(op *Operation) []*input {
 // divideCount gives each fragment of a DEL or EXISTS its share of the count. That is only possible if the count is zero
 // or the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
 func divideCount(op *Operation, fragments []*input) []*input {
-	most := op.mostCounted()
+	most := op.maxCount()
 	for _, fragment := range fragments {
 		switch op.Reply.Int {
 		case 0:
 		case most:
-			fragment.Reply.Int = fragment.mostCounted()
+			fragment.Reply.Int = fragment.maxCount()
 		default:
 			fragment.replyUnknown = true
 		}
@@ -204,8 +204,8 @@ func divideCount(op *Operation, fragments []*input) []*input {
 	return fragments
 }
 
-// mostCounted returns the reply to a DEL or EXISTS that finds all its keys.
-func (op *Operation) mostCounted() int64 {
+// maxCount returns the reply to a DEL or EXISTS that finds all its keys.
+func (op *Operation) maxCount() int64 {
 	if op.Kind == Exists {
 		return int64(len(op.Keys))
 	}

@@ -9,16 +9,16 @@ import (
 )
 
 // stepInputs returns the steps of a transaction with their replies, prepared for the search.
-func (op *Operation) parts() []*input {
-	parts := make([]*input, len(op.Multi.Steps))
-	for i := range parts {
+func (op *Operation) stepInputs() []*input {
+	stepInputs := make([]*input, len(op.Multi.Steps))
+	for i := range stepInputs {
 		in := &input{Operation: op.Multi.Steps[i], replyUnknown: true}
-		if op.Outcome == katakv.OutcomeApplied && op.Reply.Kind == Array && len(op.Reply.Array) == len(parts) {
+		if op.Outcome == katakv.OutcomeApplied && op.Reply.Kind == Array && len(op.Reply.Array) == len(stepInputs) {
 			in.Reply, in.replyUnknown = op.Reply.Array[i], false
 		}
-		parts[i] = in
+		stepInputs[i] = in
 	}
-	return parts
+	return stepInputs
 }
 
 // transaction executes the steps, each on the results of those before it.

@@ -204,15 +204,15 @@ func (w *writer) run() {
 	if w.writers.pace.Stay {
 		next = 0
 	}
-	for turn := w.number; ; {
+	for addrIndex := w.number; ; {
 		select {
 		case <-w.writers.stop:
 			return
 		default:
 		}
 		if conn == nil {
-			if conn = w.connect(w.writers.addrs[turn%len(w.writers.addrs)]); conn == nil {
-				turn += next
+			if conn = w.connect(w.writers.addrs[addrIndex%len(w.writers.addrs)]); conn == nil {
+				addrIndex += next
 				clock.SleepUnless(w.writers.stop, RetryPause)
 				continue
 			}
@@ -225,7 +225,7 @@ func (w *writer) run() {
 		case conn.Broken():
 			conn.Close()
 			conn = nil
-			turn += next
+			addrIndex += next
 		default:
 			clock.SleepUnless(w.writers.stop, RetryPause)
 		}

@@ -81,12 +81,12 @@ func (t *tour) showMoved(r *compare.Result) {
 		case len(r.Methods) - 1:
 			look = accent
 		}
-		part := float64(m.Joined.Moved) / copies(r)
+		fraction := float64(m.Joined.Moved) / copies(r)
 		rows = append(rows, []cell{
 			{text: m.Name},
 			{text: share(m, r)},
 			{text: thousands(m.Joined.Moved)},
-			{bar(part, movedWidth), look},
+			{bar(fraction, movedWidth), look},
 		})
 	}
 	least := r.JoinMinimum / copies(r)

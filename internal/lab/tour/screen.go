@@ -194,8 +194,8 @@ func head(texts ...string) []cell {
 }
 
 // bar draws a fraction from 0 to 1 as a bar of up to width characters, with a resolution of an eighth of a character.
-func bar(part float64, width int) string {
-	eighths := int(min(max(part, 0), 1)*float64(8*width) + 0.5)
+func bar(fraction float64, width int) string {
+	eighths := int(min(max(fraction, 0), 1)*float64(8*width) + 0.5)
 	text := strings.Repeat("█", eighths/8)
 	if rest := eighths % 8; rest > 0 {
 		text += string([]rune("▏▎▍▌▋▊▉")[rest-1])

@@ -47,7 +47,7 @@ func (b *Bank) Transfer(c *Client, done func()) {
 		return
 	}
 	opened := b.opened // another client may see the deposits while this read is in flight
-	c.Send(Once(append(Command{"mget"}, b.Accounts...)), func(r Result) {
+	c.Send(NoRetry(append(Command{"mget"}, b.Accounts...)), func(r Result) {
 		if !r.Applied() {
 			done()
 			return
@@ -63,7 +63,7 @@ func (b *Bank) Transfer(c *Client, done func()) {
 			for _, account := range b.Accounts {
 				deposits = append(deposits, account, strconv.Itoa(deposit))
 			}
-			c.Send(Once(deposits), func(Result) { done() })
+			c.Send(NoRetry(deposits), func(Result) { done() })
 		}
 	})
 }
@@ -78,7 +78,7 @@ func (b *Bank) transfer(c *Client, done func()) {
 		return
 	}
 	step := func(name string, then func(Result)) {
-		c.Send(Once(Command{name, from, to}), func(r Result) {
+		c.Send(NoRetry(Command{name, from, to}), func(r Result) {
 			if !r.Applied() {
 				done()
 				return
@@ -95,7 +95,7 @@ func (b *Bank) transfer(c *Client, done func()) {
 				return
 			}
 			// A retry would use another connection, which watches nothing.
-			b.commit(c, Once(
+			b.commit(c, NoRetry(
 				Command{"set", from, fmt.Sprint(old[0] - amount)}, Command{"set", to, fmt.Sprint(old[1] + amount)},
 			), done)
 		})
@@ -162,7 +162,7 @@ func (b *Bank) checkBalances(opened bool, replies []check.Reply) error {
 // FinalReads implements [Checker].
 func (b *Bank) FinalReads() []FinalRead {
 	return []FinalRead{func(c *Client, done func(bool)) {
-		c.Send(Once(slices.Concat([]string{"mget"}, b.Accounts, b.Logs)), func(r Result) {
+		c.Send(NoRetry(slices.Concat([]string{"mget"}, b.Accounts, b.Logs)), func(r Result) {
 			b.final = r.Reply.Array
 			done(r.Applied())
 		})

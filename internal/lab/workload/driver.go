@@ -54,8 +54,8 @@ type Request struct {
 	Block time.Duration
 }
 
-// Once returns a request that is never retried.
-func Once(commands ...Command) Request { return Request{Commands: commands} }
+// NoRetry returns a request that is never retried.
+func NoRetry(commands ...Command) Request { return Request{Commands: commands} }
 
 func retryable(commands ...Command) Request { return Request{Commands: commands, Retryable: true} }
 

@@ -67,7 +67,7 @@ func (l *Leaderboard) record(c *Client, op check.Operation) {
 // read reads all scores and the rank of one player in a transaction, and checks that they agree.
 func (l *Leaderboard) read(c *Client, done func(ok bool)) {
 	name := player(c.Rand.IntN(l.Players))
-	c.Send(Once(
+	c.Send(NoRetry(
 		Command{"zrange", l.Key, "0", "-1", "WITHSCORES"},
 		Command{"zrank", l.Key, name}, Command{"zrevrank", l.Key, name}, Command{"zcard", l.Key},
 	), func(r Result) {

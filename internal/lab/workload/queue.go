@@ -60,7 +60,7 @@ func (q *Queue) Produce(c *Client, done func()) {
 		q.put(c, done)
 		return
 	}
-	c.Send(Once(Command{"llen", q.Key}), func(r Result) {
+	c.Send(NoRetry(Command{"llen", q.Key}), func(r Result) {
 		if r.Reply.Int >= q.MaxBacklog {
 			done()
 			return
@@ -183,7 +183,7 @@ func jobIn(r check.Reply) string {
 // reconcile finishes the jobs in the worker's own list, after a request that began at call has failed.
 func (w *worker) reconcile(c *Client, call time.Duration, done func()) {
 	w.uncertainSince = cmp.Or(w.uncertainSince, call)
-	c.Send(Once(Command{"lrange", w.ownList, "0", "-1"}), func(r Result) {
+	c.Send(NoRetry(Command{"lrange", w.ownList, "0", "-1"}), func(r Result) {
 		r.Call = w.uncertainSince // any unanswered take may have moved a job here
 		jobs := r.elements()
 		for _, job := range jobs {
@@ -222,7 +222,7 @@ func (q *Queue) FinalReads() []FinalRead {
 	q.left = make(map[string][]string)
 	read := func(name, key string) FinalRead {
 		return func(c *Client, done func(bool)) {
-			c.Send(Once(Command{name, key, "0", "-1"}), func(r Result) {
+			c.Send(NoRetry(Command{name, key, "0", "-1"}), func(r Result) {
 				q.left[key] = r.elements()
 				done(r.Applied())
 			})

@@ -53,7 +53,7 @@ func New(cfg Config) *Hub {
 	h := &Hub{cfg: cfg, queries: queries{open: make(map[uint64]chan []byte)}}
 	h.handlers = make(map[QueryKind]func(context.Context, []byte) []byte)
 	h.sessions.listeners, h.monitors.listeners = &h.listeners, &h.listeners
-	h.bigKeys.hub, h.bigKeys.parts = h, allParts
+	h.bigKeys.hub, h.bigKeys.ranges = h, allShardRanges
 	return h
 }
 

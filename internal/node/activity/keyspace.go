@@ -24,18 +24,18 @@ const (
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
 	// no previous count.
 	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 4 * time.Second
-	// partsAtOnce bounds the requests of a batch, each of which holds a snapshot of the engine.
-	partsAtOnce = 64
+	// rangesPerBatch bounds the requests of a batch, each of which holds a snapshot of the engine.
+	rangesPerBatch = 64
 )
 
-// Part is a database's slots in one shard.
-type Part struct {
+// ShardRange is a database's slots in one shard.
+type ShardRange struct {
 	DB    uint8
 	Slots slot.Range
 }
 
-// Parts divides a database by shard. If onlyLed is set, it leaves out the shards that other nodes lead.
-func Parts(t *router.Topology, db uint8, onlyLed bool) (parts []Part) {
+// ShardRanges divides a database by shard. If onlyLed is set, it leaves out the shards that other nodes lead.
+func ShardRanges(t *router.Topology, db uint8, onlyLed bool) (ranges []ShardRange) {
 	slots := slot.All
 	if db != 0 {
 		slots = slot.Range{First: slot.In(db, nil), Last: slot.In(db, nil)}
@@ -44,18 +44,18 @@ func Parts(t *router.Topology, db uint8, onlyLed bool) (parts []Part) {
 		shard, leader := t.ShardAt(first)
 		last := min(shard.Slots.Last, slots.Last)
 		if !onlyLed || leader == t.Self {
-			parts = append(parts, Part{db, slot.Range{First: first, Last: last}})
+			ranges = append(ranges, ShardRange{db, slot.Range{First: first, Last: last}})
 		}
 		first = last + 1
 	}
-	return parts
+	return ranges
 }
 
-func allParts(t *router.Topology) (parts []Part) {
+func allShardRanges(t *router.Topology) (ranges []ShardRange) {
 	for db := range uint8(slot.Single + 1) {
-		parts = append(parts, Parts(t, db, false)...)
+		ranges = append(ranges, ShardRanges(t, db, false)...)
 	}
-	return parts
+	return ranges
 }
 
 // Count is the number of keys in each database, as clients number them.
@@ -75,8 +75,8 @@ type bigKey struct {
 
 // Keyspace counts the keys of some parts. Concurrent callers share a count.
 type Keyspace struct {
-	hub   *Hub
-	parts func(*router.Topology) []Part
+	hub    *Hub
+	ranges func(*router.Topology) []ShardRange
 
 	mu        sync.Mutex
 	latest    Count
@@ -84,7 +84,7 @@ type Keyspace struct {
 	restUntil time.Duration
 
 	// results has each part's last result, which stands in while its shard is down. It belongs to the running count.
-	results map[Part]census.Result
+	results map[ShardRange]census.Result
 }
 
 type runningCount struct {
@@ -93,8 +93,8 @@ type runningCount struct {
 }
 
 // NewKeyspace returns a keyspace. parts is called for each count, with a topology that has a map.
-func (h *Hub) NewKeyspace(parts func(*router.Topology) []Part) *Keyspace {
-	return &Keyspace{hub: h, parts: parts}
+func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace {
+	return &Keyspace{hub: h, ranges: ranges}
 }
 
 // Current returns a count that has started after the call, or the previous one if counting takes over currentWait.
@@ -142,10 +142,10 @@ func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount)
 func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount, forced bool) {
 	rest := k.askShards(ctx, t)
 	count := Count{started: r.started, known: true}
-	for part, result := range k.results {
-		db := part.DB % slot.Single
+	for shardRange, result := range k.results {
+		db := shardRange.DB % slot.Single
 		count.Databases[db].Add(result.Totals)
-		shard, _ := t.ShardAt(part.Slots.First)
+		shard, _ := t.ShardAt(shardRange.Slots.First)
 		for _, big := range result.Big {
 			count.big = append(count.big, bigKey{big, db, shard.ID})
 		}
@@ -168,26 +168,26 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 	if t.Map.FeatureLevel < feature.KeyCounts {
 		operation = keyspace.CountRange
 	}
-	results := make(map[Part]census.Result)
-	for parts := k.parts(t); len(parts) > 0; {
-		calls := make([]router.Call, min(len(parts), partsAtOnce))
+	results := make(map[ShardRange]census.Result)
+	for ranges := k.ranges(t); len(ranges) > 0; {
+		calls := make([]router.Call, min(len(ranges), rangesPerBatch))
 		for i := range calls {
-			calls[i].Operation = operation(parts[i].Slots)
-			calls[i].Operation.DB = parts[i].DB
+			calls[i].Operation = operation(ranges[i].Slots)
+			calls[i].Operation.DB = ranges[i].DB
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-		for i, part := range parts[:len(calls)] {
+		for i, shardRange := range ranges[:len(calls)] {
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
-			if err != nil || next <= int(part.Slots.First) {
-				result = k.results[part]
-			} else if next <= int(part.Slots.Last) { // the shard was split
-				parts = append(parts, Part{part.DB, slot.Range{First: katakv.Slot(next), Last: part.Slots.Last}})
-				part.Slots.Last = katakv.Slot(next - 1)
+			if err != nil || next <= int(shardRange.Slots.First) {
+				result = k.results[shardRange]
+			} else if next <= int(shardRange.Slots.Last) { // the shard was split
+				ranges = append(ranges, ShardRange{shardRange.DB, slot.Range{First: katakv.Slot(next), Last: shardRange.Slots.Last}})
+				shardRange.Slots.Last = katakv.Slot(next - 1)
 			}
-			results[part] = result
+			results[shardRange] = result
 		}
-		parts = parts[len(calls):]
+		ranges = ranges[len(calls):]
 	}
 	k.results = results
 	return rest

@@ -44,8 +44,8 @@ type queue struct {
 	// pollAt is the sweep from which a stream needs another attempt despite its watch.
 	pollAt    uint64
 	consumers consumers
-	// permits is the semaphore of [waiter.awaitTurn].
-	turns chan struct{}
+	// permits is the semaphore of [waiter.acquirePermit].
+	permits chan struct{}
 	// relayed is set once a woken client has left since the last empty attempt.
 	relayed bool
 	// unused is set by a sweep that finds no client. The queue lasts until the next one, since workers return at once.

@@ -15,8 +15,8 @@ const (
 	// maxGroupReads is how many streams the consumers of one queue read at a time. Each read is a write, and thousands
 	// of consumers that start together would delay all other commands. This many still fill the log's batches.
 	maxGroupReads = 512
-	// maxTurnWait is how long a consumer waits for others' attempts, which may be stuck on a shard without a leader.
-	maxTurnWait = 5 * time.Second
+	// maxPermitWait is how long a consumer waits for others' attempts, which may be stuck on a shard without a leader.
+	maxPermitWait = 5 * time.Second
 )
 
 // attempter executes one kind of command without blocking.
@@ -37,7 +37,7 @@ type waiter struct {
 	woken  chan struct{}
 	// consumer and permits are set for XREADGROUP. permits is a semaphore with a token for each attempt in progress.
 	consumer string
-	turns    chan struct{}
+	permits  chan struct{}
 	// blocked is set once an attempt has found nothing.
 	blocked bool
 }
@@ -105,10 +105,10 @@ func (w *waiter) join() (asleep bool) {
 	// XREADGROUP writes to each of its streams even if it finds nothing. The consumers in the queue of the first key
 	// share a semaphore that limits their concurrent attempts; see maxGroupReads.
 	if first := w.client.places[0]; first.inGroup() {
-		if first.turns == nil {
-			first.turns = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
+		if first.permits == nil {
+			first.permits = make(chan struct{}, max(1, maxGroupReads/wait.Keys))
 		}
-		w.turns = first.turns
+		w.permits = first.permits
 	}
 	return w.client.asleep
 }
@@ -129,12 +129,12 @@ func (w *waiter) leave() {
 
 // acquirePermit limits how many XREADGROUP attempts of a queue run at a time; see maxGroupReads. It gives up after
 // maxPermitWait, so a caller may proceed without a permit. Call release after the attempt in either case.
-func (w *waiter) awaitTurn(ctx context.Context) (release func()) {
-	if w.turns != nil {
+func (w *waiter) acquirePermit(ctx context.Context) (release func()) {
+	if w.permits != nil {
 		select {
-		case w.turns <- struct{}{}:
-			return func() { <-w.turns }
-		case <-clock.After(maxTurnWait):
+		case w.permits <- struct{}{}:
+			return func() { <-w.permits }
+		case <-clock.After(maxPermitWait):
 		case <-ctx.Done():
 		}
 	}
@@ -151,7 +151,7 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	arrivals, blocked := h.mu.arrivals, w.blocked || w.client.skipped && !w.client.unchecked()
 	h.mu.Unlock()
 
-	defer w.awaitTurn(ctx)()
+	defer w.acquirePermit(ctx)()
 	if ctx.Err() != nil {
 		return true
 	}

@@ -92,7 +92,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 	// Every attempt has a new id. Shards remember the refusals of an aborted id, and its delayed prepares and steps
 	// must not be taken for those of the next attempt.
 	c.number++
-	c.figures.Unfinished++
+	c.stats.Unfinished++
 	a := &attempt{
 		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)),
 		transaction: t, locking: locking, began: c.boot, participants: make([]participant, len(t.shares)),
@@ -361,7 +361,7 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	}
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
-	c.figures.Repeated++
+	c.stats.Repeated++
 	if c.Healthy && t.repeatAt >= t.RepeatUntil && t.extensions < maxExtensions && c.renew(t) {
 		t.extensions++
 	}

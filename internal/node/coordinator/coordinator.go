@@ -86,7 +86,7 @@ type Effects struct {
 }
 
 // Stats counts transactions since the start.
-type Figures struct {
+type Stats struct {
 	Committed uint64
 	// Repeated counts the attempts after the first.
 	Repeated uint64
@@ -135,7 +135,7 @@ type Coordinator struct {
 
 	gathering gathering
 	conflicts conflicts
-	figures   Figures
+	stats     Stats
 	out       Effects
 }
 
@@ -159,10 +159,10 @@ func (c *Coordinator) Effects() Effects {
 }
 
 // Stats returns the counts since the start.
-func (c *Coordinator) Figures() Figures { return c.figures }
+func (c *Coordinator) Stats() Stats { return c.stats }
 
 // Busy reports whether there are transactions that are not finished.
-func (c *Coordinator) Busy() bool { return c.figures.Unfinished > 0 || len(c.waiting) > 0 }
+func (c *Coordinator) Busy() bool { return c.stats.Unfinished > 0 || len(c.waiting) > 0 }
 
 // SetTime sets the time for the following calls: that of deadlines, and that of a clock which also runs while the
 // machine is suspended.

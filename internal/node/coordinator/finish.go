@@ -86,7 +86,7 @@ func (c *Coordinator) release(a *attempt) {
 	if !a.transaction.onlyReads() {
 		step, a.appliedEarly, a.answered = txn.StepApplyEarly, true, true
 	}
-	c.figures.Committed += a.size
+	c.stats.Committed += a.size
 	a.followed = a.transaction.Followed
 	c.committed(a)
 	a.phase, a.steps = applying, []slotStep{{a.id, a.participants[0].slot, txn.StepCommit}}
@@ -121,7 +121,7 @@ func (c *Coordinator) sendSteps(a *attempt) {
 func (c *Coordinator) forgetLater(a *attempt) {
 	if c.cleanup == nil {
 		c.cleanup = &attempt{phase: forgetting, began: c.boot, retryAt: c.now + forgetDelay}
-		c.figures.Unfinished++
+		c.stats.Unfinished++
 	}
 	for i, p := range a.participants {
 		if i == 0 || a.appliedEarly {
@@ -141,7 +141,7 @@ func (c *Coordinator) forgetIfDue() {
 // end forgets an attempt that is finished, or that others have to finish.
 func (c *Coordinator) end(a *attempt) {
 	c.unlocked(a)
-	c.figures.Unfinished--
+	c.stats.Unfinished--
 	if a.takenOver {
 		delete(c.takenOver, a.id)
 	}
@@ -198,7 +198,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	switch outcome {
 	case txn.Committed:
 		if !a.takenOver {
-			c.figures.Committed += a.size
+			c.stats.Committed += a.size
 		}
 		c.committed(a)
 		a.phase = applying

@@ -48,7 +48,7 @@ func (c *Coordinator) merge(t *Transaction) bool {
 	into.Commands, into.Merged = append(into.Commands, t.Commands...), append(into.Merged, t)
 	into.bytes += t.bytes
 	c.use(into, t)
-	c.figures.Waited++
+	c.stats.Waited++
 	return true
 }
 

@@ -57,7 +57,7 @@ func (c *Coordinator) enqueue(t *Transaction) (waits bool) {
 	c.use(t, t)
 	if t.place.waits = t.place.ahead > 0; t.place.waits {
 		t.repeatAt, t.contended = c.now+(t.RepeatUntil-c.now)/2, true
-		c.figures.Waited++
+		c.stats.Waited++
 	}
 	return t.place.waits
 }

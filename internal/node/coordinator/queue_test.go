@@ -39,7 +39,7 @@ func TestSameKeysWait(t *testing.T) {
 			t.Fatalf("they were answered in the order %v", order)
 		}
 	}
-	if f := n.c.Figures(); f.Repeated > 1 || f.Waited != 99 {
+	if f := n.c.Stats(); f.Repeated > 1 || f.Waited != 99 {
 		t.Errorf("got %+v", f)
 	}
 	if got := n.c.Conflicts(); len(got) != 1 || got[0].Key != "hot" || got[0].Count < 99 {
@@ -82,8 +82,8 @@ func TestMerged(t *testing.T) {
 			})
 		}
 	}
-	if !w.runUntil(time.Minute, w.settled) || answered != 100 || n.c.Figures().Committed != 2 {
-		t.Errorf("%d are answered: %+v", answered, n.c.Figures())
+	if !w.runUntil(time.Minute, w.settled) || answered != 100 || n.c.Stats().Committed != 2 {
+		t.Errorf("%d are answered: %+v", answered, n.c.Stats())
 	}
 }
 
@@ -135,8 +135,8 @@ func TestContention(t *testing.T) {
 	w.runUntil(20*time.Second, w.settled)
 	committed := uint64(0)
 	for _, n := range w.nodes {
-		committed += n.c.Figures().Committed
-		t.Logf("%+v %v", n.c.Figures(), w.now)
+		committed += n.c.Stats().Committed
+		t.Logf("%+v %v", n.c.Stats(), w.now)
 	}
 	if committed != clients*rounds {
 		t.Errorf("%d transactions were committed, want %d", committed, clients*rounds)

@@ -26,7 +26,7 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 		return
 	}
 	c.takenOver[t.ID] = true
-	c.figures.Unfinished++
+	c.stats.Unfinished++
 	// A takeover needs no lock or election. It only proposes what the participants' logs imply, the primary's log picks
 	// the first proposal, and every step may be repeated.
 	a := &attempt{

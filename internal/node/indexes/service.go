@@ -66,7 +66,7 @@ func Open(cfg Config) (_ *Service, err error) {
 	s.Indexer, err = indexer.Open(indexer.Config{
 		Engine: cfg.Engine, Files: s.files, Peers: s.peers, MemoryBytes: int(cfg.MemoryBytes / heapShare),
 		Now: clock.Monotonic, Wake: s.notify, Resume: cfg.Resume,
-		NewTurn: func() indexer.Turn { return make(semaphore.Semaphore, 1) },
+		NewStateLock: func() indexer.StateLock { return make(semaphore.Semaphore, 1) },
 		Warn: func(err error) {
 			if errors.Is(err, segment.ErrDamaged) {
 				cfg.Logger.Error("a search index file is damaged and will be replaced: check the disk", "error", err)

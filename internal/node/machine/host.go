@@ -92,7 +92,7 @@ type Core interface {
 	// Stream sends a snapshot, and then calls [Sent].
 	Stream(s core.SnapshotSend)
 	// RunLongRead answers a read outside the core, because it may take long.
-	Count(c *replica.Count)
+	RunLongRead(c *replica.LongRead)
 	// Measure counts what databases hold for [core.Core.Measured].
 	Measure(m *kv.Measure)
 	// Audit computes a checksum for [core.Core.Audited].

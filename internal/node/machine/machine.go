@@ -229,7 +229,7 @@ func (m *Machine) Conflicts() []coordinator.Conflict {
 }
 
 // Transactions returns the counts of transactions over several slots that this node has coordinated.
-func (m *Machine) Transactions() coordinator.Figures {
+func (m *Machine) Transactions() coordinator.Stats {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	return m.router.Transactions()

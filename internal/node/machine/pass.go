@@ -114,8 +114,8 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	if fx.Map != nil {
 		m.host.Adopt(fx.Map)
 	}
-	for _, read := range fx.Counts {
-		c.Count(read)
+	for _, read := range fx.LongReads {
+		c.RunLongRead(read)
 	}
 	for _, measure := range fx.Measures {
 		c.Measure(measure)

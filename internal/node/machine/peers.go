@@ -73,17 +73,17 @@ func (m *Machine) receiveRaft(from katakv.NodeID, batch *wire.RaftBatch) {
 		cores[0].Put(Event{From: from, Raft: batch})
 		return
 	}
-	parts := make([]*wire.RaftBatch, len(cores))
+	byCore := make([]*wire.RaftBatch, len(cores))
 	for _, item := range batch.Items {
 		i := CoreOf(item.Shard, len(cores))
-		if parts[i] == nil {
-			parts[i] = &wire.RaftBatch{Control: batch.Control}
+		if byCore[i] == nil {
+			byCore[i] = &wire.RaftBatch{Control: batch.Control}
 		}
-		parts[i].Items = append(parts[i].Items, item)
+		byCore[i].Items = append(byCore[i].Items, item)
 	}
-	for i, part := range parts {
-		if part != nil {
-			cores[i].Put(Event{From: from, Raft: part})
+	for i, coreBatch := range byCore {
+		if coreBatch != nil {
+			cores[i].Put(Event{From: from, Raft: coreBatch})
 		}
 	}
 }

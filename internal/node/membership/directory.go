@@ -83,13 +83,13 @@ func (d *Directory) StopIfOutdated(err error) bool {
 // FindMissing searches for members that do not answer, until the node stops.
 func (d *Directory) FindMissing(gate *doze.Gate) {
 	wait := seekBackoff.First
-	for turn := 0; gate.Sleep(d.ctx.Done(), wait); turn++ {
+	for attempt := 0; gate.Sleep(d.ctx.Done(), wait); attempt++ {
 		missing, heard := d.Unheard()
 		if len(missing) == 0 {
 			wait = seekBackoff.First
 			continue
 		}
-		d.askEverywhere(missing, heard, turn)
+		d.askEverywhere(missing, heard, attempt)
 		wait = seekBackoff.Next(wait)
 	}
 }
@@ -110,10 +110,10 @@ func (d *Directory) Unheard() (missing, heard []katakv.NodeID) {
 }
 
 // askEverywhere asks at every address where a missing member may be or may be known.
-func (d *Directory) askEverywhere(missing, heard []katakv.NodeID, turn int) {
+func (d *Directory) askEverywhere(missing, heard []katakv.NodeID, attempt int) {
 	addresses := slices.Clone(d.cfg.Join)
 	if len(heard) > 0 { // one each time is enough: nodes that answer share what they know
-		if address, ok := d.Resolve(heard[turn%len(heard)]); ok {
+		if address, ok := d.Resolve(heard[attempt%len(heard)]); ok {
 			addresses = append(addresses, address)
 		}
 	}

@@ -63,8 +63,8 @@ func (j *Joiner) Run(member bool) {
 // join asks the addresses of cfg.Join in turn until a member has added this node, or refuses for good.
 func (j *Joiner) join() {
 	told := map[string]bool{}
-	for turn := 0; ; turn++ {
-		address := j.cfg.Join[turn%len(j.cfg.Join)]
+	for attempt := 0; ; attempt++ {
+		address := j.cfg.Join[attempt%len(j.cfg.Join)]
 		if j.cfg.Formation != nil && address == j.cfg.Advertised.Peer && len(j.cfg.Join) > 1 {
 			continue // a peer list has this node, exactly once
 		}

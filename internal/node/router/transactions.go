@@ -56,7 +56,7 @@ func (r *Router) Coordinates() bool { return r.transactions.coordinator.Busy() }
 func (r *Router) SetBootTime(boot time.Duration) { r.transactions.boot = boot }
 
 // Transactions returns what the coordinator counts.
-func (r *Router) Transactions() coordinator.Figures { return r.transactions.coordinator.Figures() }
+func (r *Router) Transactions() coordinator.Stats { return r.transactions.coordinator.Stats() }
 
 // Conflicts returns the keys for which transactions have competed most.
 func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coordinator.Conflicts() }

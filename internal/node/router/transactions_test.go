@@ -244,8 +244,8 @@ func TestRefusedTransaction(t *testing.T) {
 	whole := txn.Transaction{Commands: []command.Operation{command.New("get", []byte("a")), command.New("get", []byte("b"))}}
 	op, _ := whole.Operation()
 	b := router.Batch{Calls: []router.Call{{Operation: op}}}
-	apart := b.RunApart(func(b router.Batch) { router.New(timeout, 1).Start(0, &b) })
-	if reply := b.Calls[0].Reply; !apart || reply.Kind != command.ReplyError || reply.Err != router.ErrNoCluster {
-		t.Errorf("got %v, %+v", apart, reply)
+	crossSlot := b.RunCrossSlot(func(b router.Batch) { router.New(timeout, 1).Start(0, &b) })
+	if reply := b.Calls[0].Reply; !crossSlot || reply.Kind != command.ReplyError || reply.Err != router.ErrNoCluster {
+		t.Errorf("got %v, %+v", crossSlot, reply)
 	}
 }

@@ -32,7 +32,7 @@ const (
 type scheduler struct {
 	processors                  int
 	tasks, quick, slicing, slow chan struct{}
-	long, longTurns             chan struct{}
+	long, longRunning           chan struct{}
 }
 
 func newScheduler() *scheduler {
@@ -41,7 +41,7 @@ func newScheduler() *scheduler {
 	return &scheduler{
 		processors: n, tasks: make(chan struct{}, maxTasks), quick: make(chan struct{}, n),
 		slicing: make(chan struct{}, slow*maxSlicing), slow: make(chan struct{}, slow),
-		long: make(chan struct{}, maxLong), longTurns: make(chan struct{}, slow),
+		long: make(chan struct{}, maxLong), longRunning: make(chan struct{}, slow),
 	}
 }
 
@@ -59,9 +59,9 @@ type task struct {
 	gone func() bool
 
 	deadline, yieldAt, sliceEnd time.Duration
-	turn                        chan struct{} // quick or slow while the task has a token of that
+	running                     chan struct{} // quick or slow while the task has a token of that
 	class                       chan struct{} // slicing or long once the task has a token of that
-	hasLongTurn                 bool
+	hasLongToken                bool
 	slices                      int
 	stopped                     bool
 }
@@ -84,9 +84,9 @@ func (t *task) end() {
 // Run implements [gather.Scheduler]. If the task stops while it waits, work ends at its first call of GoOn.
 func (t *task) Run(work func()) {
 	if t.acquire(t.quick) {
-		t.turn = t.quick
+		t.running = t.quick
 	}
-	defer t.endTurn()
+	defer t.releaseCPU()
 	work()
 }
 
@@ -98,9 +98,9 @@ func (t *task) GoOn() bool {
 		runtime.Gosched()
 		resumed := clock.Monotonic()
 		t.yieldAt, t.sliceEnd = resumed+yieldInterval, t.sliceEnd+resumed-now
-	case t.wanted() && t.turn != nil:
-		t.endTurn()
-		t.awaitTurn()
+	case t.wanted() && t.running != nil:
+		t.releaseCPU()
+		t.awaitSlice()
 	default:
 		t.beginSlice()
 	}
@@ -108,7 +108,7 @@ func (t *task) GoOn() bool {
 }
 
 // awaitSlice waits for another time slice, unless the task stops.
-func (t *task) awaitTurn() {
+func (t *task) awaitSlice() {
 	class := t.slicing
 	if t.slices++; t.slices >= longSlices {
 		class = t.long
@@ -123,12 +123,12 @@ func (t *task) awaitTurn() {
 		t.class = class
 	}
 	if class == t.long {
-		if t.hasLongTurn = t.acquire(t.longTurns); !t.hasLongTurn {
+		if t.hasLongToken = t.acquire(t.longRunning); !t.hasLongToken {
 			return
 		}
 	}
 	if t.acquire(t.slow) {
-		t.turn = t.slow
+		t.running = t.slow
 	}
 }
 
@@ -142,14 +142,14 @@ func (t *task) beginSlice() {
 	t.yieldAt, t.sliceEnd = now+yieldInterval, now+timeSlice
 }
 
-func (t *task) endTurn() {
-	if t.turn != nil {
-		<-t.turn
-		t.turn = nil
+func (t *task) releaseCPU() {
+	if t.running != nil {
+		<-t.running
+		t.running = nil
 	}
-	if t.hasLongTurn {
-		<-t.longTurns
-		t.hasLongTurn = false
+	if t.hasLongToken {
+		<-t.longRunning
+		t.hasLongToken = false
 	}
 }
 

@@ -60,7 +60,7 @@ func TestSlowTasksOvertakeEndlessOnes(t *testing.T) {
 	}
 	gone.Store(true)
 	ended.Wait()
-	if held := len(s.tasks) + len(s.slicing) + len(s.slow) + len(s.long) + len(s.longTurns); held != 0 {
+	if held := len(s.tasks) + len(s.slicing) + len(s.slow) + len(s.long) + len(s.longRunning); held != 0 {
 		t.Errorf("%d tokens were not returned", held)
 	}
 }

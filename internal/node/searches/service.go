@@ -75,12 +75,12 @@ func (s *Service) Maintain(gate *doze.Gate) {
 	key := layout.AppendRecordKey(nil, slot.Indexes, internode.DefinitionsKey)
 	var seen katakv.Revision
 	var m Metrics
-	for turn := 0; gate.Sleep(s.ctx.Done(), maintainInterval); turn++ {
+	for round := 0; gate.Sleep(s.ctx.Done(), maintainInterval); round++ {
 		var record layout.Record
 		if data, err := s.cfg.Engine().GetShared(key); err == nil {
 			record, _ = layout.DecodeRecord(data) // readers of the definitions report damage
 		}
-		if turn%(1+m.Indexes/indexesPerInterval) == 0 {
+		if round%(1+m.Indexes/indexesPerInterval) == 0 {
 			m = s.Metrics()
 		}
 		// The indexes on disk may have been dropped while the node was down.

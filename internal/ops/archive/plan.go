@@ -129,15 +129,15 @@ func (p *Plan) end(b *base, shard katakv.ShardID) katakv.Index {
 }
 
 // copyID identifies a base copy within a view: by its shard, and its index in that shard's log.
-type place struct {
+type copyID struct {
 	shard katakv.ShardID
 	index katakv.Index
 }
 
 // copiesFor returns the base copies at or before a cut from which [chooseBases] may choose. use, unless nil, filters
 // them. Its argument newest is true for a shard's newest copy if the shard also has an older one.
-func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, newest bool) bool) ([]Copy, error) {
-	older := make(map[katakv.ShardID][]katakv.Index)
+func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at copyID, newest bool) bool) ([]Copy, error) {
+	candidates := make(map[katakv.ShardID][]katakv.Index)
 	complete := true
 	for _, p := range cut.Shards {
 		indexes, err := a.Copies(ctx, p.Shard)
@@ -148,15 +148,15 @@ func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, ne
 		if n := len(indexes); n > 0 && use != nil {
 			newest := indexes[n-1]
 			indexes = slices.DeleteFunc(indexes, func(i katakv.Index) bool {
-				return !use(place{p.Shard, i}, n > 1 && i == newest)
+				return !use(copyID{p.Shard, i}, n > 1 && i == newest)
 			})
 		}
-		older[p.Shard] = indexes
+		candidates[p.Shard] = indexes
 		complete = complete && len(indexes) > 0
 	}
 	var copies []Copy
 	for _, p := range cut.Shards {
-		indexes := older[p.Shard]
+		indexes := candidates[p.Shard]
 		// If every shard has a copy of its own, only the newest ones can be chosen. Otherwise a shard needs a copy of
 		// an ancestor from before the split. That may be any of the older ones, and only its description has the slots.
 		if complete {
@@ -185,7 +185,7 @@ func (a *Archive) Plan(ctx context.Context, cut *Cut, meta *ClusterMetadata) (*P
 // It downloads neither copies nor changes, so it finds missing changes, but not corrupt data. use filters the copies as
 // in [Archive.copiesFor]: Restore excludes corrupt ones, and PlanVerify the newest ones.
 func (a *Archive) plan(
-	ctx context.Context, cut *Cut, meta *ClusterMetadata, use func(at place, newest bool) bool,
+	ctx context.Context, cut *Cut, meta *ClusterMetadata, use func(at copyID, newest bool) bool,
 ) (*Plan, error) {
 	// After a rollback, one index stands for different changes on different timelines. All lookups, here and during the
 	// restore, must use this view, or they could combine a copy with the changes of another timeline.
@@ -209,7 +209,7 @@ func (a *Archive) plan(
 	for i := range p.bases {
 		b := &p.bases[i]
 		p.CopyBytes += b.copy.Bytes
-		problems, err := view.measure(ctx, p, b)
+		problems, err := view.checkChanges(ctx, p, b)
 		if err != nil {
 			return nil, err
 		}
@@ -234,7 +234,7 @@ func (e *NoCopyError) Error() string {
 
 // checkChanges checks that the archive has all changes that are replayed on b's copy, and adds their size to
 // p.ChangeBytes. missing has a [*GapError] for each shard that lacks some. err is a failure of the store.
-func (a *Archive) measure(ctx context.Context, p *Plan, b *base) (missing []error, err error) {
+func (a *Archive) checkChanges(ctx context.Context, p *Plan, b *base) (missing []error, err error) {
 	add := func(shard katakv.ShardID, from, to katakv.Index) error {
 		chain, err := a.Chain(ctx, shard, from, to)
 		var gap *GapError

@@ -51,7 +51,7 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 	// A corrupt or missing copy can be replaced by an older copy and more changes. Corrupt changes cannot, because an
 	// older copy needs them too. Each round excludes one more copy, so the loop ends. It starts with an empty engine,
 	// since a replay is unusable after an error.
-	for damaged := make(map[place]bool); ; {
+	for damaged := make(map[copyID]bool); ; {
 		err := a.rebuild(ctx, p, dir, &o, nil, func(view engine.Reader) (err error) {
 			source := &rebuilt{view: view, plan: p, cluster: a.cluster, keep: o.Keep}
 			options := backup.SaveOptions{Release: o.Release, OnProgress: o.OnExport}
@@ -62,8 +62,8 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 		if !ok || !errors.Is(err, errDamaged) && !errors.Is(err, ErrNoObject) {
 			return manifest, err
 		}
-		damaged[problem.place] = true
-		older, planning := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(at place, _ bool) bool { return !damaged[at] })
+		damaged[problem.copyID] = true
+		older, planning := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(at copyID, _ bool) bool { return !damaged[at] })
 		if planning != nil {
 			return nil, fmt.Errorf("%w; and without that copy: %w", err, planning)
 		}
@@ -75,7 +75,7 @@ func (a *Archive) Restore(ctx context.Context, p *Plan, dir string, o RestoreOpt
 
 // copyError says that a copy could not be installed.
 type copyError struct {
-	place
+	copyID
 	err error
 }
 
@@ -147,7 +147,7 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 		})
 	})
 	if err != nil {
-		return &copyError{place{c.Shard, c.Index}, err}
+		return &copyError{copyID{c.Shard, c.Index}, err}
 	}
 	// A child exists in the replay only once its parent's split entry is applied. From there their slots are disjoint,
 	// so each shard can be replayed to its end before the next one starts.
@@ -163,7 +163,7 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 }
 
 // errShardNotNeeded ends the replay of a shard that has split off all slots that are rebuilt from the current copy.
-var errEnough = errors.New("no more changes are needed")
+var errShardNotNeeded = errors.New("no more changes are needed")
 
 // follow applies the changes of a shard, and returns the shards that were split from it and are needed, too.
 func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) (children []katakv.ShardID, err error) {
@@ -181,7 +181,7 @@ func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) 
 			return err
 		}
 		if !b.needs(*r.replay.Meta(shard).Slots) {
-			return errEnough
+			return errShardNotNeeded
 		}
 		return nil
 	}
@@ -189,7 +189,7 @@ func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) 
 	// only stop.
 	for _, stop := range append(r.check.indexes(shard, r.replay.Meta(shard).Applied, end), end) {
 		err := r.changes(ctx, shard, stop, apply)
-		if errors.Is(err, errEnough) {
+		if errors.Is(err, errShardNotNeeded) {
 			break
 		}
 		if err == nil {

@@ -357,9 +357,9 @@ func TestPlanNamesWhatIsMissing(t *testing.T) {
 		}
 		c.cut()
 	}
-	remove := func(part string) {
+	remove := func(substring string) {
 		for _, name := range store.Names() {
-			if strings.Contains(name, part) {
+			if strings.Contains(name, substring) {
 				must(t, store.Delete(t.Context(), name))
 			}
 		}

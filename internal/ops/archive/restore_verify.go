@@ -101,7 +101,7 @@ func (a *Archive) Verify(ctx context.Context, p *Plan, dir string, o RestoreOpti
 
 // PlanVerify returns the plan for [Archive.Verify] of the cut of another plan. It begins with older copies than that.
 func (a *Archive) PlanVerify(ctx context.Context, p *Plan) (*Plan, error) {
-	older, err := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(_ place, newest bool) bool { return !newest })
+	older, err := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(_ copyID, newest bool) bool { return !newest })
 	var missing *MissingError
 	if errors.As(err, &missing) { // the changes behind the older copies are deleted already
 		return p, nil

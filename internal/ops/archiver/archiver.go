@@ -147,7 +147,7 @@ func (a *Archiver) look(led []Shard) {
 			s = &shard{id: l.ID, complete: now}
 		}
 		s.applied = l.Applied
-		if s.asked && s.next > s.applied && s.connected() {
+		if s.loaded && s.next > s.applied && s.connected() {
 			s.complete = now
 		}
 		a.mu.shards[l.ID] = s
@@ -170,7 +170,7 @@ func (a *Archiver) dispatch(ctx context.Context) {
 		switch {
 		case s.wantsCopy(wall):
 			a.begin(a.copier, func() { a.copy(ctx, s) })
-		case s.asked && now >= s.prune && a.cfg.Keep() != 0 && a.begin(a.copier, func() { a.removeOld(ctx, s.id) }):
+		case s.loaded && now >= s.prune && a.cfg.Keep() != 0 && a.begin(a.copier, func() { a.removeOld(ctx, s.id) }):
 			s.prune = now + pruneInterval
 		}
 	}

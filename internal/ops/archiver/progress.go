@@ -33,7 +33,7 @@ func (a *Archiver) Progress() Progress {
 			p.Complete = s.complete
 		}
 		switch {
-		case !s.asked:
+		case !s.loaded:
 			unknown++
 		case !s.connected():
 			uncopied++

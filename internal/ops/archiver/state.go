@@ -31,7 +31,7 @@ const (
 // state is what the archive has of one shard, as far as this node knows. Its methods decide, and do nothing else.
 type state struct {
 	// loaded is set once the store was listed; see loadState.
-	asked bool
+	loaded bool
 	// next is the first index that is not stored. The change objects have all changes from since up to it.
 	next, since katakv.Index
 	// small are the newest change objects, which will be merged into one. Those before index final are not merged
@@ -63,11 +63,13 @@ type copied struct {
 // wantsWrite reports whether a writer should start now for a shard that has applied an index: because it has new
 // entries, or because the state must still be loaded from the store.
 func (s *state) wantsWrite(applied katakv.Index, now time.Duration) bool {
-	return now >= s.resume && (!s.asked || applied >= s.next)
+	return now >= s.resume && (!s.loaded || applied >= s.next)
 }
 
 // wantsCheck reports whether it is time to check that the store still has the copy and the objects.
-func (s *state) wantsCheck(now time.Duration) bool { return s.asked && s.connected() && now >= s.probe }
+func (s *state) wantsCheck(now time.Duration) bool {
+	return s.loaded && s.connected() && now >= s.probe
+}
 
 // from returns the first index of the next change object. It is before next if that object merges the small ones.
 func (s *state) from() katakv.Index {
@@ -80,7 +82,7 @@ func (s *state) from() katakv.Index {
 // found records what the store has: a copy, and the change objects that continue it up to next. Without a copy they
 // begin at since. kept is the first index of the shard's history: only objects from there on can still be merged.
 func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
-	*s = state{asked: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
+	*s = state{loaded: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
 	for _, p := range objects {
 		s.written += p.Size
 		if p.First >= s.final {
@@ -163,7 +165,7 @@ func (s *state) connected() bool { return s.copied.index != 0 && s.copied.index+
 func (s *state) wantsCopy(now time.Time) bool {
 	c := &s.copied
 	switch {
-	case !s.asked:
+	case !s.loaded:
 		return false
 	case !s.connected():
 		return true

@@ -59,7 +59,7 @@ func TestRollbacks(t *testing.T) {
 // TestLostObjects deletes objects while the shard is idle.
 func TestLostObjects(t *testing.T) {
 	warm(t)
-	for part, within := range map[string]time.Duration{
+	for substring, within := range map[string]time.Duration{
 		"shard-3/": time.Minute, "/copy/": time.Minute, "/changes/": time.Minute,
 		"/timelines/": 11 * time.Minute, "0001/000000": 11 * time.Minute, "00090.": 11 * time.Minute,
 	} {
@@ -78,32 +78,32 @@ func TestLostObjects(t *testing.T) {
 				t.Fatalf("before the loss: %+v", p)
 			}
 			deleted := time.Now()
-			if remove(t, store, part) == 0 {
-				t.Fatalf("no object has %q in its name: %v", part, store.Names())
+			if remove(t, store, substring) == 0 {
+				t.Fatalf("no object has %q in its name: %v", substring, store.Names())
 			}
 			for w.Progress().Losses == 0 {
 				if time.Sleep(time.Second); time.Since(deleted) > within {
-					t.Fatalf("%s: the loss is not noticed", part)
+					t.Fatalf("%s: the loss is not noticed", substring)
 				}
 			}
 			time.Sleep(10 * time.Second)
 			if p := w.Progress(); !strings.Contains(p.Problem, "disappeared") || p.Passes {
-				t.Errorf("%s: soon after the loss: %+v", part, p)
+				t.Errorf("%s: soon after the loss: %+v", substring, p)
 			}
 			l.check(a)
 			time.Sleep(time.Hour)
 			if p := w.Progress(); p.Problem != "" || p.Losses != 1 || time.Since(p.Complete) > 3*time.Second {
-				t.Errorf("%s: after the repair: %+v", part, p)
+				t.Errorf("%s: after the repair: %+v", substring, p)
 			}
 		})
 	}
 }
 
 // remove deletes the objects that have substring in their names, and returns their number.
-func remove(t *testing.T, store *archivetest.Memory, part string) (n int) {
+func remove(t *testing.T, store *archivetest.Memory, substring string) (n int) {
 	t.Helper()
 	for _, name := range store.Names() {
-		if strings.Contains(name, part) {
+		if strings.Contains(name, substring) {
 			must(t, store.Delete(t.Context(), name))
 			n++
 		}

@@ -51,10 +51,10 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	a.mu.Lock()
-	asked, first := s.asked, s.from()
+	loaded, first := s.loaded, s.from()
 	a.mu.Unlock()
-	if !asked {
-		err := a.ask(ctx, s)
+	if !loaded {
+		err := a.loadState(ctx, s)
 		a.recordFirstMissing(s)
 		return true, err
 	}
@@ -131,7 +131,7 @@ func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t history.Timel
 }
 
 // loadState lists what the store has of a shard, on the timelines that lead to its present state.
-func (a *Archiver) ask(ctx context.Context, s *shard) error {
+func (a *Archiver) loadState(ctx context.Context, s *shard) error {
 	began := clock.Wall()
 	meta, t, err := timelines(a.cfg.Source.Reader(), s.id)
 	if err != nil {

@@ -59,8 +59,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errCut says that a file or stream ends within a frame, or without its last frame.
-var errCut = errors.New("it is truncated")
+// errTruncated says that a file or stream ends within a frame, or without its last frame.
+var errTruncated = errors.New("it is truncated")
 
 // errChecksum says that a frame is damaged. The frames after it may be intact.
 var errChecksum = errors.New("frame checksum mismatch")
@@ -108,7 +108,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	var header [frameHeaderBytes + 1]byte
 	if _, err := io.ReadFull(in, header[:]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errCut
+			err = errTruncated
 		}
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	copy(frame, header[:])
 	if _, err := io.ReadFull(in, frame[len(header):]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-			err = errCut
+			err = errTruncated
 		}
 		return nil, err
 	}

@@ -294,7 +294,7 @@ type sender struct {
 
 // send writes one frame. It retries at other nodes until one accepts the frame, the error is final, or GiveUpAfter has
 // passed.
-func (s *sender) send(ctx context.Context, p *part) error {
+func (s *sender) send(ctx context.Context, p *pendingFrame) error {
 	began := clock.Monotonic()
 	addresses := s.run.cluster.Addresses
 	for retry := 0; ; retry++ {
@@ -321,12 +321,12 @@ func (s *sender) send(ctx context.Context, p *part) error {
 }
 
 // runSenders writes all frames through several connections, and returns when there are no more.
-func (f *restoreRun) runSenders(ctx context.Context, cancel context.CancelCauseFunc, parts <-chan *part) {
+func (f *restoreRun) runSenders(ctx context.Context, cancel context.CancelCauseFunc, frames <-chan *pendingFrame) {
 	var group sync.WaitGroup
 	for i := range f.options.Connections {
 		group.Go(func() {
 			s := sender{run: f, current: i}
-			for p := range parts {
+			for p := range frames {
 				// Frames are written in any order, except that the chunks of one collection must arrive in order.
 				// Waiting cannot deadlock: the previous frame has left the channel earlier, so another sender has it.
 				if p.previous != nil {
@@ -338,7 +338,7 @@ func (f *restoreRun) runSenders(ctx context.Context, cancel context.CancelCauseF
 				if ctx.Err() == nil {
 					if err := s.send(ctx, p); err != nil {
 						cancel(err)
-					} else if err := f.finishPart(p); err != nil {
+					} else if err := f.finishFrame(p); err != nil {
 						cancel(err)
 					}
 				}

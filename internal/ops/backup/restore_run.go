@@ -21,8 +21,8 @@ const (
 	filesAtOnce = 16
 	// memoryTokens tokens of tokenBytes each bound the memory of frames that are read and not yet written, except for
 	// one frame.
-	memoryPieces = 128
-	pieceBytes   = 1 << 20
+	memoryTokens = 128
+	tokenBytes   = 1 << 20
 )
 
 // restoreRun is a running restore. It passes the frames of all files to the senders, and knows up to where each file is
@@ -49,16 +49,16 @@ type source struct {
 	readTo int64
 	// Invariant: all frames before writtenTo are written. pending are the frames from there to readTo, in order.
 	writtenTo int64
-	pending   []*part
+	pending   []*pendingFrame
 }
 
 // pendingFrame is a frame that was read, and that the saved progress does not cover yet.
-type part struct {
+type pendingFrame struct {
 	source   *source
-	frame    Frame // nil once it is written
-	pieces   int   // how many tokens of restoreRun.memory it holds
-	end      int64 // position in the file after it
-	previous *part // must be written first, or nil
+	frame    Frame         // nil once it is written
+	tokens   int           // how many tokens of restoreRun.memory it holds
+	end      int64         // position in the file after it
+	previous *pendingFrame // must be written first, or nil
 	finished chan struct{}
 	done     bool
 	written  Written
@@ -79,7 +79,7 @@ type progress struct {
 func newRestoreRun(dir string, m *Manifest, target Target, cluster *Cluster, options *RestoreOptions) *restoreRun {
 	f := &restoreRun{
 		dir: dir, manifest: m, target: target, cluster: cluster, options: options,
-		memory: make(chan struct{}, memoryPieces),
+		memory: make(chan struct{}, memoryTokens),
 	}
 	for i := range m.Files {
 		f.sources = append(f.sources, &source{file: &m.Files[i]})
@@ -126,21 +126,21 @@ func (f *restoreRun) run(ctx context.Context) error {
 	if err := f.save(); err != nil { // before the first key is written
 		return err
 	}
-	parts := make(chan *part)
+	frames := make(chan *pendingFrame)
 	var group sync.WaitGroup
 	group.Go(func() {
-		defer close(parts)
-		if err := f.readAll(ctx, parts); err != nil {
+		defer close(frames)
+		if err := f.readAll(ctx, frames); err != nil {
 			cancel(err)
 		}
 	})
-	f.runSenders(ctx, cancel, parts)
+	f.runSenders(ctx, cancel, frames)
 	group.Wait()
 	return errors.Join(context.Cause(ctx), f.save())
 }
 
 // readAll reads the frames of all files and sends them to the channel. It reads several files round-robin.
-func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
+func (f *restoreRun) readAll(ctx context.Context, frames chan<- *pendingFrame) error {
 	var active []*source
 	defer func() {
 		for _, s := range active {
@@ -148,7 +148,7 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 		}
 	}()
 	waiting := f.sources
-	for turn := 0; ; turn++ {
+	for round := 0; ; round++ {
 		for len(active) < filesAtOnce && len(waiting) > 0 {
 			s := waiting[0]
 			waiting = waiting[1:]
@@ -165,8 +165,8 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 		if len(active) == 0 {
 			return nil
 		}
-		at := turn % len(active)
-		p, err := f.nextPart(active[at])
+		at := round % len(active)
+		p, err := f.nextFrame(active[at])
 		if err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 			active = append(active[:at], active[at+1:]...)
 			continue
 		}
-		for range p.pieces {
+		for range p.tokens {
 			select {
 			case f.memory <- struct{}{}:
 			case <-ctx.Done():
@@ -183,15 +183,15 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 			}
 		}
 		select {
-		case parts <- p:
+		case frames <- p:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
-func (f *restoreRun) releaseMemory(p *part) {
-	for range p.pieces {
+func (f *restoreRun) releaseMemory(p *pendingFrame) {
+	for range p.tokens {
 		<-f.memory
 	}
 }
@@ -214,7 +214,7 @@ func (f *restoreRun) openSource(s *source) (err error) {
 }
 
 // nextFrame returns the next frame that has records, or nil at the end of the file.
-func (f *restoreRun) nextPart(s *source) (*part, error) {
+func (f *restoreRun) nextFrame(s *source) (*pendingFrame, error) {
 	for gap := false; ; {
 		frame, err := ReadFrame(s.reader, nil)
 		switch {
@@ -232,8 +232,8 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 		if gap = gap || err != nil; err != nil || frame == nil || frame.kind() != kindRecords {
 			continue
 		}
-		p := &part{
-			source: s, frame: frame, pieces: min(len(frame)/pieceBytes+1, memoryPieces), end: s.readTo,
+		p := &pendingFrame{
+			source: s, frame: frame, tokens: min(len(frame)/tokenBytes+1, memoryTokens), end: s.readTo,
 			finished: make(chan struct{}),
 		}
 		f.mu.Lock()
@@ -248,7 +248,7 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 
 // finishFrame records that a frame is written, and saves the progress now and then. Frames finish out of order, so a
 // file's position only advances over an unbroken run of written ones.
-func (f *restoreRun) finishPart(p *part) error {
+func (f *restoreRun) finishFrame(p *pendingFrame) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(p.finished)

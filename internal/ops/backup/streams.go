@@ -192,7 +192,7 @@ func (one *stream) readSnapshotHeads(indexes map[katakv.ShardID]katakv.Index) er
 // unexpectedEnd replaces io.EOF, where it comes too early, by errTruncated.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) {
-		return errCut
+		return errTruncated
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func verifyFile(ctx context.Context, dir string, file *File, progress func(recor
 	}
 	switch {
 	case !check.ended:
-		return fmt.Errorf("after %d records: %w", check.counts.Records, errCut)
+		return fmt.Errorf("after %d records: %w", check.counts.Records, errTruncated)
 	case !check.counts.equal(&file.Counts) || hex.EncodeToString(sum.Sum(nil)) != file.SHA256:
 		return errors.New("it is intact, but does not belong to this backup")
 	}

@@ -17,11 +17,11 @@ func (c *Controller) Audit(wall time.Duration) {
 	}
 	every := cmp.Or(c.m.Settings.AuditEvery, placement.DefaultAuditEvery)
 	shards := int64(len(c.m.Shards))
-	turn := int64(wall) / max(int64(every)/shards, 1)
-	if c.auditTurn != 0 && turn != c.auditTurn {
-		c.out.Audit = append(c.out.Audit, c.m.Shards[turn%shards].ID)
+	interval := int64(wall) / max(int64(every)/shards, 1)
+	if c.auditInterval != 0 && interval != c.auditInterval {
+		c.out.Audit = append(c.out.Audit, c.m.Shards[interval%shards].ID)
 	}
-	c.auditTurn = turn
+	c.auditInterval = interval
 }
 
 // replaceQuarantined begins the moves that replace quarantined replicas, before all other moves.

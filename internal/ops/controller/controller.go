@@ -60,7 +60,7 @@ type Controller struct {
 	awaitUntil   time.Duration
 	awaitedEpoch katakv.Epoch
 	// auditInterval is the number of the interval at the last call of Audit.
-	auditTurn int64
+	auditInterval int64
 	// proposedFor is the epoch of the map for which the last changes were proposed.
 	proposedFor katakv.Epoch
 

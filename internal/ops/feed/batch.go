@@ -90,7 +90,7 @@ func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.Key
 // has already. whole is false if the batch fills up before the last change. Then b.begun records where the next batch
 // continues.
 func (s *Stream) addTransaction(
-	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, told int, c Cluster, level katakv.FeatureLevel,
+	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, delivered int, c Cluster, level katakv.FeatureLevel,
 ) (whole bool, err error) {
 	transaction := fmt.Sprintf("%d-%d", shard, changes[0].Index)
 	for i := range changes {
@@ -102,13 +102,13 @@ func (s *Stream) addTransaction(
 		return change.Effect == cdc.ShardSplit ||
 			change.Effect != cdc.KeysFlushed && cdc.FeedStreamOf(s.own, change.Database, change.Key) != nil
 	})
-	for ; told < len(changes); told++ {
+	for ; delivered < len(changes); delivered++ {
 		if len(b.entries) >= maxBatchBytes {
-			b.begun = begun{shard, told}
+			b.begun = begun{shard, delivered}
 			return false, nil
 		}
-		part := strconv.Itoa(told+1) + "/" + strconv.Itoa(len(changes))
-		if err := s.addChange(b, &changes[told], transaction, part, c, level); err != nil {
+		part := strconv.Itoa(delivered+1) + "/" + strconv.Itoa(len(changes))
+		if err := s.addChange(b, &changes[delivered], transaction, part, c, level); err != nil {
 			return false, err
 		}
 	}

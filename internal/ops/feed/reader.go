@@ -65,7 +65,7 @@ type Reader struct {
 	Position session.Position
 	// OneShot is for a caller that stops once it has caught up: each Read then sees everything that was written before
 	// it. Otherwise changes may arrive a little later.
-	Once bool
+	OneShot bool
 	// Pages are the changes that were read last. The caller moves the position behind them; see [Reader.Passed].
 	Pages []Page
 	// Checked is when all shards have last answered with a recent state.
@@ -89,7 +89,7 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 		return false, errLevelTooLow
 	}
 	level := katakv.Consistency{Level: katakv.LevelEventual}
-	check, strong := now-r.Checked >= CheckInterval, r.Once || r.until != nil
+	check, strong := now-r.Checked >= CheckInterval, r.OneShot || r.until != nil
 	if strong {
 		level = katakv.Consistency{}
 	} else if check {

@@ -34,7 +34,7 @@ type gate struct {
 	run    *run
 	master *master
 
-	turn     chan struct{}   // has an element during a check, and owns the fields below
+	lock     chan struct{}   // has an element during a check, and owns the fields below
 	admitted map[string]bool // see remote.Info.Incarnation
 	changed  error           // final once set
 }
@@ -49,7 +49,7 @@ func (r *run) guardConnections() {
 		return nil
 	}
 	for _, m := range r.masters.all {
-		gates[m.Addr] = &gate{run: r, master: m, turn: make(chan struct{}, 1), admitted: map[string]bool{}}
+		gates[m.Addr] = &gate{run: r, master: m, lock: make(chan struct{}, 1), admitted: map[string]bool{}}
 		m.Admit = admit
 	}
 	r.config.Source.Admit = admit
@@ -62,8 +62,8 @@ func (g *gate) admit(ctx context.Context, conn *remote.Conn) error {
 		return err
 	}
 	select {
-	case g.turn <- struct{}{}:
-		defer func() { <-g.turn }()
+	case g.lock <- struct{}{}:
+		defer func() { <-g.lock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

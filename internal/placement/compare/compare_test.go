@@ -69,8 +69,8 @@ func TestWhatMoves(t *testing.T) {
 // A key keeps its place under hash mod 3 and hash mod 4 if hash mod 12 is 0, 1 or 2.
 func TestModuloMovesThreeInFour(t *testing.T) {
 	r := run(t, compare.Options{Nodes: 3, Add: 1, Remove: 1, Copies: 1})
-	if part := float64(r.Methods[0].Joined.Moved) / keys; math.Abs(part-0.75) > 0.01 {
-		t.Errorf("%s moved %.3f of the keys", r.Methods[0].Name, part)
+	if fraction := float64(r.Methods[0].Joined.Moved) / keys; math.Abs(fraction-0.75) > 0.01 {
+		t.Errorf("%s moved %.3f of the keys", r.Methods[0].Name, fraction)
 	}
 }
 

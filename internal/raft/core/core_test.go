@@ -134,7 +134,7 @@ func (h *harness) carry(i int, fx *core.Effects) {
 		}
 	}
 	h.done = append(h.done, fx.Completions...)
-	for _, c := range fx.Counts {
+	for _, c := range fx.LongReads {
 		h.done = append(h.done, c.Answer(func() bool { return true }))
 	}
 	for _, m := range fx.Measures {

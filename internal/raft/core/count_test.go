@@ -33,19 +33,19 @@ func TestCountsAreExactAndHoldNobodyUp(t *testing.T) {
 	count := keyspace.CountKeys(slot.Of([]byte("{tag}")))
 	c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{count}})
 	fx := h.pass(0)
-	if len(fx.Counts) != 1 || len(fx.Completions) != 0 {
-		t.Fatalf("got %d counts and %d answers of the core; want it to leave the counting to others", len(fx.Counts), len(fx.Completions))
+	if len(fx.LongReads) != 1 || len(fx.Completions) != 0 {
+		t.Fatalf("got %d counts and %d answers of the core; want it to leave the counting to others", len(fx.LongReads), len(fx.Completions))
 	}
 	write(keys, keys+1)
 	h.settle()
 	h.take(1)
-	if got := fx.Counts[0].Answer(func() bool { return true }); got.Err != nil || got.Replies[0].Int != keys {
+	if got := fx.LongReads[0].Answer(func() bool { return true }); got.Err != nil || got.Replies[0].Int != keys {
 		t.Errorf("counted %+v, %v; want %d", got.Replies, got.Err, keys)
 	}
 
 	c.Submit(&replica.Request{Shard: 1, Operations: []command.Operation{count}})
 	asked := 0
-	gaveUp := h.pass(0).Counts[0].Answer(func() bool { asked++; return asked < 3 })
+	gaveUp := h.pass(0).LongReads[0].Answer(func() bool { asked++; return asked < 3 })
 	if gaveUp.Err == nil || gaveUp.Err.Code != katakv.CodeNotLeader {
 		t.Errorf("a count that is given up: %+v, %v", gaveUp.Replies, gaveUp.Err)
 	}

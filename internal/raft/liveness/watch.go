@@ -77,7 +77,7 @@ type Watch struct {
 	delays                          delays
 	// farCursor is the position in peers of the last node that was probed round-robin, and nextFar when the next one
 	// is.
-	farTurn       int
+	farCursor     int
 	nextFar       time.Duration
 	sessions      uint64 // opened so far
 	gossipVersion uint64 // the latest version of this node's gossip; zero: none
@@ -200,7 +200,7 @@ func (w *Watch) Tick(now time.Duration) {
 		return
 	}
 	w.nextProbes = now + w.interval()
-	w.askNextInTurn(now)
+	w.askNextRoundRobin(now)
 	for _, p := range w.peers {
 		if p.probed() {
 			w.out.Frames = append(w.out.Frames, Frame{To: p.node, Message: &wire.Probe{Boot: w.cfg.Boot, Sent: now}})
@@ -223,14 +223,14 @@ func (w *Watch) interval() time.Duration {
 }
 
 // askNextRoundRobin schedules a probe to the next peer that gets no regular ones, once in each farInterval.
-func (w *Watch) askNextInTurn(now time.Duration) {
+func (w *Watch) askNextRoundRobin(now time.Duration) {
 	if now < w.nextFar {
 		return
 	}
 	w.nextFar = now + farInterval
 	for range w.peers {
-		w.farTurn = (w.farTurn + 1) % len(w.peers)
-		if p := w.peers[w.farTurn]; !p.probed() {
+		w.farCursor = (w.farCursor + 1) % len(w.peers)
+		if p := w.peers[w.farCursor]; !p.probed() {
 			w.ask(now, p)
 			return
 		}

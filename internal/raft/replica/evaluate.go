@@ -72,7 +72,7 @@ func (w *writePath) beginEvaluating() {
 	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
 	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
 	// applied, all of those are, and everything after it is this evaluator's own.
-	w.evaluable = w.raft.leads && w.raft.current() && (!w.cfg.AwaitClocks || w.comparedClocks())
+	w.evaluable = w.raft.leads && w.raft.termApplied() && (!w.cfg.AwaitClocks || w.comparedClocks())
 	if !w.evaluable {
 		return
 	}

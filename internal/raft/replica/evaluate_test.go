@@ -68,7 +68,7 @@ func (a *alone) pass() {
 		for _, c := range out.Completions {
 			a.done[c.Request] = c
 		}
-		for _, c := range out.Counts {
+		for _, c := range out.LongReads {
 			a.counts++
 			if done := c.Answer(func() bool { return true }); c.NeedsLeader() {
 				a.Submit(done.Request, &Output{})

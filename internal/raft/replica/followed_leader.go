@@ -143,13 +143,13 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	// the members agree on cannot win without this vote, and otherwise all would wait for Raft's timers. That includes
 	// a pre-candidate, whose own requests may have been lost.
 	s := e.raft.BasicStatus()
-	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.outruns(m) {
+	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.logIsAheadOf(m) {
 		e.Campaign()
 	}
 }
 
 // logIsAheadOf reports whether this replica's log is more up to date than a candidate's.
-func (e *Election) outruns(candidate *raftpb.Message) bool {
+func (e *Election) logIsAheadOf(candidate *raftpb.Message) bool {
 	last := e.raft.window.last()
 	term, err := e.raft.window.Term(last)
 	return err == nil &&
@@ -279,7 +279,7 @@ func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 // filterQuiesceRequest removes a leader's request to confirm the commit index (see quiesce.go) from its heartbeat,
 // unless this node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader
 // stays awake. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
-func (e *Election) mayConfirmCommit(m *raftpb.Message) {
+func (e *Election) filterQuiesceRequest(m *raftpb.Message) {
 	if len(m.GetContext()) > contextBytes && !e.fromGrantedLeader(m) {
 		m.Context = nil
 	}

@@ -85,7 +85,7 @@ func (h *History) wantsChange() bool {
 
 // due reports whether this leader should look after the history now.
 func (h *History) due() bool {
-	return h.raft.leads && h.wantsChange() && h.raft.current() && !h.raft.stalled && !h.split.pending() &&
+	return h.raft.leads && h.wantsChange() && h.raft.termApplied() && !h.raft.stalled && !h.split.pending() &&
 		!h.pause.holdsWrites() && h.raft.transferring() == 0 &&
 		(h.term != h.raft.term || h.raft.applied() >= h.proposed)
 }

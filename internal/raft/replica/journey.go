@@ -185,7 +185,7 @@ func (t *tracer) endPass(out *Output) {
 	for i := range out.Completions {
 		t.stop(out.Completions[i].Request)
 	}
-	for _, c := range out.Counts {
+	for _, c := range out.LongReads {
 		t.stop(c.done.Request)
 	}
 }

@@ -58,10 +58,10 @@ func (r *readPath) submitLocal(req *Request) {
 // request reads here is from one moment, and belongs to the replica and the slots that r.raft.state names.
 func (r *readPath) run(out *Output) {
 	applied := r.raft.applied()
-	showing := takeAll(&r.pending.showing)
+	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
 		if q.prepared != nil && q.prepared.index > applied {
-			r.pending.showing = append(r.pending.showing, q)
+			r.pending.awaitingApply = append(r.pending.awaitingApply, q)
 			continue
 		}
 		r.answerRead(q, out)
@@ -142,7 +142,7 @@ func (r *readPath) answerRead(q read, out *Output) {
 		return
 	}
 	if Long(q.Operations) {
-		out.Counts = append(out.Counts, r.count(q, done))
+		out.LongReads = append(out.LongReads, r.longRead(q, done))
 		return
 	}
 	if len(q.Operations) == 1 && q.Operations[0].AsksLeader() && r.raft.leads {
@@ -160,7 +160,7 @@ func (r *readPath) answerRead(q read, out *Output) {
 		}
 		if slices.ContainsFunc(done.Replies, takesTooLong) {
 			done.Replies = nil
-			out.Counts = append(out.Counts, r.count(q, done))
+			out.LongReads = append(out.LongReads, r.longRead(q, done))
 			return
 		}
 	}

@@ -96,9 +96,9 @@ func (r *Replica) SetMembers(m Members) {
 
 // setMissEvents makes reads emit events for keys that they do not find, if clients may subscribe to such events.
 func (r *Replica) setMissEvents() {
-	if misses := r.target.Events&keyevent.Miss != 0; misses != r.raft.state.TellsMisses {
+	if misses := r.target.Events&keyevent.Miss != 0; misses != r.raft.state.PublishesMisses {
 		r.Lease.ResetReadLease()
-		r.raft.state.TellsMisses = misses
+		r.raft.state.PublishesMisses = misses
 	}
 }
 
@@ -115,7 +115,7 @@ func (m *membership) mayChange() bool {
 	if !m.raft.leads || m.settled() || m.handsOver() {
 		return false
 	}
-	return m.raft.current() && !m.proposed && uint64(meta.Applied) >= m.decided &&
+	return m.raft.termApplied() && !m.proposed && uint64(meta.Applied) >= m.decided &&
 		m.raft.BasicStatus().Applied == uint64(meta.Applied) && m.raft.transferring() == 0 && m.leaversKnow()
 }
 

@@ -44,7 +44,7 @@ type Effects struct {
 	// ClockStep is a step that a replica has just applied because a wall clock was wrong, or nil.
 	ClockStep *layout.ClockStep
 	// LongReads are requests to answer outside the core, because they take long.
-	Counts []*Count
+	LongReads []*LongRead
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
 	Measures []*kv.Measure
 	// Sizes are the sizes of such databases.

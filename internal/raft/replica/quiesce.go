@@ -93,7 +93,7 @@ func (q *quiescence) mayQuiesce(busy bool) bool {
 func (r *Replica) mustStayAwake() bool {
 	last, queue := r.raft.window.last(), &r.writes.proposals
 	return (r.quiescence.idle > 0 && last != r.quiescence.last) || uint64(r.raft.applied()) != last ||
-		!r.raft.current() || !r.members.settled() || r.split.wanted() || r.History.wantsChange() ||
+		!r.raft.termApplied() || !r.members.settled() || r.split.wanted() || r.History.wantsChange() ||
 		len(queue.queue) > 0 || len(queue.numbered) > 0 ||
 		len(r.Snapshots.sending) > 0 || r.reads.pending.busy() || r.raft.state.Meta().Transactions > 0
 }

@@ -67,12 +67,12 @@ func (n *raftNode) nextIndex() katakv.Index {
 
 // termApplied reports whether an entry of the present term is applied here, and with it everything that earlier leaders
 // have committed.
-func (n *raftNode) current() bool { return n.state.Meta().AppliedTerm == n.term }
+func (n *raftNode) termApplied() bool { return n.state.Meta().AppliedTerm == n.term }
 
 // mayConfirm reports whether this replica leads and has applied an entry of its own term. Before that, its commit index
 // can be behind what earlier leaders acknowledged. Raft checks that too, except in a group with a single voter, whose
 // commit index can be behind its log after a restart.
-func (n *raftNode) mayConfirm() bool { return n.leads && n.current() }
+func (n *raftNode) mayConfirm() bool { return n.leads && n.termApplied() }
 
 // notLeader returns the error that sends a request to the leader. The request had no effect.
 func (n *raftNode) notLeader() *katakv.Error {

@@ -24,21 +24,21 @@ type reads struct {
 	asking []read
 	// indexRequests are other members' queued requests for the read index, and roundRequests those that the present
 	// round answers; see read_index.go.
-	questions      []question
-	roundQuestions []question
+	indexRequests []indexRequest
+	roundRequests []indexRequest
 
-	rounding bool          // a round is under way
-	refresh  bool          // begin another round although no read waits for it, to learn how fresh the state is
-	context  uint64        // number of the last round; never used twice in a replica's life
-	sent     time.Duration // when that round began
-	age      int           // ticks since then
+	inRound bool          // a round is under way
+	refresh bool          // begin another round although no read waits for it, to learn how fresh the state is
+	context uint64        // number of the last round; never used twice in a replica's life
+	sent    time.Duration // when that round began
+	age     int           // ticks since then
 
 	confirmed      []confirmedRead
 	local          []read       // new in this pass, below LevelStrong
 	behind         []read       // wait until the index of their session is applied
 	awaitingStatus []read       // ask for the shard's status, and wait until it is what they want
 	awaitingTxns   []read       // read all keys, and wait until prepared transactions are decided; see locked.go
-	showing        []read       // have replies that depend on entries which are not applied yet
+	awaitingApply  []read       // have replies that depend on entries which are not applied yet
 	preparedBytes  int          // of the replies of all reads with prepared replies
 	checkedAt      katakv.Index // the applied index when behind was last checked
 	fresh          freshness
@@ -68,8 +68,8 @@ func (r *reads) next(now time.Duration) ([]byte, bool) {
 		return nil, false
 	}
 	r.asking, r.queue = r.queue, nil
-	r.roundQuestions, r.questions = r.questions, nil
-	r.rounding, r.refresh = true, false
+	r.roundRequests, r.indexRequests = r.indexRequests, nil
+	r.inRound, r.refresh = true, false
 	r.age, r.sent = 0, now
 	r.context++
 	return binary.BigEndian.AppendUint64(nil, r.context), true
@@ -77,13 +77,13 @@ func (r *reads) next(now time.Duration) ([]byte, bool) {
 
 // startable reports whether a round is wanted and none is under way.
 func (r *reads) startable() bool {
-	return !r.rounding && (len(r.queue) > 0 || len(r.questions) > 0 || r.refresh)
+	return !r.inRound && (len(r.queue) > 0 || len(r.indexRequests) > 0 || r.refresh)
 }
 
 // confirm ends the round with the commit index that it asked for, and returns the other members' requests that this
 // index answers. Answers to earlier rounds are ignored.
-func (r *reads) confirm(context []byte, index katakv.Index) []question {
-	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.context || !r.rounding {
+func (r *reads) confirm(context []byte, index katakv.Index) []indexRequest {
+	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.context || !r.inRound {
 		return nil
 	}
 	now := confirmedRead{index: index, sent: r.sent, reads: r.asking}
@@ -91,15 +91,15 @@ func (r *reads) confirm(context []byte, index katakv.Index) []question {
 		r.confirmed = r.confirmed[:n-1] // it only says how fresh the state is, and this one says more
 	}
 	r.confirmed = append(r.confirmed, now)
-	answered := r.roundQuestions
-	r.asking, r.roundQuestions, r.rounding = nil, nil, false
+	answered := r.roundRequests
+	r.asking, r.roundRequests, r.inRound = nil, nil, false
 	return answered
 }
 
 // tick ages the round, and restarts one that takes too long. It returns the reads that have waited here for too long.
 func (r *reads) tick(now time.Duration) []read {
 	r.refresh = r.refresh || len(r.behind) > 0
-	if r.rounding {
+	if r.inRound {
 		r.age++
 		if r.age >= readRetryTicks {
 			r.restart()
@@ -110,12 +110,12 @@ func (r *reads) tick(now time.Duration) []read {
 
 // restart cancels the round. Its reads and index requests return to their queues, for the next one.
 func (r *reads) restart() {
-	if !r.rounding {
+	if !r.inRound {
 		return
 	}
 	r.queue = append(r.asking, r.queue...)
-	r.questions = append(r.roundQuestions, r.questions...)
-	r.asking, r.roundQuestions, r.rounding = nil, nil, false
+	r.indexRequests = append(r.roundRequests, r.indexRequests...)
+	r.asking, r.roundRequests, r.inRound = nil, nil, false
 }
 
 // overdue removes and returns the reads that have waited here for too long.
@@ -161,8 +161,8 @@ func (r *reads) ready(applied katakv.Index) []read {
 // new leader.
 func (r *reads) leaderLost() []read {
 	r.restart()
-	out := slices.Concat(r.awaitingStatus, r.awaitingTxns, r.showing)
-	r.awaitingStatus, r.awaitingTxns, r.showing, r.preparedBytes = nil, nil, nil, 0
+	out := slices.Concat(r.awaitingStatus, r.awaitingTxns, r.awaitingApply)
+	r.awaitingStatus, r.awaitingTxns, r.awaitingApply, r.preparedBytes = nil, nil, nil, 0
 	for i := range r.confirmed {
 		r.confirmed[i].reads = slices.DeleteFunc(r.confirmed[i].reads, func(q read) bool {
 			lost := q.prepared != nil || q.waits()
@@ -185,12 +185,12 @@ func (r *reads) leaderLost() []read {
 // all removes and returns every read that has no answer yet.
 func (r *reads) all() []read {
 	r.restart()
-	out := slices.Concat(r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingTxns, r.showing)
+	out := slices.Concat(r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingTxns, r.awaitingApply)
 	for i := range r.confirmed {
 		out = append(out, r.confirmed[i].reads...)
 	}
 	r.queue, r.local, r.behind, r.awaitingStatus, r.awaitingTxns = nil, nil, nil, nil, nil
-	r.showing, r.preparedBytes, r.confirmed = nil, 0, nil
+	r.awaitingApply, r.preparedBytes, r.confirmed = nil, 0, nil
 	return out
 }
 
@@ -201,8 +201,8 @@ func (r *reads) statusOverdue(now time.Duration) bool {
 
 // busy reports whether any read or index request has no answer yet.
 func (r *reads) busy() bool {
-	return r.rounding || r.startable() || len(r.local) > 0 || len(r.behind) > 0 ||
-		len(r.awaitingStatus) > 0 || len(r.awaitingTxns) > 0 || len(r.showing) > 0 || len(r.confirmed) > 0
+	return r.inRound || r.startable() || len(r.local) > 0 || len(r.behind) > 0 ||
+		len(r.awaitingStatus) > 0 || len(r.awaitingTxns) > 0 || len(r.awaitingApply) > 0 || len(r.confirmed) > 0
 }
 
 // waiting reports whether a read waits until more entries are applied.

@@ -257,7 +257,7 @@ func (r *Replica) Submit(req *Request, out *Output) {
 func (r *Replica) Tick() {
 	r.raft.stalled = false
 	r.committed.due = len(r.committed.messages) > 0
-	if !r.timersStand() {
+	if !r.timersStopped() {
 		r.excuseFollowers()
 		r.raft.Tick()
 	}
@@ -275,7 +275,7 @@ func (r *Replica) Tick() {
 
 // timersStopped reports whether Raft's timers are stopped. A follower's timer starts elections, which a lease grant
 // forbids; a leader's sends heartbeats, which an idle shard does not need.
-func (r *Replica) timersStand() bool {
+func (r *Replica) timersStopped() bool {
 	if r.raft.leads {
 		return r.quiescence.mayQuiesce(r.mustStayAwake())
 	}

@@ -58,7 +58,7 @@ func (s *splitter) wanted() bool {
 // due reports whether this leader should propose the split now. It does so once in its term: the entry then is in
 // its log.
 func (s *splitter) due(evaluator *kv.Evaluator) bool {
-	if !s.raft.leads || !s.wanted() || s.raft.stalled || !s.raft.current() || !s.members.settled() ||
+	if !s.raft.leads || !s.wanted() || s.raft.stalled || !s.raft.termApplied() || !s.members.settled() ||
 		s.raft.transferring() != 0 {
 		return false
 	}

@@ -18,10 +18,10 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	}
 	switch t := m.GetType(); t {
 	case raftpb.MsgReadIndex:
-		r.reads.handleQuestion(m)
+		r.reads.handleIndexRequest(m)
 	case raftpb.MsgReadIndexResp:
 		if !r.Audit.handleChecksum(m) {
-			r.reads.handleIndex(m)
+			r.reads.handleIndexResponse(m)
 		}
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		r.Election.stepVote(m)
@@ -32,7 +32,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 		if t == raftpb.MsgHeartbeat && m.Index != nil {
 			r.raft.window.common = m.GetIndex() // see updateCommonIndex
 		}
-		r.Election.mayConfirmCommit(m)
+		r.Election.filterQuiesceRequest(m)
 		r.raft.step(m)
 		r.Election.recordLeader(m)
 	case raftpb.MsgAppResp:

@@ -24,7 +24,7 @@ type waits struct {
 	// order lists the waits in the order of arrival, byKey those for each key, named as kv.WaitedKey does. Both may
 	// still contain some that are over.
 	order []*wait
-	byKey map[string][]*line
+	byKey map[string][]*waitQueue
 	left  int // number of waits that are not over
 	// byID finds the waits that have a request id. Their node may send them again after it has lost the connection.
 	byID map[string]*wait
@@ -36,18 +36,18 @@ type waits struct {
 	// expired are the keys that this entry deletes after all its requests, because they have expired.
 	expired []kv.Changed
 	// unserved are the queues that this entry could not serve, because it had no capacity for more changes.
-	unserved []*line
+	unserved []*waitQueue
 	// woken lists the reads that may find something once an entry is applied.
 	woken []woken
 	// claiming are the queues that wait for pending entries to become idle. Each tick sets claimsDue, and the next
 	// evaluation serves them.
-	claiming  []*line
+	claiming  []*waitQueue
 	claimsDue bool
 }
 
 // waitQueue holds the waits for one key that compete for the same elements: once one of them finds nothing, those
 // behind it find nothing either. Reads do not compete, and have a queue of their own.
-type line struct {
+type waitQueue struct {
 	of    command.Type
 	takes bool
 	group string
@@ -82,7 +82,7 @@ func (w *waits) add(req *Request) *wait {
 		return x
 	}
 	if w.byKey == nil {
-		w.byKey, w.byID = make(map[string][]*line), make(map[string]*wait)
+		w.byKey, w.byID = make(map[string][]*waitQueue), make(map[string]*wait)
 	}
 	next := &wait{Request: req, over: true}
 	req.wait = next
@@ -92,7 +92,7 @@ func (w *waits) add(req *Request) *wait {
 	}
 	w.order = append(w.order, next)
 	for i := range op.Wait.Keys {
-		l := w.line(kv.WaitedKey(op.DB, op.Key(i)), op.Wait)
+		l := w.waitQueue(kv.WaitedKey(op.DB, op.Key(i)), op.Wait)
 		l.waits = append(l.waits, next)
 	}
 	w.change(next, wait{Request: req})
@@ -100,14 +100,14 @@ func (w *waits) add(req *Request) *wait {
 }
 
 // waitQueue returns the queue for a key that operations with this description join. It creates a missing one.
-func (w *waits) line(key string, d *command.Wait) *line {
+func (w *waits) waitQueue(key string, d *command.Wait) *waitQueue {
 	for _, l := range w.byKey[key] {
 		if l.of == d.Type && l.takes == d.Takes && l.group == d.Group &&
 			l.claims == d.Claims && l.minIdle == d.MinIdle {
 			return l
 		}
 	}
-	l := &line{of: d.Type, takes: d.Takes, group: d.Group, claims: d.Claims, minIdle: d.MinIdle}
+	l := &waitQueue{of: d.Type, takes: d.Takes, group: d.Group, claims: d.Claims, minIdle: d.MinIdle}
 	if l.claims {
 		w.claiming = append(w.claiming, l)
 	}
@@ -195,15 +195,15 @@ func (w *waits) compact() {
 	over := func(x *wait) bool { return x.over }
 	w.order = slices.DeleteFunc(w.order, over)
 	maps.DeleteFunc(w.byID, func(_ string, x *wait) bool { return x.over })
-	maps.DeleteFunc(w.byKey, func(key string, lines []*line) bool {
-		lines = slices.DeleteFunc(lines, func(l *line) bool {
+	maps.DeleteFunc(w.byKey, func(key string, lines []*waitQueue) bool {
+		lines = slices.DeleteFunc(lines, func(l *waitQueue) bool {
 			l.waits = slices.DeleteFunc(l.waits, over)
 			return len(l.waits) == 0
 		})
 		w.byKey[key] = lines
 		return len(lines) == 0
 	})
-	w.claiming = slices.DeleteFunc(w.claiming, func(l *line) bool { return len(l.waits) == 0 })
+	w.claiming = slices.DeleteFunc(w.claiming, func(l *waitQueue) bool { return len(l.waits) == 0 })
 }
 
 // remove ends the waits that pick chooses, for good, and returns their requests in order.
@@ -232,7 +232,7 @@ func (w *waits) cancel(req *Request) bool {
 }
 
 // timeoutReply is the reply to a blocking command that has timed out, whatever it replies when it does not block.
-var inVain = command.Reply{Kind: command.ReplyNilArray}
+var timeoutReply = command.Reply{Kind: command.ReplyNilArray}
 
 // mayWait makes a request wait if it has found no elements, and reports whether it did. If the request's time is over,
 // it sets the reply to timeoutReply instead.
@@ -244,9 +244,9 @@ func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Idempotent == nil || !w.evaluator.Recalled())
 	if !nothing || w.timedOut(req) {
 		if nothing {
-			replies[0] = inVain
+			replies[0] = timeoutReply
 			if op.Idempotent != nil {
-				w.evaluator.GivesUp(op, &inVain)
+				w.evaluator.RememberTimeout(op, &timeoutReply)
 			}
 		}
 		w.waits.endFormer(req)
@@ -339,7 +339,7 @@ func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error)
 }
 
 // serve executes the requests of a queue until one finds nothing, and appends the others to requests.
-func (w *writePath) serve(l *line, requests []evaluated) ([]evaluated, error) {
+func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, error) {
 	if w.target.Closed { // the next tick refuses them
 		return requests, nil
 	}

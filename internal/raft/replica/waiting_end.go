@@ -37,7 +37,7 @@ func (w *writePath) endWaits() {
 			w.proposals.queue = append(w.proposals.queue, req)
 			continue
 		}
-		over = append(over, evaluated{Request: req, replies: []command.Reply{inVain}})
+		over = append(over, evaluated{Request: req, replies: []command.Reply{timeoutReply}})
 	}
 	w.answerWithoutEntry(over, w.raft.nextIndex()-1)
 }

@@ -19,7 +19,7 @@ type woken struct {
 }
 
 // wake has the reads of a queue read again once the entry at index is applied.
-func (w *waits) wake(l *line, index katakv.Index) {
+func (w *waits) wake(l *waitQueue, index katakv.Index) {
 	for _, x := range l.waits {
 		w.wakeOne(x, index)
 	}
@@ -59,7 +59,7 @@ func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) b
 		return false
 	}
 	if q.waited && replies[0].WrongType() {
-		replies[0] = inVain
+		replies[0] = timeoutReply
 	}
 	if !replies[0].NoElements() || w.timedOut(req) {
 		return false

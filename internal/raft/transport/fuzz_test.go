@@ -26,13 +26,13 @@ func FuzzStream(f *testing.F) {
 	}
 	batch := &wire.RaftBatch{Items: []wire.RaftItem{{Shard: 1, Message: &raftpb.Message{Type: raftpb.MsgApp.Enum()}}}}
 	messages := []wire.Message{batch, &wire.Gossip{Epoch: 1}, &wire.MapReply{Map: []byte("map")}, &wire.SnapshotAck{Stream: 9}}
-	stream, cut := seed.Bytes(), appendPiece(nil, wire.Append(nil, hello))
+	stream, cut := seed.Bytes(), appendPayload(nil, wire.Append(nil, hello))
 	for _, m := range messages {
 		var err error
 		if stream, err = wire.AppendFrames(stream, m); err != nil {
 			f.Fatal(err)
 		}
-		cut = appendPiece(cut, wire.Append(nil, m))
+		cut = appendPayload(cut, wire.Append(nil, m))
 	}
 	f.Add(stream, false)
 	f.Add(stream[:len(stream)-1], false)
@@ -77,7 +77,7 @@ func readStream(t *testing.T, r io.Reader) string {
 }
 
 // appendPayload appends a payload with the length prefix that framed removes.
-func appendPiece(dst, payload []byte) []byte {
+func appendPayload(dst, payload []byte) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(payload)))
 	return append(dst, payload...)
 }

@@ -151,7 +151,7 @@ func (d *decoder) compact() *raftpb.Message {
 const smallestEntry = 4
 
 func (d *decoder) compactEntries() []*raftpb.Entry {
-	count := d.count(min(maxRaftParts, len(d.Data)/smallestEntry))
+	count := d.count(min(maxRaftElements, len(d.Data)/smallestEntry))
 	if d.Failed {
 		return nil
 	}

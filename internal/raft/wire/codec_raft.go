@@ -111,8 +111,8 @@ func (d *decoder) raft() *raftpb.Message {
 	}
 	data := d.Data[4 : 4+n]
 	d.Data = d.Data[4+n:]
-	if parts := countParts(data, 0, 0); parts > maxRaftParts {
-		d.fail("raft message with more than %d parts", maxRaftParts)
+	if count := countRaftElements(data, 0, 0); count > maxRaftElements {
+		d.fail("raft message with more than %d parts", maxRaftElements)
 		return nil
 	}
 	m := &raftpb.Message{}
@@ -151,8 +151,8 @@ const (
 
 // countRaftElements adds the number of entries and nested messages of an encoded Raft message to count, before memory
 // is allocated for them. It stops at the limit and at invalid data, which Unmarshal then refuses.
-func countParts(data []byte, parts, depth int) int {
-	for len(data) > 0 && parts <= maxRaftParts {
+func countRaftElements(data []byte, count, depth int) int {
+	for len(data) > 0 && count <= maxRaftElements {
 		field, wireType, n := protowire.ConsumeTag(data)
 		if n < 0 {
 			break
@@ -162,14 +162,14 @@ func countParts(data []byte, parts, depth int) int {
 			break
 		}
 		if field == fieldEntries || field == fieldResponses {
-			parts++
+			count++
 		}
 		if field == fieldResponses && depth < maxRaftDepth {
 			if nested, size := protowire.ConsumeBytes(data); size >= 0 {
-				parts = countParts(nested, parts, depth+1)
+				count = countRaftElements(nested, count, depth+1)
 			}
 		}
 		data = data[n:]
 	}
-	return parts
+	return count
 }

@@ -93,17 +93,17 @@ func TestLargeBatchTakesSeveralFrames(t *testing.T) {
 		t.Fatalf("AppendFrames: %v", err)
 	}
 	next := katakv.ShardID(0)
-	parts := readFrames(t, data)
-	for _, part := range parts {
-		for _, item := range part.(*wire.RaftBatch).Items {
+	frames := readFrames(t, data)
+	for _, frame := range frames {
+		for _, item := range frame.(*wire.RaftBatch).Items {
 			if item.Shard != next || len(item.Message.Entries[0].Data) != 3<<20 {
 				t.Fatalf("got shard %v, want %v", item.Shard, next)
 			}
 			next++
 		}
 	}
-	if next != 60 || len(parts) != 60 {
-		t.Errorf("got %d messages in %d frames, want 60 in 60", next, len(parts))
+	if next != 60 || len(frames) != 60 {
+		t.Errorf("got %d messages in %d frames, want 60 in 60", next, len(frames))
 	}
 }
 

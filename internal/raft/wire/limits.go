@@ -24,7 +24,7 @@ const (
 
 	// maxRaftElements bounds the entries and nested messages of one Raft message, each of which takes some fifty times
 	// its smallest encoding when it is decoded.
-	maxRaftParts = 1 << 18
+	maxRaftElements = 1 << 18
 
 	// maxRaftDepth bounds nested protobuf messages: a message in a message, its snapshot, the snapshot's
 	// metadata, their configuration, and one to spare.

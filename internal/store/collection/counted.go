@@ -109,18 +109,18 @@ func (c *Counted) AppendState(dst []byte) []byte {
 
 // Get returns the value of an element, if it exists.
 func (c *Counted) Get(key []byte) (value []byte, found bool) {
-	return c.store.Subkey(c.briefName(0, key))
+	return c.store.Subkey(c.scratchName(0, key))
 }
 
 // scratchName is subkeyName in a buffer that the next call overwrites. The bounds of a scan need subkeyName, because
 // the visitor may call other methods of the tree.
-func (c *Counted) briefName(level int, key []byte) []byte {
+func (c *Counted) scratchName(level int, key []byte) []byte {
 	c.name = c.appendName(c.name[:0], level, key)
 	return c.name
 }
 
 // stableCopy returns a copy of a few bytes, which nothing overwrites.
-func (c *Counted) keep(data []byte) []byte {
+func (c *Counted) stableCopy(data []byte) []byte {
 	if cap(c.values)-len(c.values) < len(data) {
 		c.values = make([]byte, 0, max(len(data), min(4*cap(c.values), maxValuesBytes)))
 	}

@@ -9,7 +9,7 @@ import (
 // Insert adds an element, whose key must not exist.
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
-	c.store.SetSubkey(c.briefName(0, key), value)
+	c.store.SetSubkey(c.scratchName(0, key), value)
 	// Update the path from the leaf up. Every node gains an element. Weight counts only direct children, so above the
 	// leaf a node gains weight only if its child was split. split reads a node's children from the store, so the
 	// element and each lower level must be written before the next level is handled.
@@ -40,7 +40,7 @@ func (c *Counted) Insert(key, value []byte) {
 // Replace changes the value of an existing element from old to value. It never splits: a leaf that becomes too heavy is
 // split by the next Insert into it.
 func (c *Counted) Replace(key, old, value []byte) {
-	c.store.SetSubkey(c.briefName(0, key), value)
+	c.store.SetSubkey(c.scratchName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
 	switch {
 	case growth == 0:
@@ -55,7 +55,7 @@ func (c *Counted) Replace(key, old, value []byte) {
 
 // Remove removes an existing element, which has the given value.
 func (c *Counted) Remove(key, value []byte) {
-	c.store.DeleteSubkey(c.briefName(0, key))
+	c.store.DeleteSubkey(c.scratchName(0, key))
 	if c.levels == 0 {
 		c.weight -= weightOf(key, value)
 		return
@@ -111,7 +111,7 @@ func (c *Counted) searchPath(key []byte) {
 	known := len(c.path) == c.levels
 	c.repeated, c.endKnown = false, false
 	c.path = slices.Grow(c.path[:0], c.levels)[:c.levels]
-	c.name = append(c.briefName(0, key), 0) // the successor of key
+	c.name = append(c.scratchName(0, key), 0) // the successor of key
 	for i := range c.path {
 		c.name[0] = c.firstByte + byte(i+1)
 		name, value, found := c.store.Last(c.name[:1], c.name)
@@ -122,7 +122,7 @@ func (c *Counted) searchPath(key []byte) {
 		}
 		from := c.path[i].from
 		if same := known && bytes.Equal(name[1:], from); !same {
-			from = c.keep(name[1:])
+			from = c.stableCopy(name[1:])
 		} else if i == 0 {
 			c.repeated = true
 		}
@@ -134,7 +134,7 @@ func (c *Counted) searchPath(key []byte) {
 func (c *Counted) setNode(level int, n *node) {
 	var buffer [2 * binary.MaxVarintLen64]byte
 	value := binary.AppendUvarint(binary.AppendUvarint(buffer[:0], uint64(n.weight)), uint64(n.elements))
-	c.store.SetSubkey(c.briefName(level, n.from), c.keep(value))
+	c.store.SetSubkey(c.scratchName(level, n.from), c.stableCopy(value))
 }
 
 // removeEmptyNodes removes the nodes of the path on levels 1 to level, which have all become empty, and lowers the

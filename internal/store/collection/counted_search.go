@@ -11,13 +11,13 @@ import (
 // the sequence.
 func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
-		leaf, elements := c.keptLeaf(goal{by: atKey, key: from}, from, to)
+		leaf, elements := c.cachedLeaf(goal{by: atKey, key: from}, from, to)
 		if elements == nil {
 			c.ascend(0, from, to, visit)
 			return
 		}
 		for i, end := elements.between(from, to); i < end; i++ {
-			if !c.visitKept(elements, i, visit) {
+			if !c.visitCached(elements, i, visit) {
 				return
 			}
 		}
@@ -30,13 +30,13 @@ func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 // Descend is described at Ascend.
 func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
-		leaf, elements := c.keptLeaf(goal{by: beforeKey, key: to}, from, to)
+		leaf, elements := c.cachedLeaf(goal{by: beforeKey, key: to}, from, to)
 		if elements == nil {
 			c.descend(0, from, to, visit)
 			return
 		}
 		for first, i := elements.between(from, to); i > first; i-- {
-			if !c.visitKept(elements, i-1, visit) {
+			if !c.visitCached(elements, i-1, visit) {
 				return
 			}
 		}
@@ -91,7 +91,7 @@ func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 		return
 	}
 	for i := rank - leaf.before; i < elements.len(); i++ {
-		if !c.visitKept(elements, i, visit) {
+		if !c.visitCached(elements, i, visit) {
 			return
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 }
 
 // visitCached charges the i-th element of a cached group to the read limit, visits it, and reports whether to continue.
-func (c *Counted) visitKept(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
+func (c *Counted) visitCached(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
 	key, value := elements.child(i)
 	return c.store.MayRead(len(key)+len(value)) && visit(key, value)
 }
@@ -144,21 +144,21 @@ type cover struct {
 // caches them.
 func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
-		child, ok := c.keptChild(level, at, g, rankReads)
+		child, ok := c.cachedChild(level, at, g, rankReads)
 		if !ok {
 			child = c.scanChild(level, at, g)
 		}
 		at = child
 	}
-	return at, c.keptElements(at, rankReads)
+	return at, c.cachedElements(at, rankReads)
 }
 
 // cachedLeaf is findLeaf for a read of the keys in [from, to), using only cached groups. If one is not cached, elements
 // is nil, and the caller scans the elements directly.
-func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
+func (c *Counted) cachedLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
 		var ok bool
-		if at, ok = c.keptChild(level, at, g, rangeReads); !ok {
+		if at, ok = c.cachedChild(level, at, g, rangeReads); !ok {
 			return at, nil
 		}
 	}
@@ -167,24 +167,24 @@ func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGr
 	if c.Ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
 		return at, nil
 	}
-	return at, c.keptElements(at, rangeReads)
+	return at, c.cachedElements(at, rangeReads)
 }
 
 // cachedElements returns the elements of a leaf, or nil if the store does not cache them. reads is [Group.Reads].
-func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
+func (c *Counted) cachedElements(leaf cover, reads int) packedGroup {
 	if c.Ends != nil && len(leaf.from) == 0 {
 		leaf.from = c.Ends.FirstKey()
 	}
 	if c.Ends != nil && leaf.to == nil {
 		leaf.to = c.Ends.BehindLastKey()
 	}
-	return c.store.Kept(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
+	return c.store.CachedGroup(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
 }
 
 // cachedChild returns the child of parent that covers a goal, by binary search in the cached group of its children.
 // level is that of the children. ok is false if they are not cached.
-func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
-	nodes := packedGroup(c.store.Kept(Group{
+func (c *Counted) cachedChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
+	nodes := packedGroup(c.store.CachedGroup(Group{
 		First: c.firstByte + byte(level), From: parent.from, To: parent.to, Reads: reads, Pack: packNodes,
 	}))
 	if nodes == nil {

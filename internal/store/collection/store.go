@@ -37,7 +37,7 @@ type Store interface {
 	// CachedGroup returns the group's subkeys as packed by its Pack, or nil if the Store does not cache them. The
 	// result stays valid. MayRead charges the bytes of a subkey taken from it to the read limit, and reports whether
 	// the command may continue.
-	Kept(g Group) []byte
+	CachedGroup(g Group) []byte
 	MayRead(bytes int) bool
 	// SetSubkey writes a subkey. The name must not be empty: [command.Tx.Move] deletes the subkey with the empty name
 	// to leave a mark in the change log.

@@ -54,9 +54,9 @@ func checksum(t testing.TB, r engine.Reader) (sum uint64) {
 	table := crc64.MakeTable(crc64.ECMA)
 	for _, span := range []engine.Span{{Start: []byte{0}, End: []byte{'m'}}, {Start: []byte{'n'}, End: []byte{0xff}}} {
 		err := r.Scan(span, func(key, value []byte) bool {
-			for _, part := range [][]byte{key, value} {
-				sum = crc64.Update(sum, table, binary.AppendUvarint(nil, uint64(len(part))))
-				sum = crc64.Update(sum, table, part)
+			for _, field := range [][]byte{key, value} {
+				sum = crc64.Update(sum, table, binary.AppendUvarint(nil, uint64(len(field))))
+				sum = crc64.Update(sum, table, field)
 			}
 			return true
 		})

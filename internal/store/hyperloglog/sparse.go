@@ -56,19 +56,19 @@ func (s Sketch) raiseSparse(register int, value byte) (next Sketch, changed, ok 
 	if at < len(s) && old.value >= value {
 		return s, false, true
 	}
-	parts := make([]byte, 0, 5)
+	runs := make([]byte, 0, 5)
 	if value <= maxSparseValue {
-		parts = appendRun(parts, old.value, register-first)
-		parts = appendRun(parts, value, 1)
-		parts = appendRun(parts, old.value, first+old.length-1-register)
+		runs = appendRun(runs, old.value, register-first)
+		runs = appendRun(runs, value, 1)
+		runs = appendRun(runs, old.value, first+old.length-1-register)
 	}
-	if longer := len(parts) - old.bytes; value > maxSparseValue || longer > 0 && len(s)+longer > maxSparseBytes {
+	if longer := len(runs) - old.bytes; value > maxSparseValue || longer > 0 && len(s)+longer > maxSparseBytes {
 		if next, ok = s.toDense(); !ok {
 			return s, false, false
 		}
 		return next.raise(register, value)
 	}
-	return slices.Replace(s, at, min(at+old.bytes, len(s)), parts...).joinRuns(before), true, true
+	return slices.Replace(s, at, min(at+old.bytes, len(s)), runs...).joinRuns(before), true, true
 }
 
 // joinRuns merges equal neighbours among the five runs from a position on, as Redis does.

@@ -88,7 +88,7 @@ func TestChunks(t *testing.T) {
 		t.Errorf("got %.2000s\nwant %.2000s", got, want)
 	}
 	checkSubkeys(t, to.engine)
-	checkNotes(t, to.engine)
+	checkMarkers(t, to.engine)
 }
 
 // A collection of which pieces are missing is not there, and what is written to its key takes its place.

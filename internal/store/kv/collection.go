@@ -168,7 +168,7 @@ func (c *elements) Set(size int, head []byte) {
 			return
 		}
 		t.writer.deleteSubkeys(c.slot, &r)
-		t.writer.records.forgetExpiry(t.database, c.key, expireAt)
+		t.writer.records.deleteExpiryMarker(t.database, c.key, expireAt)
 		t.writer.pending.deleteRecord(t.database, c.key)
 		return
 	}
@@ -176,15 +176,15 @@ func (c *elements) Set(size int, head []byte) {
 		r.Creation = t.creation()
 	}
 	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.writer.revision(), expireAt, size, head
-	if !t.needs(&r) {
+	if !t.requireLevel(&r) {
 		return
 	}
 	t.writer.pending.setRecord(t.database, c.key, r)
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
-		t.writer.records.expires(t.database, c.key, &r)
+		t.writer.records.putExpiryMarker(t.database, c.key, &r)
 	}
 	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
-		t.writer.records.noteFields(t.database, c.key, &r)
+		t.writer.records.putFieldsMarker(t.database, c.key, &r)
 	}
 	t.writer.annotateEdits(t.database, c.key, &r, c.journal)
 	c.record = r

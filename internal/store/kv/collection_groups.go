@@ -16,9 +16,9 @@ import (
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
 const groupReadsAt, groupSubkeysAt = 8, 9
 
-// Kept implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that the
+// CachedGroup implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that the
 // engine does not have yet.
-func (c *elements) Kept(g collection.Group) []byte {
+func (c *elements) CachedGroup(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.view.reader.(engine.Keeper)
 	if !ok || t.writer != nil || r.Written == 0 || t.refusal != nil {

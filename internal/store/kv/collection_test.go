@@ -305,7 +305,7 @@ func testCollections(t *testing.T, e engine.Engine, seed uint64, steps int) {
 		l.apply(t, m.data)
 	}
 	checkSubkeys(t, l.engine)
-	checkNotes(t, l.engine)
+	checkMarkers(t, l.engine)
 	checkTransfer(t, l)
 }
 

@@ -68,7 +68,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 // copyCollection copies a collection with all its subkeys. It is refused if there are more subkeys than a command may
 // read.
 func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
-	if t.refusal != nil || !t.needs(&r) {
+	if t.refusal != nil || !t.requireLevel(&r) {
 		return
 	}
 	t.addNewEvent(to)
@@ -121,7 +121,7 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 		return
 	}
 	d, s := &t.writer.pending, slot.In(t.database, key)
-	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
+	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
 	if r.IsCollection() && r.MayHaveSubkeys() { // tells logical decoding of the rename

@@ -115,7 +115,7 @@ type pendingEntry struct {
 // requireLevel raises the entry's feature level to that of a collection's record, and refuses the command if the
 // cluster has not reached that level. Servers look at commands only: not into scripts, nor into the payload of a
 // RESTORE.
-func (t *tx) needs(r *layout.Record) (ok bool) {
+func (t *tx) requireLevel(r *layout.Record) (ok bool) {
 	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
 		t.refuse(command.FeatureLevelError("this "+r.ValueType().String(), level, t.writer.FeatureLevel))

@@ -46,8 +46,8 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 		return
 	}
 	for i := range t.writer.overlay.layers {
-		for _, told := range t.writer.overlay.layers[i].events {
-			if told.Class == keyevent.Expired && told.Database == t.database && bytes.Equal(told.Key, key) {
+		for _, event := range t.writer.overlay.layers[i].events {
+			if event.Class == keyevent.Expired && event.Database == t.database && bytes.Equal(event.Key, key) {
 				return
 			}
 		}
@@ -58,7 +58,7 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 // addMissEvents adds events for keys that a read has not found, if clients subscribe to them. Events need an entry, so
 // a strong read that was answered without one is marked as late: the leader then executes it again with an entry.
 func (t *tx) addMissEvents(op *command.Operation) {
-	if !t.shard.TellsMisses || t.refusal != nil || t.writer == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
+	if !t.shard.PublishesMisses || t.refusal != nil || t.writer == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
 		return
 	}
 	for i := range op.NumKeys() {

@@ -217,8 +217,8 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 			return false
 		}
 		read += len(value)
-		*steps -= 1 + read/evictedPartBytes
-		read %= evictedPartBytes
+		*steps -= 1 + read/readBytesPerStep
+		read %= readBytesPerStep
 		if c, ok := e.candidate(database, key, value, expiring); ok {
 			group = append(group, c)
 		}
@@ -236,14 +236,14 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 }
 
 // readBytesPerStep is how much of values is read in the time of one step.
-const evictedPartBytes = 4096
+const readBytesPerStep = 4096
 
 // candidate returns a key that may be evicted, from its engine key: that of the record, or of the expiry marker.
 func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) (c candidate, ok bool) {
 	expireAt := int64(0)
 	if expiring {
 		var err error
-		if _, expireAt, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsNote}) {
+		if _, expireAt, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsMarker}) {
 			return c, false
 		}
 	} else if _, c.key, _ = layout.SplitRecordKey(key); c.key == nil {

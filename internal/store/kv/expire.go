@@ -44,7 +44,7 @@ const (
 	placeRest, placeGathers = 15_000, 32 // ms
 
 	// subkeysMarker is the value of an expiry marker whose record may have subkeys, which must be deleted with it.
-	besideNote = 1
+	subkeysMarker = 1
 
 	never = math.MaxInt64
 )
@@ -56,7 +56,7 @@ type expiries struct {
 	// unseen is the first slot whose markers the leader has not looked for yet, counted from the shard's first one.
 	unseen int
 	// nextPlace is the position of the next place to scan.
-	turn int
+	nextPlace int
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
 	// records, and alone until when no entry is made for that purpose only. last is when the last portion was deleted.
 	next, rest, alone, last int64
@@ -160,16 +160,16 @@ func (e *Evaluator) expire() {
 	e.findExpiries(&look)
 	left -= expireSteps/2 - look
 	for range x.places {
-		if p := &x.places[x.turn]; p.due() <= now {
+		if p := &x.places[x.nextPlace]; p.due() <= now {
 			if left <= 0 {
 				break
 			}
-			e.expireIn(x.turn, &left)
+			e.expireIn(x.nextPlace, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
 			e.pending.clocked = true
 		}
-		x.turn = (x.turn + 1) % len(x.places)
+		x.nextPlace = (x.nextPlace + 1) % len(x.places)
 	}
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 }
@@ -256,8 +256,8 @@ func (e *Evaluator) expireIn(at int, left *int) {
 	from, before := x.places[at].first, *left
 	next := visited{at: at}
 	var locked int64 // when the first of the records expired that are locked
-	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(note, value []byte) bool {
-		database, expireAt, key, err := layout.SplitExpiryKey(note)
+	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
+		database, expireAt, key, err := layout.SplitExpiryKey(marker)
 		t.fail(err, "delete what has expired")
 		if err != nil {
 			return false
@@ -268,11 +268,11 @@ func (e *Evaluator) expireIn(at int, left *int) {
 		}
 		*left--
 		if len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil ||
-			bytes.Equal(value, []byte{fieldsNote}) && e.isReserved(database, key) {
+			bytes.Equal(value, []byte{fieldsMarker}) && e.isReserved(database, key) {
 			locked = cmp.Or(locked, expireAt)
 			return true
 		}
-		if !e.expireRecord(database, key, note, value, left) {
+		if !e.expireRecord(database, key, marker, value, left) {
 			next.first = cmp.Or(locked, expireAt)
 			return false
 		}
@@ -301,13 +301,13 @@ func restOf(within int64, records int) int64 {
 // expireRecord deletes an expired record and its expiry marker, whose engine key and value are marker and value. The
 // marker always belongs to the present record: whoever replaces a record deletes its marker. For the marker of a hash's
 // fields, it returns false if more fields have expired than steps are left.
-func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *int) bool {
+func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left *int) bool {
 	if e.tx.refusal != nil { // an earlier record was damaged
 		e.tx.begin()
 	}
-	p, written := e.tx.view.pendingWrite(note)
+	p, written := e.tx.view.pendingWrite(marker)
 	if !written {
-		p, written = e.tx.view.proposed(note)
+		p, written = e.tx.view.proposed(marker)
 	}
 	if written {
 		if !p.present {
@@ -315,8 +315,8 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 		}
 		value = p.value
 	}
-	if len(value) > 0 && value[0] == fieldsNote {
-		return e.expireFields(database, bytes.Clone(key), bytes.Clone(note), left)
+	if len(value) > 0 && value[0] == fieldsMarker {
+		return e.expireFields(database, bytes.Clone(key), bytes.Clone(marker), left)
 	}
 	e.expiredKeys++
 	if len(value) > 0 {
@@ -324,7 +324,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 		e.tx.Delete(bytes.Clone(key))
 		return true
 	}
-	e.pending.expired.Add(database, key, note)
+	e.pending.expired.Add(database, key, marker)
 	e.tx.database = database
 	e.tx.Event(keyevent.Expired, "expired", key)
 	return true
@@ -333,7 +333,7 @@ func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *
 // fieldsMarker is the value of an expiry marker for fields of a hash; such markers lie among those of records. The
 // marker stays when the hash is deleted or changed, so that writes need not look for it. It only says when to look at
 // the key.
-const fieldsNote = 2
+const fieldsMarker = 2
 
 // maxLooked is the largest number of fields for which a hash becomes absent as soon as all of them have expired. A
 // larger hash stays until enough fields are deleted: looking at all of them would delay every command that names the
@@ -355,11 +355,11 @@ const maxPurgedBytes = 1 << 20
 
 // expireFields deletes expired fields of a hash, as many as there are steps left, and the expiry marker that led to the
 // hash. It returns false if more fields have expired.
-func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bool {
+func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) bool {
 	t := &e.tx
 	t.begin()
 	t.database = database
-	e.pending.delete(note)
+	e.pending.delete(marker)
 	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return true
 	} else if !f.present {
@@ -390,7 +390,7 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 		}
 		return true
 	}
-	t.writer.records.noteFields(t.database, key, &f.record)
+	t.writer.records.putFieldsMarker(t.database, key, &f.record)
 	next := layout.NextFieldExpiry(&f.record)
 	return next == 0 || next > e.pending.state.Time
 }

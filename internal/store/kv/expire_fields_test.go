@@ -24,11 +24,11 @@ func TestFieldsReturnTheirSpace(t *testing.T) {
 			pairs = append(pairs, fields[i], "v")
 		}
 		for _, tt := range []struct {
-			name     string
-			then     []command.Operation
-			key      string
-			left     string // of the key, in the end
-			keyNotes int
+			name       string
+			then       []command.Operation
+			key        string
+			left       string // of the key, in the end
+			keyMarkers int
 		}{
 			{"nothing", nil, "h", `["stays" "v" ]`, 0},
 			{"all expire", []command.Operation{do("hdel", "h", "stays")}, "h", "[]", 0},
@@ -68,8 +68,8 @@ func TestFieldsReturnTheirSpace(t *testing.T) {
 				for _, n := range subkeysIn(t, l.engine) {
 					subkeys += n
 				}
-				if notes := notesIn(t, l.engine); subkeys > 2 || len(notes) != tt.keyNotes {
-					t.Errorf("%d parts remain, and the notes %v", subkeys, notes)
+				if markers := markersIn(t, l.engine); subkeys > 2 || len(markers) != tt.keyMarkers {
+					t.Errorf("%d parts remain, and the notes %v", subkeys, markers)
 				}
 			})
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// notesIn returns how many notes of expiry there are in an engine, by the record's engine key and its time.
-func notesIn(t testing.TB, r engine.Reader) map[string]int64 {
+// markersIn returns how many notes of expiry there are in an engine, by the record's engine key and its time.
+func markersIn(t testing.TB, r engine.Reader) map[string]int64 {
 	t.Helper()
-	notes := map[string]int64{}
+	markers := map[string]int64{}
 	for _, prefix := range []byte{'X', 'x'} {
 		err := r.Scan(engine.Span{Start: []byte{prefix}, End: []byte{prefix + 1}}, func(key, _ []byte) bool {
 			head := 3
@@ -23,41 +23,41 @@ func notesIn(t testing.TB, r engine.Reader) map[string]int64 {
 				head = 4
 			}
 			record := string(prefix-'x'+'k') + string(key[1:head]) + string(key[head+8:])
-			if _, twice := notes[record]; twice {
+			if _, twice := markers[record]; twice {
 				t.Errorf("%q has two notes of when it expires", record)
 			}
-			notes[record] = int64(binary.BigEndian.Uint64(key[head:]))
+			markers[record] = int64(binary.BigEndian.Uint64(key[head:]))
 			return true
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	return notes
+	return markers
 }
 
-// checkNotes wants a note for each record that expires, and no others.
-func checkNotes(t testing.TB, r engine.Reader) {
+// checkMarkers wants a note for each record that expires, and no others.
+func checkMarkers(t testing.TB, r engine.Reader) {
 	t.Helper()
-	notes := notesIn(t, r)
+	markers := markersIn(t, r)
 	for _, prefix := range []byte{'K', 'k'} {
 		err := r.Scan(engine.Span{Start: []byte{prefix}, End: []byte{prefix + 1}}, func(key, value []byte) bool {
 			name := string(key)
 			if prefix == 'K' {
 				name = string(key[:4]) + string(key[8:]) // without the checksum
 			}
-			if got, want := notes[name], int64(binary.BigEndian.Uint64(value[2:])); got != want {
+			if got, want := markers[name], int64(binary.BigEndian.Uint64(value[2:])); got != want {
 				t.Errorf("key %q expires at %d, and the note says %d", key, want, got)
 			}
-			delete(notes, name)
+			delete(markers, name)
 			return true
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(notes) > 0 {
-		t.Errorf("notes of keys that are gone: %v", notes)
+	if len(markers) > 0 {
+		t.Errorf("notes of keys that are gone: %v", markers)
 	}
 }
 
@@ -100,10 +100,10 @@ func TestEverythingExpiresInTheEnd(t *testing.T) {
 			l.apply(t, data)
 			meanwhile(l)
 			l.expire(t, noon+100_000)
-			if notes, subkeys := notesIn(t, l.engine), subkeysIn(t, l.engine); len(notes)+len(subkeys) > 0 {
-				t.Errorf("there are still notes %v and parts %v", notes, subkeys)
+			if markers, subkeys := markersIn(t, l.engine), subkeysIn(t, l.engine); len(markers)+len(subkeys) > 0 {
+				t.Errorf("there are still notes %v and parts %v", markers, subkeys)
 			}
-			checkNotes(t, l.engine)
+			checkMarkers(t, l.engine)
 		})
 	}
 }
@@ -119,7 +119,7 @@ func TestTimeGoesOnWhileAPlaceRests(t *testing.T) {
 			t.Errorf("a key expired at %d, and a second later the shard's time is %d", noon+at, got)
 		}
 	}
-	if len(notesIn(t, l.engine)) == 0 {
+	if len(markersIn(t, l.engine)) == 0 {
 		t.Error("nothing rested")
 	}
 }
@@ -174,7 +174,7 @@ func TestSpaceReturnsUnderLoad(t *testing.T) {
 	data, _ := evaluate(t, l.evaluator, l.next, noon, ops...)
 	applyEntry(t, l.writer, l.machine, data)
 	l.next, l.evaluator = l.next+1, kv.NewEvaluator(l.engine, l.machine)
-	left := len(notesIn(t, l.engine))
+	left := len(markersIn(t, l.engine))
 	for now := int64(noon + 1000); left > keys*9/10; now += 5 {
 		if now > noon+patience {
 			t.Fatalf("after %d ms there are still %d keys", patience, left-keys*9/10)
@@ -182,19 +182,19 @@ func TestSpaceReturnsUnderLoad(t *testing.T) {
 		if data, _ := l.propose(t, now, get("other")); data != nil {
 			l.apply(t, data)
 			before := left
-			if left = len(notesIn(t, l.engine)); before-left > most {
+			if left = len(markersIn(t, l.engine)); before-left > most {
 				t.Fatalf("an entry deletes %d keys, want %d at most", before-left, most)
 			}
 		}
 	}
-	checkNotes(t, l.engine)
+	checkMarkers(t, l.engine)
 }
 
 // watched counts what is read of notes.
 type watched struct {
 	engine.Engine
-	notes int
-	from  int64 // the earliest time from which notes of database 3 were looked for
+	markers int
+	from    int64 // the earliest time from which notes of database 3 were looked for
 }
 
 func (w *watched) Scan(span engine.Span, visit func(key, value []byte) bool) error {
@@ -203,7 +203,7 @@ func (w *watched) Scan(span engine.Span, visit func(key, value []byte) bool) err
 	}
 	return w.Engine.Scan(span, func(key, value []byte) bool {
 		if key[0] == 'X' || key[0] == 'x' {
-			w.notes++
+			w.markers++
 		}
 		return visit(key, value)
 	})
@@ -211,7 +211,7 @@ func (w *watched) Scan(span engine.Span, visit func(key, value []byte) bool) err
 
 // To find what is due costs no more where many keys expire later, or did before: Pebble remembers deleted keys for a while, and
 // would walk over them.
-func TestFewNotesAreRead(t *testing.T) {
+func TestFewMarkersAreRead(t *testing.T) {
 	const keys, due = 11_000, 600
 	l := newLeader(t)
 	var ops []command.Operation
@@ -229,12 +229,12 @@ func TestFewNotesAreRead(t *testing.T) {
 		now += 10_000
 		l.expire(t, now)
 	}
-	before := len(notesIn(t, l.engine))
-	w.notes, w.from = 0, math.MaxInt64
+	before := len(markersIn(t, l.engine))
+	w.markers, w.from = 0, math.MaxInt64
 	l.expire(t, now+10*due)
-	if deleted := before - len(notesIn(t, l.engine)); deleted != due || w.notes > due+10 || w.from < now {
+	if deleted := before - len(markersIn(t, l.engine)); deleted != due || w.markers > due+10 || w.from < now {
 		t.Errorf("%d keys were deleted; %d notes were read, from %d on; want %d, and about as many notes from %d on",
-			deleted, w.notes, w.from-noon, due, now-noon)
+			deleted, w.markers, w.from-noon, due, now-noon)
 	}
 }
 
@@ -257,15 +257,15 @@ func TestKeyWrittenAnewDoesNotExpire(t *testing.T) {
 			if got := text(read(l.machine, l.engine, in(database, get("k")))); got != `"new"` {
 				t.Errorf("%s, database %d: got %s", name, database, got)
 			}
-			if notes := notesIn(t, l.engine); len(notes) > 0 {
-				t.Errorf("%s, database %d: nothing was deleted: %v", name, database, notes)
+			if markers := markersIn(t, l.engine); len(markers) > 0 {
+				t.Errorf("%s, database %d: nothing was deleted: %v", name, database, markers)
 			}
 		}
 	}
 }
 
 // SET deletes the old expiry note, even if the engine lacked it when the leader searched the neighboring slots.
-func TestSetDeletesNoteAfterNeighborWasSearched(t *testing.T) {
+func TestSetDeletesMarkerAfterNeighborWasSearched(t *testing.T) {
 	key, neighbor := keyIn(t, 0, 31), keyIn(t, 32, 63)
 	for _, applied := range []bool{false, true} {
 		l := newLeader(t)
@@ -282,8 +282,8 @@ func TestSetDeletesNoteAfterNeighborWasSearched(t *testing.T) {
 			l.apply(t, first)
 		}
 		l.apply(t, second)
-		if notes := notesIn(t, l.engine); len(notes) > 0 {
-			t.Errorf("applied %v: notes are left: %v", applied, notes)
+		if markers := markersIn(t, l.engine); len(markers) > 0 {
+			t.Errorf("applied %v: notes are left: %v", applied, markers)
 		}
 	}
 }

@@ -44,7 +44,7 @@ var (
 
 const (
 	// timeoutReplyBytes bounds what is remembered for a blocked client that has timed out.
-	vainBytes = 1 << 10
+	timeoutReplyBytes = 1 << 10
 	// smallReplyBytes is the size of the replies that are remembered even if the table is half full.
 	smallReplyBytes = 256
 )
@@ -154,7 +154,7 @@ func tooManyReplies(replies []command.Reply) bool {
 // RememberTimeout must be called when the client of a waiting operation with a request id is told that it has timed
 // out. The operation must just have been executed. reply is then remembered, so that a late retry does not take an
 // element that comes later.
-func (e *Evaluator) GivesUp(op *command.Operation, reply *command.Reply) {
+func (e *Evaluator) RememberTimeout(op *command.Operation, reply *command.Reply) {
 	if !op.Idempotent.MayHaveOtherAttempts() || e.pending.state.Remembered > e.requests.budget.forTimeouts() {
 		return
 	}

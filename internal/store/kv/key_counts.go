@@ -111,7 +111,7 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*census.Record)) boo
 			counted.RecheckAt = at
 		}
 		visit(&counted)
-		return pace.goesOn(0)
+		return pace.continues(0)
 	}), "count keys")
 	t.fail(pace.failure, "count keys")
 	return t.refusal == nil

@@ -125,11 +125,11 @@ func (k *walker) stored(key, data []byte) bool {
 		return false
 	}
 	s := layout.SlotOf(key)
-	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.goesOn(len(key)+len(data))
+	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
 }
 
 // continues accounts for what was read, and reports whether the walk continues.
-func (k *walker) goesOn(size int) bool {
+func (k *walker) continues(size int) bool {
 	k.seen++
 	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {
 		k.failure = errUnwanted
@@ -173,8 +173,8 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) { // after a split the coordinator divides it anew
 		return 0
 	}
-	if t.locks.taking != nil {
-		t.locks.taking.AddFlush(slots, t.database, all)
+	if t.locks.acquiring != nil {
+		t.locks.acquiring.AddFlush(slots, t.database, all)
 	}
 	var spans []engine.Span
 	for _, prefix := range flushed {

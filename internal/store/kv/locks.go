@@ -34,12 +34,12 @@ type lockGuard struct {
 	// limits were checked before the trial, and must make no difference when it is applied.
 	inParticipant bool
 	// acquiring collects the keys that a participant uses during its trial run; nil at other times.
-	taking *locks.Lock
+	acquiring *locks.Lock
 	// passed is a reservation that the command is known to pass. Finding that out reads all its arguments.
 	passed txn.Reservation
 	// blocker is the lock because of which the last command was refused, and key the key that it wanted.
-	met *locks.Lock
-	key UsedKey
+	blocker *locks.Lock
+	key     UsedKey
 	// scheduledAt is the time for which the last command waits instead, if blocker is nil.
 	scheduledAt int64
 }
@@ -75,9 +75,9 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 	switch {
 	case t.locks.reserved(t.database, key, t.op):
 		return false
-	case t.locks.taking != nil:
+	case t.locks.acquiring != nil:
 		// Every access to a single key passes here, so the trial locks all keys on which its results depend.
-		t.locks.taking.Add(s, t.database, key)
+		t.locks.acquiring.Add(s, t.database, key)
 	case t.sandbox != nil:
 		t.sandbox.host.KeyUsed(t.database, key)
 	}
@@ -85,7 +85,7 @@ func (t *tx) mayUse(s katakv.Slot, key []byte) bool {
 }
 
 func (g *lockGuard) block(database uint8, key []byte, l *locks.Lock) {
-	g.met, g.key = l, UsedKey{database, string(key)}
+	g.blocker, g.key = l, UsedKey{database, string(key)}
 	g.refuse(errLocked)
 }
 
@@ -104,8 +104,8 @@ func (t *tx) awaitsTransactions(slots slot.Range) bool {
 		t.locks.block(t.database, nil, l)
 		return true
 	}
-	if t.locks.taking != nil && t.database != 0 {
-		t.locks.taking.AddDatabase(t.database)
+	if t.locks.acquiring != nil && t.database != 0 {
+		t.locks.acquiring.AddDatabase(t.database)
 	}
 	return false
 }

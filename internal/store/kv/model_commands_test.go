@@ -111,7 +111,7 @@ func (m *modelEntry) execute(op *command.Operation) string {
 		}
 		return m.write(key, number(args[1]), args[2])
 	case "getrange":
-		return quoted(part(old.value, number(args[1]), number(args[2])))
+		return quoted(substring(old.value, number(args[1]), number(args[2])))
 	case "incr":
 		return m.add(key, 1)
 	case "decr":
@@ -297,8 +297,8 @@ func number(text string) int {
 	return n
 }
 
-// part is GETRANGE: both ends are included, and count from the end of the value if they are below zero.
-func part(value string, first, last int) string {
+// substring is GETRANGE: both ends are included, and count from the end of the value if they are below zero.
+func substring(value string, first, last int) string {
 	switch {
 	case first < 0 && last < 0 && first > last:
 		return ""

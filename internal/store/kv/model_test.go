@@ -472,9 +472,9 @@ func (w *world) finish() {
 			}
 		}
 		checkSubkeys(w.t, w.engine)
-		checkNotes(w.t, w.engine)
-		if notes := notesIn(w.t, w.engine); len(notes) > 0 {
-			w.t.Errorf("all has expired, and there are notes of %v", notes)
+		checkMarkers(w.t, w.engine)
+		if markers := markersIn(w.t, w.engine); len(markers) > 0 {
+			w.t.Errorf("all has expired, and there are notes of %v", markers)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
 			t.Event(keyevent.New, "new", p.Key)
 		}
-		t.writer.records.forgetFields(t.database, p.Key, &old.record)
+		t.writer.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		t.Delete(p.Key)
 	default:
 		revision = t.patchValue(p)
@@ -49,7 +49,7 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 // patchValue applies a [patch.KindReplace] or [patch.KindUpdate].
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
-	if r.IsCollection() && !t.needs(&r) {
+	if r.IsCollection() && !t.requireLevel(&r) {
 		return 0
 	}
 	if !old.present && lacksNewEvent(p.Events) {
@@ -63,7 +63,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		}
 		was, r.Creation, r.Written = old.record, old.record.Creation, old.record.Written
 	} else {
-		t.writer.records.forgetFields(t.database, p.Key, &old.record)
+		t.writer.records.deleteFieldsMarker(t.database, p.Key, &old.record)
 		if t.clear(p.Key, &old); r.Kind != layout.KindString {
 			r.Creation = t.creation()
 		}
@@ -82,8 +82,8 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 		t.writer.pending.setRecord(t.database, p.Key, r)
 		return r.Revision
 	}
-	t.writer.records.forgetExpiry(t.database, p.Key, was.ExpireAt)
-	t.writer.records.forgetFields(t.database, p.Key, &was)
+	t.writer.records.deleteExpiryMarker(t.database, p.Key, was.ExpireAt)
+	t.writer.records.deleteFieldsMarker(t.database, p.Key, &was)
 	t.writer.records.put(t.database, p.Key, r)
 	return r.Revision
 }
@@ -140,11 +140,11 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 			return 0
 		}
 		records[i] = f.record
-		t.writer.records.forgetFields(t.database, r.From, &records[i])
+		t.writer.records.deleteFieldsMarker(t.database, r.From, &records[i])
 		t.detach(r.From, &records[i])
 	}
 	for i, r := range renames {
-		t.writer.records.forgetFields(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
+		t.writer.records.deleteFieldsMarker(t.database, r.To, &t.lookupEvenDamaged(r.To).record)
 		if revision := t.attach(r.To, records[i]); i == 0 {
 			first = revision
 		}
@@ -174,7 +174,7 @@ func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 		r.Written = min(r.Written+1, layout.ManySubkeys)
 	})
 	t.writer.records.addsExtraKeys(s)
-	if !t.needs(&r) {
+	if !t.requireLevel(&r) {
 		return
 	}
 	if p.Last {

@@ -41,13 +41,13 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
 		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
 		// its coordinator aborts and retries it.
-		if e.RefuseParticipants || !t.locks.met.MayBeAwaitedBy(p.Transaction, p.Repeats) {
+		if e.RefuseParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
 			t.refusal = nil
 			answer = txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
 			if !e.RefuseParticipants && e.FeatureLevel >= feature.KeyReservations {
 				answer.HasPriority = true
-				if t.locks.met != reservedLock {
-					answer.Priority = t.locks.met.Repeats
+				if t.locks.blocker != reservedLock {
+					answer.Priority = t.locks.blocker.Repeats
 				}
 			}
 		}
@@ -91,7 +91,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		Slots: slot.Range{First: p.Slot, Last: p.Slot},
 	}
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
-	t.locks.taking = logged.Lock
+	t.locks.acquiring = logged.Lock
 	before, changes := e.pending.mark(), t.changes
 	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
@@ -104,7 +104,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	changed := e.pending.bytes - before.bytes
 	logged.Changes = t.changes - changes + e.pending.changes - before.changes + len(e.pending.events) - len(before.events)
 	e.pending.decide(before, false)
-	t.last, t.locks.taking = found{}, nil
+	t.last, t.locks.acquiring = found{}, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
 	}
@@ -216,7 +216,7 @@ func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 // BlockedUntil returns the shard time of the scheduled participant that is the reason for [Evaluator.Blocked], or zero.
 // The caller should execute the participant again at exactly that time, before any entry gets a later one.
 func (e *Evaluator) BlockedUntil() int64 {
-	if !e.blocked || e.tx.locks.met != nil {
+	if !e.blocked || e.tx.locks.blocker != nil {
 		return 0
 	}
 	return e.tx.locks.scheduledAt

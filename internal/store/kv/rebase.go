@@ -46,18 +46,18 @@ func (e *Evaluator) rebase() rebaseProgress {
 		if !progress.done || bytes.Compare(span.Start, span.End) >= 0 {
 			continue
 		}
-		t.fail(t.view.reader.Scan(span, func(note, value []byte) bool {
-			database, at, key, err := layout.SplitExpiryKey(note)
+		t.fail(t.view.reader.Scan(span, func(marker, value []byte) bool {
+			database, at, key, err := layout.SplitExpiryKey(marker)
 			t.fail(err, "convert expiry times")
 			locked := len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil
 			if err != nil || locked || left == 0 || e.pending.bytes > maxSweptBytes {
-				progress = rebaseProgress{next: bytes.Clone(note)}
+				progress = rebaseProgress{next: bytes.Clone(marker)}
 				return false
 			}
 			left--
 			key = bytes.Clone(key)
-			if e.rebaseKey(database, key); bytes.Equal(value, []byte{fieldsNote}) {
-				e.dropObsoleteNote(database, key, at)
+			if e.rebaseKey(database, key); bytes.Equal(value, []byte{fieldsMarker}) {
+				e.dropObsoleteMarker(database, key, at)
 			}
 			return true
 		}), "convert expiry times")
@@ -80,20 +80,20 @@ func (e *Evaluator) rebaseKey(database uint8, key []byte) {
 	if err != nil || !e.shard.meta.Step.Rebase(&converted) { // commands report damaged records
 		return
 	}
-	e.records.forgetExpiry(database, key, stored.ExpireAt)
-	e.records.forgetFields(database, key, &stored)
+	e.records.deleteExpiryMarker(database, key, stored.ExpireAt)
+	e.records.deleteFieldsMarker(database, key, &stored)
 	e.records.put(database, key, converted)
 	e.pending.level = max(e.pending.level, byte(feature.ClockSteps))
 }
 
 // dropObsoleteMarker deletes a marker for the fields of a hash if nothing expires at its time. Commands leave such
 // markers to the expiry sweep, which after a step back might not reach them for years.
-func (e *Evaluator) dropObsoleteNote(database uint8, key []byte, at int64) {
+func (e *Evaluator) dropObsoleteMarker(database uint8, key []byte, at int64) {
 	t := &e.tx
 	t.database, t.last = database, found{key: key}
 	t.readRecord(slot.In(database, key), key)
 	if r := &t.last.record; r.ExpireAt != at && layout.NextFieldExpiry(r) != at {
-		e.records.forgetExpiry(database, key, at)
+		e.records.deleteExpiryMarker(database, key, at)
 	}
 	t.begin()
 }

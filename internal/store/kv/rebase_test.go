@@ -100,8 +100,8 @@ func TestClockStepsPreserveTTLs(t *testing.T) {
 			t.Errorf("seed %d: only %d entries ran during conversions", seed, whilePending)
 		}
 		stepped.expire(t, now+offset+100_000)
-		checkNotes(t, stepped.engine) // every record with a TTL had its note, and is deleted
-		if left := notesIn(t, stepped.engine); len(left) > 0 {
+		checkMarkers(t, stepped.engine) // every record with a TTL had its note, and is deleted
+		if left := markersIn(t, stepped.engine); len(left) > 0 {
 			t.Errorf("seed %d: %d expiry notes outlast all TTLs", seed, len(left))
 		}
 	}

@@ -76,23 +76,23 @@ func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
 	}
 	if r.ExpireAt != 0 {
 		w.addsExtraKeys(slot.In(database, key))
-		w.expires(database, key, &r)
+		w.putExpiryMarker(database, key, &r)
 	}
-	w.noteFields(database, key, &r)
+	w.putFieldsMarker(database, key, &r)
 }
 
 // putFieldsMarker writes an expiry marker for the next field that expires, unless the whole record expires before.
-func (w *recordWriter) noteFields(database uint8, key []byte, r *layout.Record) {
+func (w *recordWriter) putFieldsMarker(database uint8, key []byte, r *layout.Record) {
 	at := layout.NextFieldExpiry(r)
 	if at == 0 || r.ExpiredAt(at) || command.IsStaging(key) { // its subkeys may be incomplete
 		return
 	}
-	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsNote})
+	w.pending.set(layout.AppendExpiryKey(nil, database, at, key), []byte{fieldsMarker})
 	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), at})
 }
 
 // deleteExpiryMarker deletes the expiry marker of a record. expireAt is zero if there is none.
-func (w *recordWriter) forgetExpiry(database uint8, key []byte, expireAt int64) {
+func (w *recordWriter) deleteExpiryMarker(database uint8, key []byte, expireAt int64) {
 	if expireAt != 0 {
 		w.pending.delete(layout.AppendExpiryKey(nil, database, expireAt, key))
 	}
@@ -100,9 +100,9 @@ func (w *recordWriter) forgetExpiry(database uint8, key []byte, expireAt int64) 
 
 // deleteFieldsMarker deletes the expiry marker for the next field of a hash. Commands leave such markers to the expiry
 // sweep, but a standby has no sweep.
-func (w *recordWriter) forgetFields(database uint8, key []byte, r *layout.Record) {
+func (w *recordWriter) deleteFieldsMarker(database uint8, key []byte, r *layout.Record) {
 	if at := layout.NextFieldExpiry(r); r.ExpireAt == 0 || at < r.ExpireAt {
-		w.forgetExpiry(database, key, at)
+		w.deleteExpiryMarker(database, key, at)
 	}
 }
 
@@ -122,21 +122,21 @@ func (w *recordWriter) writeChunks(database uint8, s katakv.Slot, creation katak
 // only the record says which they are, and following a damaged one might delete the subkeys of another key.
 func (w *recordWriter) clearDamaged(database uint8, key []byte) {
 	span := w.shard.expirySpan(w.shard.expiryPlace(database, key), 0)
-	w.fail(w.reader.Scan(span, func(note, value []byte) bool {
-		_, at, of, err := layout.SplitExpiryKey(note)
+	w.fail(w.reader.Scan(span, func(marker, value []byte) bool {
+		_, at, of, err := layout.SplitExpiryKey(marker)
 		w.fail(err, "look for when a damaged record expires")
-		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsNote}) {
-			w.forgetExpiry(database, key, at)
+		if err == nil && bytes.Equal(of, key) && !bytes.Equal(value, []byte{fieldsMarker}) {
+			w.deleteExpiryMarker(database, key, at)
 		}
 		return err == nil
 	}), "look for when a damaged record expires")
 }
 
 // putExpiryMarker writes the expiry marker of a record.
-func (w *recordWriter) expires(database uint8, key []byte, r *layout.Record) {
+func (w *recordWriter) putExpiryMarker(database uint8, key []byte, r *layout.Record) {
 	n := layout.Write{Effect: layout.EffectPut, Key: layout.AppendExpiryKey(nil, database, r.ExpireAt, key)}
 	if r.MayHaveSubkeys() {
-		n.Value = []byte{besideNote}
+		n.Value = []byte{subkeysMarker}
 	}
 	w.pending.put(n)
 	w.pending.expiring = append(w.pending.expiring, expiring{w.shard.expiryPlace(database, key), r.ExpireAt})

@@ -30,7 +30,9 @@ func (b RequestBudget) forClient(seq *sequence) int64 {
 func (b RequestBudget) forNodes() int64 { return shareBytes(b.InheritedShares) * 3 / 2 }
 
 // forTimeouts returns the size up to which the shard remembers that a blocked client has timed out.
-func (b RequestBudget) forTimeouts() int64 { return shareBytes(b.InheritedShares)*2 - vainBytes }
+func (b RequestBudget) forTimeouts() int64 {
+	return shareBytes(b.InheritedShares)*2 - timeoutReplyBytes
+}
 
 // forOwnReplies returns the size from which replies over smallReplyBytes are only stored if the client gave the id.
 func (b RequestBudget) forOwnReplies() int64 { return shareBytes(b.Shares) / 2 }

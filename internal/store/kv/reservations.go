@@ -71,7 +71,9 @@ func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
 func (e *Evaluator) HasReservations() bool { return len(e.reservations.byKey) > 0 }
 
 // BlockedByReservation reports whether a reserved key is the reason for [Evaluator.Blocked].
-func (e *Evaluator) BlockedByReservation() bool { return e.blocked && e.tx.locks.met == reservedLock }
+func (e *Evaluator) BlockedByReservation() bool {
+	return e.blocked && e.tx.locks.blocker == reservedLock
+}
 
 // of returns the reservation of a key or of its database.
 func (all *reservations) of(database uint8, key []byte, now int64) (reservation, bool) {

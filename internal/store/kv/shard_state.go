@@ -50,7 +50,7 @@ type ShardState struct {
 	keyCountViews map[uint8]*census.View
 
 	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
-	TellsMisses bool
+	PublishesMisses bool
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.
 	audited katakv.Index
@@ -94,7 +94,7 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
 		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
-		lastUses: m.lastUses, TellsMisses: m.TellsMisses,
+		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses,
 	}
 }
 

@@ -98,7 +98,7 @@ func (l *limited) holdsLargeValues() bool {
 	for _, n := range &l.held.keys {
 		keys += n
 	}
-	return l.heldSize(placement.AllDatabases) > keys*evictedPartBytes
+	return l.heldSize(placement.AllDatabases) > keys*readBytesPerStep
 }
 
 // rests reports whether the hand has recently found nothing to evict.

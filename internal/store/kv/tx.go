@@ -367,7 +367,7 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	}
 	r := t.lookup(key).record
 	t.last = found{}
-	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
+	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	r.Revision, r.ExpireAt = t.writer.revision(), expireAt
 	t.writer.records.put(t.database, key, r)
 }
@@ -401,7 +401,7 @@ func (t *tx) clear(key []byte, old *found) {
 			t.addExpiredEvent(key, &old.record)
 		}
 		t.writer.deleteSubkeys(slot.In(t.database, key), &old.record)
-		t.writer.records.forgetExpiry(t.database, key, old.record.ExpireAt)
+		t.writer.records.deleteExpiryMarker(t.database, key, old.record.ExpireAt)
 	}
 }
 

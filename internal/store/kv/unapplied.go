@@ -78,12 +78,12 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 // mergeAhead is merge with the given deleted ranges of the pending entry, and cursors over unapplied subkeys, the
 // newest first.
 func (v *view) mergeAhead(
-	span engine.Span, down bool, created katakv.Index, drafted []engine.Span,
+	span engine.Span, down bool, created katakv.Index, pendingRanges []engine.Span,
 	visit func(key, value []byte) bool, ahead ...*parttree.Cursor,
 ) error {
-	deleted, pieces := v.deletedIn(span, drafted), []engine.Span{span}
+	deleted, spans := v.deletedIn(span, pendingRanges), []engine.Span{span}
 	if deleted != nil {
-		pieces = deleted.remainder(span, down)
+		spans = deleted.remainder(span, down)
 	}
 	resolve := func(p parttree.Subkey) parttree.Subkey {
 		if p.Index != 0 {
@@ -98,10 +98,10 @@ func (v *view) mergeAhead(
 		return p
 	}
 	if created > v.meta.Applied { // the engine holds no subkey of the collection yet
-		pieces = nil
+		spans = nil
 	}
 	m := parttree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
-	return m.Run(v.reader, pieces...)
+	return m.Run(v.reader, spans...)
 }
 
 // An entry may delete a range of a collection's subkeys, and later commands may read and write there again.
@@ -161,7 +161,7 @@ func (all deletedRanges) hide(p *parttree.Subkey) bool {
 }
 
 // remainder returns what is left of a span without the deleted ranges, in the order of an iteration.
-func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine.Span) {
+func (all deletedRanges) remainder(span engine.Span, down bool) (spans []engine.Span) {
 	var deleted []engine.Span
 	for _, c := range all {
 		deleted = append(deleted, c.spans...)

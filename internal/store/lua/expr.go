@@ -55,8 +55,8 @@ type (
 	}
 	// concatExpr has its operands in reverse order: the rightmost one first.
 	concatExpr struct {
-		parts []expr
-		line  int
+		operands []expr
+		line     int
 	}
 	arithmeticExpr struct {
 		operator    byte // 'm' is the unary minus
@@ -184,10 +184,10 @@ func (e *lessExpr) eval(f *frame) Value {
 func (e *concatExpr) eval(f *frame) Value {
 	s := f.state
 	before := s.top
-	values := s.reserve(len(e.parts))
+	values := s.reserve(len(e.operands))
 	texts, size := true, 0
-	for i := len(e.parts) - 1; i >= 0; i-- { // from left to right, as in the source
-		values[i] = e.parts[i].eval(f)
+	for i := len(e.operands) - 1; i >= 0; i-- { // from left to right, as in the source
+		values[i] = e.operands[i].eval(f)
 		switch x := values[i].ref.(type) {
 		case *str:
 			size += len(x.text)
@@ -211,7 +211,7 @@ func (e *concatExpr) eval(f *frame) Value {
 	}
 	v := values[0]
 	for i := 1; i < len(values); i++ {
-		v = s.concat(values[i], v, e.parts[i], e.parts[i-1])
+		v = s.concat(values[i], v, e.operands[i], e.operands[i-1])
 	}
 	s.top = before
 	return v

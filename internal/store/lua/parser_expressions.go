@@ -83,7 +83,7 @@ func binaryExpression(operator string, left, right expr, line int) expr {
 		return &lessExpr{left, right, true, true, line}
 	case "..":
 		if rest, ok := right.(*concatExpr); ok {
-			rest.parts = append(rest.parts, left)
+			rest.operands = append(rest.operands, left)
 			return rest
 		}
 		return &concatExpr{[]expr{right, left}, line}

@@ -13,7 +13,7 @@ const (
 
 	// idleSpares are kept once Tidy was called idleTidies times without a new segment: by an idle node, for half a
 	// minute.
-	restingSpares, restingTidies = 2, 150
+	idleSpares, idleTidies = 2, 150
 
 	// zeroingSteps is in how many steps a new spare is zeroed at most. All at once would delay an append by some 20 ms.
 	zeroingSteps = 64
@@ -96,8 +96,8 @@ func (l *Log) maxSpares() int {
 // a file back, it is a spare again.
 func (l *Log) trimSpares() error {
 	keep := l.maxSpares()
-	if l.tidies++; l.tidies > restingTidies {
-		keep = min(keep, max(len(l.spares)-1, restingSpares))
+	if l.tidies++; l.tidies > idleTidies {
+		keep = min(keep, max(len(l.spares)-1, idleSpares))
 	}
 	for len(l.spares) > keep {
 		last := l.spares[len(l.spares)-1]

@@ -47,8 +47,8 @@ const (
 
 	// From firstDivergentForm on, Redis and Valkey use the same numbers for different forms. What Valkey writes has
 	// versions from valkeyVersion on.
-	firstApart    = 22
-	valkeyVersion = 80
+	firstDivergentForm = 22
+	valkeyVersion      = 80
 	// valkeyExpiringHash is a hash with fields that expire, of Valkey 9.0.
 	valkeyExpiringHash = 22
 )
@@ -85,16 +85,16 @@ var unreadForms = map[byte]string{
 
 // formOf returns the form of a collection, by its number and an RDB version.
 func (d *decoder) formOf(number byte, version uint16) (form, *katakv.Error) {
-	apart := number >= firstApart && version >= valkeyVersion
+	divergent := number >= firstDivergentForm && version >= valkeyVersion
 	known, ok := forms[number]
 	switch {
-	case apart && number == valkeyExpiringHash:
+	case divergent && number == valkeyExpiringHash:
 		return form{of: Hash, read: fieldsOfValkey, expires: true}, nil
-	case ok && !apart:
+	case ok && !divergent:
 		return known, nil
-	case unreadForms[number] != "" && !apart:
+	case unreadForms[number] != "" && !divergent:
 		return form{}, d.unsupported(unreadForms[number])
-	case number >= firstApart:
+	case number >= firstDivergentForm:
 		return form{}, d.unsupported(fmt.Sprintf("value of type %d of RDB version %d", number, version))
 	}
 	return form{}, errFormat
@@ -120,7 +120,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 		if v, err = d.moduleValue(); err != nil {
 			return v, err
 		}
-	case streamVersion > 0 && (number < firstApart || version < valkeyVersion):
+	case streamVersion > 0 && (number < firstDivergentForm || version < valkeyVersion):
 		v.Type = StreamType
 		v.Stream, v.Lost = d.stream(streamVersion)
 	default:
@@ -130,7 +130,7 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 		}
 		v.Type, v.Elements = form.of, form.read(d)
 		d.tooLong = d.tooLong || slices.ContainsFunc(v.Elements, d.isLong)
-		wrong = len(v.Elements) == 0 || form.expires && !v.takeTimes() || len(v.Elements)%elementsTogether[v.Type] != 0
+		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() || len(v.Elements)%elementsTogether[v.Type] != 0
 	}
 	switch {
 	case d.tooMany:

@@ -121,11 +121,11 @@ func backLengthBytes(size int) int {
 func appendBackLength(dst []byte, size, bytes int) []byte {
 	last := bytes - 1
 	for n := last; n >= 0; n-- {
-		part := byte(size>>(7*n)) & 0x7f
+		encoded := byte(size>>(7*n)) & 0x7f
 		if n < last {
-			part |= 0x80
+			encoded |= 0x80
 		}
-		dst = append(dst, part)
+		dst = append(dst, encoded)
 	}
 	return dst
 }

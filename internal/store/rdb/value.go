@@ -44,7 +44,7 @@ const MaxFieldExpiry = 1<<46 - 1
 // extractFieldExpiries converts the Elements of a hash with expiring fields from (field, value, expiry time) triples,
 // as the decoders return them, to (field, value) pairs, and puts the times in Times. It returns false if a triple is
 // incomplete or a time is not an integer from 0 to MaxFieldExpiry; v is then unusable.
-func (v *Value) takeTimes() bool {
+func (v *Value) extractFieldExpiries() bool {
 	if len(v.Elements)%3 != 0 {
 		return false
 	}

@@ -60,7 +60,7 @@ func (ix index) create(c *workload.Client, done func()) {
 	command := words(`ft.create %s ON %s PREFIX 1 doc: SCHEMA %[3]sversion AS version NUMERIC SORTABLE
 		%[3]stag AS tag TAG %[3]stext AS text TEXT
 		%[3]svector AS vector VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2`, ix.name, on, ix.path())
-	send(c, workload.Once(command), func(workload.Result, bool) { done() }, "already exists")
+	send(c, workload.NoRetry(command), func(workload.Result, bool) { done() }, "already exists")
 }
 
 // Redefine adds a field to an index and searches by it, or drops an index. The next search creates it again.
@@ -68,13 +68,13 @@ func (l *Load) Redefine(c *workload.Client, done func()) {
 	const unknown = "unknown index name"
 	ix := pick(c, indexes...)
 	if c.Rand.IntN(3) == 0 {
-		send(c, workload.Once(words("ft.dropindex %s", ix.name)), func(workload.Result, bool) { done() }, unknown)
+		send(c, workload.NoRetry(words("ft.dropindex %s", ix.name)), func(workload.Result, bool) { done() }, unknown)
 		return
 	}
 	l.addedFields++
 	field := fmt.Sprint("added", l.addedFields)
 	command := words("ft.alter %s SCHEMA ADD %sversion AS %s NUMERIC", ix.name, ix.path(), field)
-	send(c, workload.Once(command), func(_ workload.Result, ok bool) {
+	send(c, workload.NoRetry(command), func(_ workload.Result, ok bool) {
 		if !ok {
 			done()
 			return

@@ -79,7 +79,7 @@ func (l *Load) search(c *workload.Client, ix index, q query, f form, done func(o
 		Matches: func(d simcheck.Document) bool { return d.JSON == ix.json && q.matches(d) },
 	}
 	command = append(command, "DIALECT", "2", "PARAMS", "2", "origin", vectorOf(0))
-	send(c, workload.Once(command), func(r workload.Result, ok bool) {
+	send(c, workload.NoRetry(command), func(r workload.Result, ok bool) {
 		if strings.Contains(r.Reply.Error, noIndex) {
 			ix.create(c, func() { done(false) })
 			return
@@ -162,7 +162,7 @@ func (l *Load) read(c *workload.Client, key string, isJSON bool, done func(ok bo
 	if isJSON {
 		command = words("json.mget %s .", key) // nil for another type
 	}
-	send(c, workload.Once(command), func(r workload.Result, ok bool) {
+	send(c, workload.NoRetry(command), func(r workload.Result, ok bool) {
 		if r.Reply.Kind == check.ReplyError && !isJSON {
 			l.read(c, key, true, done)
 			return

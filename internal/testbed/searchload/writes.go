@@ -59,7 +59,7 @@ func (l *Load) Write(c *workload.Client, done func()) {
 
 // Flush deletes all keys. That may drop the indexes, which the next searches create again.
 func (l *Load) Flush(c *workload.Client, done func()) {
-	l.apply(c, workload.Once(words("flushdb")), []edit{{}}, func(bool) { done() })
+	l.apply(c, workload.NoRetry(words("flushdb")), []edit{{}}, func(bool) { done() })
 }
 
 func (l *Load) writeOne(c *workload.Client, done func()) {
@@ -92,7 +92,7 @@ func (l *Load) runScript(c *workload.Client, done func()) {
 	if c.Rand.IntN(5) == 0 {
 		eval[1], edits = runCommands+"error('"+plannedFailure+"')", nil
 	}
-	l.apply(c, workload.Once(eval), edits, func(bool) { done() }, plannedFailure)
+	l.apply(c, workload.NoRetry(eval), edits, func(bool) { done() }, plannedFailure)
 }
 
 // rename writes a key that no other client uses, and moves it over another document or out of the indexes.
@@ -108,7 +108,7 @@ func (l *Load) rename(c *workload.Client, done func()) {
 			target = l.drawKey(c, mixedKeys)
 			edits = append(edits, edit{key: target, value: source.value})
 		}
-		request := workload.Once(words("rename %s %s", source.key, target))
+		request := workload.NoRetry(words("rename %s %s", source.key, target))
 		l.apply(c, request, edits, func(bool) { done() }, "no such key") // after a flush
 	})
 }

@@ -15,23 +15,23 @@ type bounds struct {
 
 // Limits of the product, plus what it may hold beyond them.
 const (
-	// mostUncommitted is what a leader may hold beyond its window for each shard: entries that are not yet committed,
+	// maxUncommitted is what a leader may hold beyond its window for each shard: entries that are not yet committed,
 	// applied or flushed, among them the largest that the simulated clients write.
-	mostUncommitted = 20 << 20
+	maxUncommitted = 20 << 20
 	// windowSlack is the factor by which a window may grow while a snapshot is being sent.
 	windowSlack = 4
-	// mostSnapshots is how many snapshots a core sends at a time.
-	mostSnapshots = 4
-	// mostBatches is how many log batches may wait for a disk during the longest stall: one for each pass.
-	mostBatches = 100_000
+	// maxSnapshots is how many snapshots a core sends at a time.
+	maxSnapshots = 4
+	// maxWaitingBatches is how many log batches may wait for a disk during the longest stall: one for each pass.
+	maxWaitingBatches = 100_000
 )
 
 func newBounds(c *Cluster) *bounds {
 	b := &bounds{}
 	b.window = b.Limit("log entries in memory of a replica, bytes",
-		int64(c.opts.WindowBytes)*windowSlack+mostUncommitted)
-	b.sending = b.Limit("snapshots that a node sends at a time", mostSnapshots)
-	b.waiting = b.Limit("log batches that wait for a node's disk", mostBatches)
+		int64(c.opts.WindowBytes)*windowSlack+maxUncommitted)
+	b.sending = b.Limit("snapshots that a node sends at a time", maxSnapshots)
+	b.waiting = b.Limit("log batches that wait for a node's disk", maxWaitingBatches)
 	return b
 }
 

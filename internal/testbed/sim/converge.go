@@ -20,7 +20,7 @@ func (c *Cluster) AwaitLeaders(patience time.Duration) error {
 // AwaitSuccessors simulates until every shard has a leader on a running node other than node i, counted from 0. A node
 // that is cut off believes for a while that it still leads.
 func (c *Cluster) AwaitSuccessors(i int, patience time.Duration) error {
-	return c.awaitLed(patience, func() bool { return c.allLedBeside(c.nodes[i]) })
+	return c.awaitLed(patience, func() bool { return c.allLedExcept(c.nodes[i]) })
 }
 
 func (c *Cluster) awaitLed(patience time.Duration, led func() bool) error {
@@ -33,10 +33,10 @@ func (c *Cluster) awaitLed(patience time.Duration, led func() bool) error {
 	return nil
 }
 
-func (c *Cluster) allLed() bool { return c.allLedBeside(nil) }
+func (c *Cluster) allLed() bool { return c.allLedExcept(nil) }
 
-// allLedBeside reports whether every shard has a leader on another node than the given one.
-func (c *Cluster) allLedBeside(other *Node) bool {
+// allLedExcept reports whether every shard has a leader on another node than the given one.
+func (c *Cluster) allLedExcept(other *Node) bool {
 	led := make(map[katakv.ShardID]bool)
 	for _, n := range c.nodes {
 		if !n.up || n == other {

@@ -168,11 +168,11 @@ func (n *crowdNode) Chunk(katakv.NodeID, *wire.SnapshotChunk) { n.unexpected("a 
 func (n *crowdNode) Acknowledged(katakv.NodeID, *wire.SnapshotAck) {
 	n.unexpected("a snapshot was sent")
 }
-func (n *crowdNode) Stream(core.SnapshotSend) { n.unexpected("a snapshot is sent") }
-func (n *crowdNode) Do(*machine.Work)         { n.unexpected("a replica was installed or destroyed") }
-func (n *crowdNode) Measure(*kv.Measure)      { n.unexpected("a database has a limit") }
-func (n *crowdNode) Count(*replica.Count)     { n.unexpected("somebody counts keys") }
-func (n *crowdNode) Audit(*replica.Audit)     { n.unexpected("an audit runs") }
+func (n *crowdNode) Stream(core.SnapshotSend)      { n.unexpected("a snapshot is sent") }
+func (n *crowdNode) Do(*machine.Work)              { n.unexpected("a replica was installed or destroyed") }
+func (n *crowdNode) Measure(*kv.Measure)           { n.unexpected("a database has a limit") }
+func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
+func (n *crowdNode) Audit(*replica.Audit)          { n.unexpected("an audit runs") }
 
 // Run lets the router carry out a batch.
 func (n *crowdNode) Run(task *machine.Task) {

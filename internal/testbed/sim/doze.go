@@ -30,7 +30,7 @@ func (t *slowedTimer) fire() {
 
 // afterPeriodic schedules the next run of periodic work, after d. While the node dozes that is at the next multiple of
 // [machine.DozeInterval], or when the dozing ends.
-func (n *Node) afterTurn(d time.Duration, k kind, run func()) {
+func (n *Node) afterPeriodic(d time.Duration, k kind, run func()) {
 	if !n.dozing || d >= machine.DozeInterval {
 		n.after(d, k, run)
 		return

@@ -61,7 +61,7 @@ var processFaults = []faultKind{
 		const drift = million / 20
 		jump := time.Duration(0)
 		if chance(s.rng, 0.3) {
-			jump = between(s.rng, 0, mostJump)
+			jump = between(s.rng, 0, maxJump)
 		}
 		if s.queue.now < s.nextJump {
 			jump = 0
@@ -95,12 +95,12 @@ var processFaults = []faultKind{
 // leases reports whether strong reads rely on clocks.
 func (s *strike) leases() bool { return s.opts.StrongReads != placement.StrongReadsIndex }
 
-// mostJump is the longest jump of a clock, and jumpsApart the least time between two jumps. A jump stands for sleep,
+// maxJump is the longest jump of a clock, and jumpsApart the least time between two jumps. A jump stands for sleep,
 // but the node keeps answering, which a sleeping one would not. The shard's own clock may run twice as fast as its
 // leader's, so after a jump it may forget a request 20 seconds after the first attempt, while routers still send it
 // again. With these values at most one jump falls into that time.
 const (
-	mostJump   = 7 * time.Second
+	maxJump    = 7 * time.Second
 	jumpsApart = 10 * time.Second
 )
 
@@ -128,8 +128,8 @@ func (s *strike) setWall(n *Node) {
 func wrongWall(rng *rand.Rand, id katakv.NodeID) time.Duration {
 	// each is more than the number of nodes.
 	const each = 20
-	turns := int64(wallError / time.Minute / each)
-	return time.Duration(each*(rng.Int64N(2*turns)-turns)+int64(id)%each) * time.Minute
+	steps := int64(wallError / time.Minute / each)
+	return time.Duration(each*(rng.Int64N(2*steps)-steps)+int64(id)%each) * time.Minute
 }
 
 // revive starts a node again after a while, sometimes so soon that messages to its earlier life still arrive.

@@ -223,7 +223,7 @@ func (h host) Write(batch *raftlog.Batch, seq uint64) {
 func (h host) Stream(s core.SnapshotSend) { h.sendSnapshot(s) }
 
 // RunLongRead answers a long read at once: its view of the engine does not change. A search has no view yet.
-func (h host) Count(c *replica.Count) {
+func (h host) RunLongRead(c *replica.LongRead) {
 	if c.Request().Searches() {
 		h.search.answerLater(c)
 		return

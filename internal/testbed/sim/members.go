@@ -12,8 +12,8 @@ import (
 // movesTime returns how long moves may take to finish. A node takes part in few moves at a time, and each of a move's
 // three steps begins when the controller has learned of the one before.
 func (c *Cluster) movesTime() time.Duration {
-	turns := len(c.newest().Shards)/controller.DefaultNodeMoves + 1
-	return membersTime + time.Duration(3*turns)*c.opts.MapDelay
+	rounds := len(c.newest().Shards)/controller.DefaultNodeMoves + 1
+	return membersTime + time.Duration(3*rounds)*c.opts.MapDelay
 }
 
 // membersInterval is the simulated time between two checks by AwaitMembers. Each scans the state of every node: after

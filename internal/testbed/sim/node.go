@@ -234,7 +234,7 @@ func (n *Node) after(d time.Duration, k kind, run func()) {
 
 // every calls run at an interval of the node's own clock.
 func (n *Node) every(interval time.Duration, k kind, run func()) {
-	n.afterTurn(n.clock.takes(interval), k, func() {
+	n.afterPeriodic(n.clock.takes(interval), k, func() {
 		run()
 		if n.up {
 			n.every(interval, k, run)
@@ -272,7 +272,7 @@ func (n *Node) startTimers() {
 
 // checkDeadlinesAfter lets the router check its deadlines after a delay, and then whenever the router asks for it.
 func (n *Node) checkDeadlinesAfter(after time.Duration) {
-	n.afterTurn(n.clock.takes(after), kindRoutes, func() {
+	n.afterPeriodic(n.clock.takes(after), kindRoutes, func() {
 		if next := n.machine.CheckDeadlines(); n.up {
 			n.checkDeadlinesAfter(next)
 		}

@@ -25,7 +25,7 @@ func (n *Node) receive(from katakv.NodeID, m wire.Message) {
 // pulse sends probes, ends the lease grants that have expired, and schedules its next call.
 func (n *Node) pulse() {
 	next := n.machine.Pulse()
-	n.afterTurn(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up
+	n.afterPeriodic(n.clock.takes(next-n.now())+time.Microsecond, kindPulse, n.pulse) // rounded up
 }
 
 // refused records that a node refuses connections.

@@ -23,7 +23,7 @@ type Plan struct {
 	// Severed is how one node stays cut off after the faults have ended; empty for none.
 	Severed Severance
 	// Slow is the component of one node that then becomes slow, until the cluster has recovered; empty for none.
-	Slow SlowPart
+	Slow SlowComponent
 }
 
 // Severance is the way in which a node stays cut off.
@@ -327,15 +327,15 @@ func drawOptions(rng *rand.Rand) Options {
 	return o
 }
 
-// mostAtOnce bounds the commands in flight, because the checker tries their orders.
-const mostAtOnce = 16
+// maxInFlight bounds the commands in flight, because the checker tries their orders.
+const maxInFlight = 16
 
 // drawWorkload draws what the clients do.
 func drawWorkload(rng *rand.Rand) Workload {
 	pipeline := pick(rng, 1, 1, 2, 5)
 	w := Workload{
 		Pipeline:   pipeline,
-		Clients:    min(3+rng.IntN(8), mostAtOnce/pipeline),
+		Clients:    min(3+rng.IntN(8), maxInFlight/pipeline),
 		Loyal:      pick(rng, 0, 0.5, 1),
 		Think:      pick(rng, 40*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond),
 		Registers:  1 + rng.IntN(6),

@@ -159,7 +159,7 @@ func (s *searchNode) askShards(limit timeLimit, operations []command.Operation) 
 }
 
 // answerLater starts a task for searches that have passed the read barrier in the core.
-func (s *searchNode) answerLater(c *replica.Count) {
+func (s *searchNode) answerLater(c *replica.LongRead) {
 	s.start(0, func() {
 		done := c.Search(func(op *command.Operation, latest int64) command.Reply {
 			return s.answer(op, c.Request().Shard, latest)

@@ -69,9 +69,9 @@ func (n *Node) openIndexes() (_ core.Indexes, err error) {
 	s.indexer, err = indexer.Open(indexer.Config{
 		Engine: preemptedEngine{n.disk.engine, s}, Files: s, Peers: s,
 		MemoryBytes: s.opts.MemoryBytes, Now: s.indexerTime,
-		NewTurn: func() indexer.Turn { return &indexTurn{search: s} },
-		Wake:    func(lane indexer.Lane) { s.pollWithin(lane, 0) },
-		Resume:  func(shard katakv.ShardID) { n.tellCore(func(c *core.Core) { c.BacklogEnded(shard) }) },
+		NewStateLock: func() indexer.StateLock { return &indexStateLock{search: s} },
+		Wake:         func(lane indexer.Lane) { s.pollWithin(lane, 0) },
+		Resume:       func(shard katakv.ShardID) { n.tellCore(func(c *core.Core) { c.BacklogEnded(shard) }) },
 		Warn: func(err error) {
 			if c.logf("the indexer of %v warns: %v", n.id, err); !s.ended && !s.files.faulty {
 				c.fail(fmt.Errorf("the indexer of %v fails on a good disk: %w", n.id, err))
@@ -130,14 +130,14 @@ func (e preemptedEngine) Scan(span engine.Span, visit func(key, value []byte) bo
 	return e.Engine.Scan(span, visit)
 }
 
-// indexStateLock is an [indexer.Turn] that a suspended task may hold.
-type indexTurn struct {
+// indexStateLock is an [indexer.StateLock] that a suspended task may hold.
+type indexStateLock struct {
 	search *searchNode
 	held   bool
 }
 
-// Acquire implements [indexer.Turn].
-func (t *indexTurn) Acquire(goOn func() bool) bool {
+// Acquire implements [indexer.StateLock].
+func (t *indexStateLock) Acquire(goOn func() bool) bool {
 	for t.held {
 		if !t.search.sleep(t.search.delay()) || !goOn() {
 			return false
@@ -147,8 +147,8 @@ func (t *indexTurn) Acquire(goOn func() bool) bool {
 	return true
 }
 
-// Release implements [indexer.Turn].
-func (t *indexTurn) Release() { t.held = false }
+// Release implements [indexer.StateLock].
+func (t *indexStateLock) Release() { t.held = false }
 
 func (s *searchNode) pollWithin(lane indexer.Lane, d time.Duration) {
 	l, at := &s.lanes[lane], s.node.cluster.Now()+d+stepDelay

@@ -12,13 +12,13 @@ import (
 )
 
 // SlowComponent is the component of one node that is slow after all other faults have ended.
-type SlowPart string
+type SlowComponent string
 
 // The components.
 const (
-	SlowNothing SlowPart = ""
-	SlowDisk    SlowPart = "disk"
-	SlowLink    SlowPart = "link"
+	SlowNothing SlowComponent = ""
+	SlowDisk    SlowComponent = "disk"
+	SlowLink    SlowComponent = "link"
 )
 
 const (
@@ -45,9 +45,9 @@ func (n *Node) monitorLatency() {
 }
 
 // slowDown sets the mean latency of the node's disk or links; zero repairs it.
-func (n *Node) slowDown(part SlowPart, latency time.Duration) {
-	n.cluster.logf("the %s of %v takes %v more", part, n.id, latency)
-	if part == SlowDisk {
+func (n *Node) slowDown(component SlowComponent, latency time.Duration) {
+	n.cluster.logf("the %s of %v takes %v more", component, n.id, latency)
+	if component == SlowDisk {
 		n.disk.slow = 2 * latency
 	} else {
 		n.cluster.network.lag[n.id] = latency
@@ -79,7 +79,7 @@ func (c *Cluster) awaitAvoided(slow *Node) error {
 		if err := c.Run(probeInterval); err != nil {
 			return err
 		}
-		if slow.core.Leading() == 0 && c.allLedBeside(slow) && !slices.ContainsFunc(c.nodes, unaware) {
+		if slow.core.Leading() == 0 && c.allLedExcept(slow) && !slices.ContainsFunc(c.nodes, unaware) {
 			return nil
 		}
 	}

@@ -45,7 +45,7 @@ func TestSlowNodeIsAvoided(t *testing.T) {
 	const metaLeader, master = 0, 1
 	for _, tc := range []struct {
 		nodes, victim int
-		part          SlowPart
+		component     SlowComponent
 		latency       time.Duration
 	}{
 		{3, master, SlowDisk, 300 * time.Millisecond},
@@ -56,14 +56,14 @@ func TestSlowNodeIsAvoided(t *testing.T) {
 		{3, master, SlowLink, 700 * time.Millisecond}, // transfers time out
 		{3, master, SlowLink, 2 * time.Second},
 	} {
-		t.Run(fmt.Sprint(tc.nodes, tc.victim, tc.latency, "-", tc.part), func(t *testing.T) {
+		t.Run(fmt.Sprint(tc.nodes, tc.victim, tc.latency, "-", tc.component), func(t *testing.T) {
 			c := newLoadedCluster(t, Options{Seed: 1, Nodes: tc.nodes})
 			even, w, slow := c.leads(), c.startWriter(), c.nodes[tc.victim]
 			c.must(c.Run(10 * time.Second))
 			c.wantConcentrated(master)
 
 			began := c.Now()
-			slow.slowDown(tc.part, tc.latency)
+			slow.slowDown(tc.component, tc.latency)
 			c.must(c.awaitAvoided(slow))
 			t.Logf("avoided after %v, %d writes failed", c.Now()-began, w.failed)
 			c.must(c.Run(15 * time.Second)) // leaders follow the clients to the new master
@@ -78,7 +78,7 @@ func TestSlowNodeIsAvoided(t *testing.T) {
 
 			w.stopped = true
 			c.must(c.Run(5 * time.Second))
-			slow.slowDown(tc.part, 0)
+			slow.slowDown(tc.component, 0)
 			c.must(c.Run(2 * time.Minute)) // the recovery, then a minute until the idle master is no longer preferred
 			if got := c.leads(); !slices.Equal(got, even) || c.nodes[2].slowNodes() != nil {
 				t.Errorf("after the repair: leaders %v, want %v; slow nodes %v", got, even, c.nodes[2].slowNodes())
@@ -88,16 +88,16 @@ func TestSlowNodeIsAvoided(t *testing.T) {
 }
 
 func TestEquallySlowNodesKeepTheirLeaders(t *testing.T) {
-	for _, part := range []SlowPart{SlowDisk, SlowLink} {
+	for _, component := range []SlowComponent{SlowDisk, SlowLink} {
 		c := newLoadedCluster(t, Options{Seed: 1, Nodes: 3})
 		c.startWriter()
 		c.must(c.Run(10 * time.Second))
 		for _, n := range c.nodes {
-			n.slowDown(part, 150*time.Millisecond)
+			n.slowDown(component, 150*time.Millisecond)
 		}
-		c.wantStable(string(part), func() { c.must(c.Run(40 * time.Second)) })
+		c.wantStable(string(component), func() { c.must(c.Run(40 * time.Second)) })
 		if slow := c.nodes[0].slowNodes(); slow != nil {
-			t.Errorf("%s: %v are reported as slow", part, slow)
+			t.Errorf("%s: %v are reported as slow", component, slow)
 		}
 	}
 }

@@ -56,9 +56,9 @@ const (
 	padMark = "~"
 )
 
-// mostUnknown is how many writes of unknown outcome a key, or all keys of a tag, may have before another one replaces
+// maxUnknown is how many writes of unknown outcome a key, or all keys of a tag, may have before another one replaces
 // it. Nearly each of them doubles the checker's work.
-const mostUnknown = 6
+const maxUnknown = 6
 
 // The operations on each sort of keys.
 var (
@@ -166,7 +166,7 @@ func (g *generator) name(sort string, generation, at int) string {
 	}
 	for version := 0; ; version++ {
 		name := inDatabase(db, fmt.Sprintf("%s:%d:%d:%d", sort, generation, at, version))
-		if g.unknown[name] < mostUnknown {
+		if g.unknown[name] < maxUnknown {
 			return name
 		}
 	}

@@ -45,9 +45,9 @@ var dependencyReasons = map[dependencyKind]string{
 // anomalies are the kinds of cycles, worst first. singleReadWrite marks those with exactly one dependency of kind
 // readWrite.
 var anomalies = []struct {
-	name    string
-	allowed dependencyKind
-	once    bool
+	name            string
+	allowed         dependencyKind
+	singleReadWrite bool
 }{
 	{"G0", writeWrite, false},
 	{"G1c", writeWrite | writeRead, false},
@@ -80,7 +80,7 @@ func (g *graph) findCycles(found *check.Findings, ops []*check.Operation) {
 	}
 	for _, kind := range anomalies {
 		var cycles [][]step
-		if kind.once {
+		if kind.singleReadWrite {
 			cycles = g.cyclesWithOneRead(whole, kind.allowed)
 		} else {
 			for _, nodes := range g.components(kind.allowed) {

@@ -38,7 +38,7 @@ type cursor struct {
 	total   int64
 
 	// lock holds a token during a read, which owns Rows and these fields.
-	turn     chan struct{}
+	lock     chan struct{}
 	scan     *search.Scan // nil once all rows are computed
 	rows     [][]byte     // encoded by command.AppendReply
 	rowBytes int
@@ -118,7 +118,7 @@ func (cs *cursors) batchCapacity() int {
 
 // add returns the id of the cursor. It is random, so that an id from before a restart finds nothing.
 func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
-	c.turn, c.bytes = make(chan struct{}, 1), c.memory()
+	c.lock, c.bytes = make(chan struct{}, 1), c.memory()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if len(cs.open) >= maxCursors || cs.bytes+c.bytes > cs.maxBytes {
@@ -150,13 +150,13 @@ func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage
 	case c == nil || c.owner != r.Owner:
 		return page
 	case r.Probe:
-		return cursorPage{Found: len(c.turn) > 0}
+		return cursorPage{Found: len(c.lock) > 0}
 	case r.Delete:
 		cs.settle(r.ID, c, false)
 		return cursorPage{Found: true}
 	}
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+	c.lock <- struct{}{}
+	defer func() { <-c.lock }()
 	c.expiry.Stop()
 	c.Rows = cmp.Or(r.Rows, c.Rows) // as in Redis, COUNT also applies to later reads
 	if page.Err = coded(fill(c)); page.Err == nil {

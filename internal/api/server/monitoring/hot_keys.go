@@ -118,7 +118,7 @@ func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 // selectedSlots returns slots as ranges, or without any, those that the port serves. A single slot stands alone.
 func (h HotKeys) selectedSlots(r *control.Request, slots []katakv.Slot) command.Reply {
 	if len(slots) == 0 {
-		for _, fragment := range activity.Parts(r.Topology, 0, h.Scope == activity.Node) {
+		for _, fragment := range activity.ShardRanges(r.Topology, 0, h.Scope == activity.Node) {
 			for s := fragment.Slots.First; s <= fragment.Slots.Last; s++ {
 				slots = append(slots, s)
 			}

@@ -245,11 +245,11 @@ func (s *subscriber) finish(timeout time.Duration) {
 // encodeMessage encodes a message for subscribers with this protocol.
 func encodeMessage(protocol int, m *channels.Message) []byte {
 	w := resp.NewWriter(nil, protocol)
-	parts := 3
+	elements := 3
 	if m.Kind == channels.Pattern {
-		parts++
+		elements++
 	}
-	w.PushHeader(parts)
+	w.PushHeader(elements)
 	w.BulkString([...]string{"message", "smessage", "pmessage"}[m.Kind])
 	if m.Kind == channels.Pattern {
 		w.BulkString(m.Pattern)

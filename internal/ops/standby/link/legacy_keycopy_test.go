@@ -18,9 +18,9 @@ func TestKeyCopyAdoptsLink(t *testing.T) {
 	resynced := at
 	recovered.By, anew.Since, elsewhere.Follow, resynced.Resync = 8, 9, "katakv://b:1", 5
 	for _, c := range []struct {
-		what           string
-		other          standby.Link
-		position, part bool // partial: it has some of the keys, which may be replaced
+		what              string
+		other             standby.Link
+		position, partial bool // partial: it has some of the keys, which may be replaced
 	}{
 		{"nothing has changed", at, true, true},
 		{"after 'katakv recover'", recovered, true, true},
@@ -30,7 +30,7 @@ func TestKeyCopyAdoptsLink(t *testing.T) {
 	} {
 		next := s.adopt(c.other)
 		if next.Link != c.other || len(next.Import.Positions) > 0 != c.position ||
-			len(next.Import.Processes) > 0 != c.part || next.Import.Stopped != "" != c.position {
+			len(next.Import.Processes) > 0 != c.partial || next.Import.Stopped != "" != c.position {
 			t.Errorf("%s: got %+v", c.what, next)
 		}
 	}

@@ -121,7 +121,7 @@ func (s *Store) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 
 // CachedGroup implements [collection.Store]. It caches groups as a node does for reads, so tests cover both the cached
 // and the uncached path.
-func (s *Store) Kept(g collection.Group) []byte {
+func (s *Store) CachedGroup(g collection.Group) []byte {
 	if s.Refuses {
 		return nil
 	}

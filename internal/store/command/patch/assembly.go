@@ -118,8 +118,8 @@ func (s *assembled) Names(from, to []byte, visit func(name []byte) bool) {
 	s.Ascend(from, to, func(name, _ []byte) bool { return visit(name) })
 }
 
-// Kept implements [collection.Store].
-func (*assembled) Kept(collection.Group) []byte { return nil }
+// CachedGroup implements [collection.Store].
+func (*assembled) CachedGroup(collection.Group) []byte { return nil }
 
 // MayRead implements [collection.Store].
 func (*assembled) MayRead(int) bool { return true }

@@ -57,7 +57,7 @@ func TestFlippedBit(t *testing.T) {
 func flipSource(t *testing.T, rng *rand.Rand) (*crashfs.FS, []map[string]string) {
 	t.Helper()
 	r := &runner{set: 0, disk: crashfs.New(), state: map[string]string{}, digest: nil}
-	r.promised.Store(&promise{state: map[string]string{}})
+	r.guaranteed.Store(&guarantee{state: map[string]string{}})
 	if err := r.open(); err != nil {
 		t.Fatal(err)
 	}

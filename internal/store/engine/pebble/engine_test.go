@@ -173,7 +173,7 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 		filler = strings.Repeat(filler, 8)
 	}
 	for crash := range crashes {
-		promised := 0
+		guaranteed := 0
 		for range 1 + rng.IntN(steps) {
 			commits++
 			b := e.NewBatch()
@@ -201,17 +201,17 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 				if err := e.Flush(); err != nil {
 					t.Fatal(err)
 				}
-				promised = commits
+				guaranteed = commits
 			case 1:
-				promised = max(promised, durableCommits(t, e))
+				guaranteed = max(guaranteed, durableCommits(t, e))
 			}
 		}
 		left := fs.CrashClone(vfs.CrashCloneCfg{})
 		closeEngine(t, e)
 		fs, e = left, open(t, left, small)
 		n := lastCommit(t, e)
-		if n < promised || n > commits {
-			t.Fatalf("crash %d: %d commits left, guaranteed %d of %d", crash, n, promised, commits)
+		if n < guaranteed || n > commits {
+			t.Fatalf("crash %d: %d commits left, guaranteed %d of %d", crash, n, guaranteed, commits)
 		}
 		if got := enginetest.Contents(t, e); !maps.Equal(got, states[n]) {
 			t.Fatalf("crash %d: what is left is not what %d commits leave", crash, n)

@@ -19,10 +19,10 @@ import (
 // laterCrash takes a crashed copy at some operation on the disk, on whatever goroutine that happens.
 type laterCrash struct {
 	sync.Mutex
-	left     int // operations; 0 means that none is waited for
-	rng      *rand.Rand
-	disk     *crashfs.FS
-	promised *promise
+	left       int // operations; 0 means that none is waited for
+	rng        *rand.Rand
+	disk       *crashfs.FS
+	guaranteed *guarantee
 }
 
 // crashed draws what is left of disk.
@@ -46,7 +46,7 @@ func (r *runner) crashLater(rng *rand.Rand) {
 		later.Lock()
 		defer later.Unlock()
 		if later.left--; later.left == 0 {
-			later.promised = r.promised.Load()
+			later.guaranteed = r.guaranteed.Load()
 			later.disk = crashed(disk, later.rng)
 		}
 		return nil
@@ -56,19 +56,19 @@ func (r *runner) crashLater(rng *rand.Rand) {
 // crashedMeanwhile goes on with the copy that was taken, if one was.
 func (r *runner) crashedMeanwhile() error {
 	r.later.Lock()
-	disk, promised := r.later.disk, r.later.promised
+	disk, guaranteed := r.later.disk, r.later.guaranteed
 	r.later.disk = nil
 	r.later.Unlock()
 	if disk == nil {
 		return nil
 	}
-	return r.restart(disk, promised)
+	return r.restart(disk, guaranteed)
 }
 
 // crash crashes now, between two steps.
 func (r *runner) crash(rng *rand.Rand) error {
-	promised := r.promised.Load()
-	return r.restart(crashed(r.disk, rng), promised)
+	guaranteed := r.guaranteed.Load()
+	return r.restart(crashed(r.disk, rng), guaranteed)
 }
 
 // reopen stops and starts as a process does that was asked to: nothing is flushed.
@@ -76,11 +76,11 @@ func (r *runner) reopen() error {
 	if err := r.close(); err != nil {
 		return err
 	}
-	return r.recover(r.promised.Load())
+	return r.recover(r.guaranteed.Load())
 }
 
 // restart leaves the engine and its disk behind for what a crash left of it.
-func (r *runner) restart(disk *crashfs.FS, promised *promise) error {
+func (r *runner) restart(disk *crashfs.FS, guaranteed *guarantee) error {
 	r.Crashes++
 	err := r.close()
 	r.disk.Intercept(nil)
@@ -88,12 +88,12 @@ func (r *runner) restart(disk *crashfs.FS, promised *promise) error {
 	if err != nil {
 		return err
 	}
-	return r.recover(promised)
+	return r.recover(guaranteed)
 }
 
 // recover opens the engine on the disk, checks that it is a prefix no shorter than guaranteed, and makes the changes
 // that are missing again.
-func (r *runner) recover(promised *promise) error {
+func (r *runner) recover(guaranteed *guarantee) error {
 	r.later.Lock()
 	r.later.left, r.later.disk = 0, nil
 	r.later.Unlock()
@@ -104,12 +104,12 @@ func (r *runner) recover(promised *promise) error {
 	if err != nil {
 		return err
 	}
-	left, err := r.prefix(promised, got)
+	left, err := r.prefix(guaranteed, got)
 	if err != nil {
 		return err
 	}
 	r.Lost += r.commits - left.commits
-	r.promised.Store(left)
+	r.guaranteed.Store(left)
 	for i := left.changes; i < len(r.changes); i++ {
 		c := &r.changes[i]
 		if c.ingestion {
@@ -126,7 +126,7 @@ func (r *runner) recover(promised *promise) error {
 
 // prefix checks that state is what some first commits leave, no fewer than guaranteed. The only ingestion beyond what
 // was guaranteed is the last change, and whether it is there may be open: before it ends, everything is flushed.
-func (r *runner) prefix(promised *promise, state map[string]string) (*promise, error) {
+func (r *runner) prefix(guaranteed *guarantee, state map[string]string) (*guarantee, error) {
 	n := 0
 	if value, ok := state[counter]; ok {
 		var err error
@@ -134,10 +134,10 @@ func (r *runner) prefix(promised *promise, state map[string]string) (*promise, e
 			return nil, err
 		}
 	}
-	if n < promised.commits || n > r.commits {
-		return nil, fmt.Errorf("%d commits are left, guaranteed were %d of %d", n, promised.commits, r.commits)
+	if n < guaranteed.commits || n > r.commits {
+		return nil, fmt.Errorf("%d commits are left, guaranteed were %d of %d", n, guaranteed.commits, r.commits)
 	}
-	left := &promise{maps.Clone(promised.state), promised.commits, promised.changes}
+	left := &guarantee{maps.Clone(guaranteed.state), guaranteed.commits, guaranteed.changes}
 	for left.commits < n {
 		c := &r.changes[left.changes]
 		if c.ingestion {
@@ -170,7 +170,7 @@ func (r *runner) fault(rng *rand.Rand) error {
 		return err
 	}
 	r.fatal = make(chan error, 1)
-	if err := r.recover(r.promised.Load()); err != nil {
+	if err := r.recover(r.guaranteed.Load()); err != nil {
 		return err
 	}
 	r.Faults++
@@ -232,7 +232,7 @@ func (r *runner) faultyStep(s step) (err error, dead bool) {
 		return err, dead
 	}
 	if err == nil && !dead {
-		r.promised.Store(&promise{maps.Clone(r.state), r.commits, len(r.changes)})
+		r.guaranteed.Store(&guarantee{maps.Clone(r.state), r.commits, len(r.changes)})
 	}
 	return err, dead
 }
@@ -272,17 +272,17 @@ func closed(c <-chan struct{}) bool {
 // replaceDisk crashes and goes on without faults. An engine that met one is left as it is, like the process: closing it
 // would wait for goroutines that are parked, or are about to be.
 func (r *runner) replaceDisk(rng *rand.Rand, broken bool) error {
-	promised := r.promised.Load()
+	guaranteed := r.guaranteed.Load()
 	disk := crashed(r.disk, rng)
 	r.fatal = nil
 	if !broken {
 		r.disk.Intercept(nil)
-		return r.restart(disk, promised)
+		return r.restart(disk, guaranteed)
 	}
 	r.snapshots = nil
 	r.disk = disk
 	r.Crashes++
-	return r.recover(promised)
+	return r.recover(guaranteed)
 }
 
 // breakAt fails the n-th write or sync, and all after it if for good.

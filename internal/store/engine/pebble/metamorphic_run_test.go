@@ -17,7 +17,7 @@ import (
 )
 
 // guarantee is what the engine has said is durable: the first commits changes' commits, in a state.
-type promise struct {
+type guarantee struct {
 	state   map[string]string
 	commits int
 	changes int // how many changes the state has
@@ -35,7 +35,7 @@ type runner struct {
 	changes []change
 	commits int
 	// guaranteed is read by crashes on Pebble's goroutines.
-	promised atomic.Pointer[promise]
+	guaranteed atomic.Pointer[guarantee]
 
 	snapshots []heldSnapshot
 	later     laterCrash
@@ -50,7 +50,7 @@ type heldSnapshot struct {
 // runSteps runs steps on a fresh disk.
 func runSteps(set int, steps []step) (*runner, error) {
 	r := &runner{set: set, disk: crashfs.New(), state: map[string]string{}, digest: fnv.New64a()}
-	r.promised.Store(&promise{state: map[string]string{}})
+	r.guaranteed.Store(&guarantee{state: map[string]string{}})
 	if err := r.open(); err != nil {
 		return r, err
 	}
@@ -263,7 +263,7 @@ func (r *runner) durable() error {
 	}
 	got, err := contents(view)
 	if err == nil {
-		_, err = r.prefix(r.promised.Load(), got)
+		_, err = r.prefix(r.guaranteed.Load(), got)
 	}
 	if err == nil {
 		value, getErr := view.Get([]byte(counter))
@@ -311,7 +311,7 @@ func (r *runner) flush() error {
 	if err := r.engine.Flush(); err != nil {
 		return err
 	}
-	r.promised.Store(&promise{maps.Clone(r.state), r.commits, made})
+	r.guaranteed.Store(&guarantee{maps.Clone(r.state), r.commits, made})
 	return nil
 }
 
@@ -352,7 +352,7 @@ func (r *runner) ingestToEngine(c *change) error {
 	if err := in.Commit(); err != nil {
 		return err
 	}
-	r.promised.Store(&promise{maps.Clone(r.state), r.commits, len(r.changes)})
+	r.guaranteed.Store(&guarantee{maps.Clone(r.state), r.commits, len(r.changes)})
 	return nil
 }
 

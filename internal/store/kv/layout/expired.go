@@ -11,38 +11,38 @@ import (
 // A leader's overlay leaves out these effects, of which there may be many. Later requests need not see them before the
 // engine does: the records count as absent anyway, and a write to such a key deletes the marker again.
 type Expired struct {
-	Records, notes [][]byte // engine keys
-	buf            []byte   // buffer that holds the keys
-	Bytes          int      // length of the encoded effects
+	Records, markers [][]byte // engine keys
+	buf              []byte   // buffer that holds the keys
+	Bytes            int      // length of the encoded effects
 }
 
 // Clear forgets all records and keeps the memory.
 func (x *Expired) Clear() {
 	clear(x.Records)
-	clear(x.notes)
-	x.Records, x.notes, x.buf, x.Bytes = x.Records[:0], x.notes[:0], x.buf[:0], 0
+	clear(x.markers)
+	x.Records, x.markers, x.buf, x.Bytes = x.Records[:0], x.markers[:0], x.buf[:0], 0
 }
 
 // Empty reports whether there are no records.
-func (x *Expired) Empty() bool { return len(x.notes) == 0 }
+func (x *Expired) Empty() bool { return len(x.markers) == 0 }
 
 // Add deletes the record of a client's key, and its expiry marker, whose engine key is marker.
-func (x *Expired) Add(database uint8, key, note []byte) {
+func (x *Expired) Add(database uint8, key, marker []byte) {
 	from := len(x.buf)
 	x.buf = AppendRecordKey(x.buf, database, key)
 	middle := len(x.buf)
-	x.buf = append(x.buf, note...)
+	x.buf = append(x.buf, marker...)
 	x.Records = append(x.Records, x.buf[from:middle:middle])
-	x.notes = append(x.notes, x.buf[middle:len(x.buf):len(x.buf)])
+	x.markers = append(x.markers, x.buf[middle:len(x.buf):len(x.buf)])
 }
 
 // Size returns the approximate size of the encoded effects.
-func (x *Expired) Size() int { return len(x.buf) + len(x.notes)*2*(1+binary.MaxVarintLen16) }
+func (x *Expired) Size() int { return len(x.buf) + len(x.markers)*2*(1+binary.MaxVarintLen16) }
 
 // AppendTo appends the encoded effects, sorted by key: the engine applies neighbouring keys faster.
 func (x *Expired) AppendTo(dst []byte) []byte {
 	from := len(dst)
-	for _, keys := range [][][]byte{x.Records, x.notes} {
+	for _, keys := range [][][]byte{x.Records, x.markers} {
 		slices.SortFunc(keys, bytes.Compare)
 		for _, key := range keys {
 			dst = AppendEffect(dst, EffectDelete, key, nil)

@@ -52,18 +52,18 @@ func (g *Gaps) Fill(key []byte) {
 
 // Remainder returns what is left of a span outside the deleted ones, in the order of an iteration. It sorts deleted,
 // which must all overlap the span.
-func Remainder(span engine.Span, deleted []engine.Span, down bool) (pieces []engine.Span) {
+func Remainder(span engine.Span, deleted []engine.Span, down bool) (spans []engine.Span) {
 	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
 	for _, d := range append(deleted, engine.Span{Start: span.End}) {
 		if bytes.Compare(span.Start, d.Start) < 0 {
-			pieces = append(pieces, engine.Span{Start: span.Start, End: d.Start})
+			spans = append(spans, engine.Span{Start: span.Start, End: d.Start})
 		}
 		if bytes.Compare(span.Start, d.End) < 0 {
 			span.Start = d.End
 		}
 	}
 	if down {
-		slices.Reverse(pieces)
+		slices.Reverse(spans)
 	}
-	return pieces
+	return spans
 }

@@ -63,24 +63,24 @@ func (c *Checker) Checksum() uint32 { return c.sums[len(c.sums)-1] }
 // it must not have been cut with a capacity limit.
 //
 // Check panics with a [Mismatch], as reading a mapped file can fault: readers have no error path for either.
-func (c *Checker) Check(part []byte) (verifiedBytes int) {
+func (c *Checker) Check(subslice []byte) (verifiedBytes int) {
 	if c == nil {
 		return math.MaxInt32
 	}
-	return c.check(cap(c.data)-cap(part), len(part))
+	return c.check(cap(c.data)-cap(subslice), len(subslice))
 }
 
 // Verified is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the
 // caller must call that.
-func (c *Checker) Verified(part []byte) bool {
+func (c *Checker) Verified(subslice []byte) bool {
 	if c == nil {
 		return true
 	}
 	// A subslice of up to one block lies in the blocks of its start and its end. Both are always tested, because a
 	// branch on whether they differ would often be mispredicted.
-	start, epoch := uint(cap(c.data)-cap(part)), c.epoch.number.Load()
-	return len(part) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
-		c.verified[(start+uint(len(part)))/Bytes].Load() == epoch
+	start, epoch := uint(cap(c.data)-cap(subslice)), c.epoch.number.Load()
+	return len(subslice) <= Bytes && c.verified[start/Bytes].Load() == epoch &&
+		c.verified[(start+uint(len(subslice)))/Bytes].Load() == epoch
 }
 
 func (c *Checker) check(start, size int) (verifiedBytes int) {

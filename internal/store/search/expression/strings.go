@@ -30,26 +30,26 @@ func startsWith(args []Value) (Value, error) {
 
 // contains counts occurrences, including those that overlap. Knuth-Morris-Pratt keeps the time linear.
 func contains(args []Value) (Value, error) {
-	text, part := args[0].text, args[1].text
-	if part == "" {
+	text, substring := args[0].text, args[1].text
+	if substring == "" {
 		return Number(float64(len(text) + 1)), nil
 	}
-	border := make([]int32, len(part)+1) // by the length of a prefix
+	border := make([]int32, len(substring)+1) // by the length of a prefix
 	advance := func(matched int32, c byte) int32 {
-		for matched > 0 && part[matched] != c {
+		for matched > 0 && substring[matched] != c {
 			matched = border[matched]
 		}
-		if part[matched] == c {
+		if substring[matched] == c {
 			matched++
 		}
 		return matched
 	}
-	for i := 1; i < len(part); i++ {
-		border[i+1] = advance(border[i], part[i])
+	for i := 1; i < len(substring); i++ {
+		border[i+1] = advance(border[i], substring[i])
 	}
 	var count, matched int32
 	for i := range len(text) {
-		if matched = advance(matched, text[i]); int(matched) == len(part) {
+		if matched = advance(matched, text[i]); int(matched) == len(substring) {
 			count, matched = count+1, border[matched]
 		}
 	}

@@ -31,14 +31,14 @@ type Config struct {
 	// Resume is called when a shard is no longer [Indexer.Backlogged].
 	Resume func(katakv.ShardID)
 	// NewStateLock may be nil if the indexer is never called concurrently.
-	NewTurn func() Turn
+	NewStateLock func() StateLock
 	// Warn receives errors from which the indexer recovers by retrying or rebuilding.
 	Warn func(error)
 }
 
 // StateLock is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each
 // other's work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
-type Turn interface {
+type StateLock interface {
 	// Acquire waits for the lock. It gives up and returns false soon after goOn has returned false.
 	Acquire(goOn func() bool) bool
 	Release()
@@ -112,7 +112,7 @@ type replica struct {
 type partition struct {
 	index      *definition
 	replica    *replica
-	turn       Turn
+	stateLock  StateLock
 	dropped    atomic.Bool
 	workPerKey atomic.Int64 // the recent mean work for one dirty key
 	// readAt has the applied index at which large documents were last indexed, by engine key. stateLock guards it.
@@ -133,8 +133,8 @@ type partition struct {
 // Open returns an indexer that continues from the manifest in cfg.Files, if there is a valid one. Call it before log
 // entries are replayed.
 func Open(cfg Config) (*Indexer, error) {
-	if cfg.NewTurn == nil {
-		cfg.NewTurn = func() Turn { return &uncontended{} }
+	if cfg.NewStateLock == nil {
+		cfg.NewStateLock = func() StateLock { return &uncontended{} }
 	}
 	x := &Indexer{
 		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),
@@ -285,7 +285,7 @@ func (x *Indexer) addReplicaLocked(shard katakv.ShardID, id katakv.ReplicaID, fi
 }
 
 func (x *Indexer) addLocked(r *replica, d *definition, s state) {
-	p := &partition{index: d, replica: r, turn: x.cfg.NewTurn()}
+	p := &partition{index: d, replica: r, stateLock: x.cfg.NewStateLock()}
 	r.partitions[d.ID] = p
 	x.publishLocked(p, &s)
 }
@@ -332,8 +332,8 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 
 // edit publishes a modified copy of a partition's state.
 func (x *Indexer) edit(p *partition, modify func(*state)) {
-	p.turn.Acquire(func() bool { return true })
-	defer p.turn.Release()
+	p.stateLock.Acquire(func() bool { return true })
+	defer p.stateLock.Release()
 	s := x.stateOf(p)
 	s.segments = slices.Clone(s.segments)
 	modify(&s)

@@ -118,10 +118,10 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 	return func(goOn func() bool) error {
 		u := x.newUpdate(p, goOn)
 		defer u.close()
-		if !p.turn.Acquire(goOn) {
+		if !p.stateLock.Acquire(goOn) {
 			return segment.ErrStopped
 		}
-		defer p.turn.Release()
+		defer p.stateLock.Release()
 		err := u.begin()
 		if err == nil {
 			err = u.step()

@@ -100,10 +100,10 @@ func (u *update) runForQuery() error {
 		return s.buildingError(u.p.index)
 	case sizeOf(s.segments).unverifiedBytes > maxVerifiedByQuery:
 		return errVerifying
-	case !u.p.turn.Acquire(u.goOn):
+	case !u.p.stateLock.Acquire(u.goOn):
 		return errStopped
 	}
-	defer u.p.turn.Release()
+	defer u.p.stateLock.Release()
 	err := u.begin()
 	// All steps use the snapshot from begin, so the loop ends however fast new writes arrive. Each step is published,
 	// so a query that times out still leaves less work for its retry.

@@ -171,21 +171,21 @@ func (p *parser) tag() string {
 	if inside, found := p.quoted(); found {
 		return text.Unescape(inside)
 	}
-	pieces := []string{p.tagPiece()}
+	tokens := []string{p.tagToken()}
 	for {
 		rest := strings.TrimLeft(p.rest, text.Space)
 		if len(rest) == len(p.rest) || !strings.HasPrefix(rest, "$") && lengthUntil(rest, tagStops) == 0 {
-			return strings.Join(pieces, " ")
+			return strings.Join(tokens, " ")
 		}
 		p.rest = rest
-		pieces = append(pieces, p.tagPiece())
+		tokens = append(tokens, p.tagToken())
 	}
 }
 
 const tagStops = text.Space + "{|}*$"
 
 // tagToken parses a parameter, or the text before the next one.
-func (p *parser) tagPiece() string {
+func (p *parser) tagToken() string {
 	// Spaces belong to the token only if more of it follows.
 	n := 0
 	for {

@@ -33,15 +33,15 @@ func (d *Dictionary) Search(term string) (i int, found bool) {
 
 // NextWith returns the first position from i up to end whose term may contain a text, or else end. It searches the
 // concatenated terms, so a match may span several.
-func (d *Dictionary) NextWith(part []byte, i, end int) int {
-	if i == end || len(part) == 0 {
+func (d *Dictionary) NextWith(substring []byte, i, end int) int {
+	if i == end || len(substring) == 0 {
 		return i
 	}
 	start := d.terms.offset(i)
 	searched := d.terms.data[start:d.terms.offset(end)]
-	found := bytes.Index(searched, part)
+	found := bytes.Index(searched, substring)
 	if found >= 0 {
-		searched = searched[:found+len(part)]
+		searched = searched[:found+len(substring)]
 	}
 	d.terms.blocks.Check(searched)
 	switch {

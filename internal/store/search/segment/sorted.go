@@ -86,7 +86,7 @@ func NumberCode(number float64) uint64 {
 }
 
 // Around returns ranges of a list of points that contain all those in a circle, and some others.
-func (s Sorted) Around(center schema.Point, meters float64) (parts []Sorted) {
+func (s Sorted) Around(center schema.Point, meters float64) (ranges []Sorted) {
 	// Near a pole, a circle spans more longitudes than the cells around its center cover.
 	edge := geo.Position{Longitude: center.Longitude, Latitude: math.Copysign(geo.MaxLatitude, center.Latitude)}
 	if meters >= geo.Distance(geo.Position(center), edge) {
@@ -94,9 +94,9 @@ func (s Sorted) Around(center schema.Point, meters float64) (parts []Sorted) {
 	}
 	area := geo.Area{Center: onMap(center), Radius: meters}
 	for _, cells := range area.ScoreRanges() {
-		parts = append(parts, s.Between(uint64(cells.From), uint64(cells.To)-1))
+		ranges = append(ranges, s.Between(uint64(cells.From), uint64(cells.To)-1))
 	}
-	return parts
+	return ranges
 }
 
 // onMap moves a point on the eastern or northern edge of the map, which has no cell, into the last cell.

@@ -51,9 +51,9 @@ func (d *Document) settle(p *page) (shrunk bool) {
 		default:
 			// The first page takes over the child's ID and stored bytes, so that stage can skip it if it has not
 			// changed.
-			pieces := child.split()
-			pieces[0].id, pieces[0].stored = child.id, child.stored
-			links = d.stagePages(links, pieces)
+			pages := child.split()
+			pages[0].id, pages[0].stored = child.id, child.stored
+			links = d.stagePages(links, pages)
 		}
 	}
 	p.links = append(p.links[:0], links...)
@@ -75,13 +75,13 @@ func (d *Document) shorten(root *page) {
 
 // stageRoot stages a settled root page. If that is too large, its content moves into new levels below it.
 func (d *Document) stageRoot(root *page) reference {
-	for pieces := root.split(); len(pieces) > 1; pieces = root.split() {
+	for pages := root.split(); len(pages) > 1; pages = root.split() {
 		// The object is about to get several leaves, so it needs a stored index. Splitting does not change positions,
 		// so the index can be built from the one leaf.
 		if root.height == 0 && root.kind == value.Object {
 			d.buildIndex(d.scan(root)).stage()
 		}
-		root.height, root.links, root.text = root.height+1, d.stagePages(nil, pieces), nil
+		root.height, root.links, root.text = root.height+1, d.stagePages(nil, pages), nil
 	}
 	d.stage(subkeyName{page: root.id}, root.stored, root.encode())
 	return reference{root.kind, root.id}
@@ -100,7 +100,7 @@ func (d *Document) stagePages(links []link, pages []*page) []link {
 }
 
 // split returns a settled page if it fits, and otherwise its content in new pages that are up to two thirds full.
-func (p *page) split() (pieces []*page) {
+func (p *page) split() (pages []*page) {
 	size, capacity := p.fill()
 	if size <= capacity {
 		return []*page{p}
@@ -109,11 +109,11 @@ func (p *page) split() (pieces []*page) {
 	// the two loops below runs.
 	target := 1 + size/(1+size/(capacity*2/3))
 	for links := range slices.Chunk(p.links, target) {
-		piece := &page{height: p.height, links: links}
+		sibling := &page{height: p.height, links: links}
 		for _, l := range links {
-			piece.count += l.count
+			sibling.count += l.count
 		}
-		pieces = append(pieces, piece)
+		pages = append(pages, sibling)
 	}
 	cut := cutEntries
 	if p.kind == value.String {
@@ -121,9 +121,9 @@ func (p *page) split() (pieces []*page) {
 	}
 	for text := p.text; len(text) > 0; {
 		end, count := cut(text, target)
-		pieces, text = append(pieces, &page{text: text[:end], count: count}), text[end:]
+		pages, text = append(pages, &page{text: text[:end], count: count}), text[end:]
 	}
-	return pieces
+	return pages
 }
 
 // cutEntries returns the end and the number of the entries in about the first size bytes of a leaf. A member whose name

@@ -25,7 +25,7 @@ func (d *Document) Prepare() (size int) {
 		text = d.root.Text()
 	}
 	if !d.paged && len(text) > sizes.head {
-		text = d.appendPacked(nil, text)
+		text = d.appendSpilled(nil, text)
 	}
 	// A text without references needs no pages. It becomes the head as it is, and Commit deletes any old subkeys.
 	if d.root.text, d.head = text, text; bytes.IndexByte(text, referenceMark) < 0 {
@@ -116,7 +116,7 @@ func (n *Node) appendStored(dst []byte) []byte {
 	// If the value was never opened, nothing within it was edited, and the references in its text are still valid. But
 	// the text may be new and large.
 	if n.body == nil || d.err != nil {
-		return d.appendPacked(dst, n.text)
+		return d.appendSpilled(dst, n.text)
 	}
 	root := n.body.root
 	// An inline value has no page ID. It is encoded from its entries, and moves to pages if it has grown too large.
@@ -148,7 +148,7 @@ func (p *page) appendStoredLeaf(dst []byte) []byte {
 
 // appendSpilled appends a text, and moves its large values to new pages. It works from the inside out in one pass, so
 // the containers around a large value stay inline if the rest of them is small.
-func (d *Document) appendPacked(dst, text []byte) []byte {
+func (d *Document) appendSpilled(dst, text []byte) []byte {
 	if len(text) <= sizes.inline {
 		return append(dst, text...)
 	}

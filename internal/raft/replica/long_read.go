@@ -15,7 +15,7 @@ const maxQuickArguments = 2000
 
 // LongRead is a request that counts keys, or reads very many keys or a large collection. That would delay the other
 // requests of the core. So the request leaves the core with a snapshot of the engine, and another goroutine answers it.
-type Count struct {
+type LongRead struct {
 	done        Completion // without the replies
 	view        engine.Snapshot
 	state       *kv.ShardState
@@ -38,11 +38,11 @@ func Long(ops []command.Operation) bool {
 
 // longRead returns the LongRead for a request. A request that counts keys takes too long to be repeated by a later
 // clock. So a leader lets it count by the lowest time that its next entry would have.
-func (r *readPath) count(q read, done Completion) *Count {
+func (r *readPath) longRead(q read, done Completion) *LongRead {
 	if q.Searches() {
-		return &Count{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
+		return &LongRead{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
 	}
-	c := &Count{
+	c := &LongRead{
 		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
 		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
 	}
@@ -57,13 +57,13 @@ func (r *readPath) count(q read, done Completion) *Count {
 func counts(op command.Operation) bool { return op.CountsKeys() }
 
 // Reads reports whether the request reads keys that it names, which takes some seconds at most.
-func (c *Count) Reads() bool { return c.reads }
+func (c *LongRead) Reads() bool { return c.reads }
 
 // Request returns the request that is to be answered.
-func (c *Count) Request() *Request { return c.done.Request }
+func (c *LongRead) Request() *Request { return c.done.Request }
 
 // Drop is for a request whose answer nobody awaits any more. Call it in the place of Answer.
-func (c *Count) Drop() Completion {
+func (c *LongRead) Drop() Completion {
 	_ = c.view.Close() // nothing was read
 	return Completion{
 		Request: c.done.Request,
@@ -73,7 +73,7 @@ func (c *Count) Drop() Completion {
 
 // Answer answers the request, on any goroutine. Call it only once: it closes the snapshot. It stops soon after goOn has
 // returned false.
-func (c *Count) Answer(goOn func() bool) Completion {
+func (c *LongRead) Answer(goOn func() bool) Completion {
 	answers := kv.NewAnswers(c.view)
 	answers.While(goOn)
 	if c.reads {
@@ -103,7 +103,7 @@ func (c *Count) Answer(goOn func() bool) Completion {
 
 // Search takes the place of Answer and Drop for a request that [Request.Searches]. Such a request has passed the read
 // barrier, and holds no snapshot. latest is the highest time that the shard's clock may have reached.
-func (c *Count) Search(answer func(op *command.Operation, latest int64) command.Reply) Completion {
+func (c *LongRead) Search(answer func(op *command.Operation, latest int64) command.Reply) Completion {
 	for i := range c.done.Request.Operations {
 		c.done.Replies = append(c.done.Replies, answer(&c.done.Request.Operations[i], c.latest))
 	}
@@ -113,4 +113,4 @@ func (c *Count) Search(answer func(op *command.Operation, latest int64) command.
 // NeedsLeader reports whether the completion that Answer returned must not be used, because a read met a key that may
 // have expired since the last entry, or that a transaction has locked. Submit the request again: the core then
 // evaluates it like a write.
-func (c *Count) NeedsLeader() bool { return c.needsLeader }
+func (c *LongRead) NeedsLeader() bool { return c.needsLeader }

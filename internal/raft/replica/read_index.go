@@ -15,7 +15,7 @@ import (
 
 // indexRequest is another member's request for the read index: the index that it must apply to see everything that was
 // acknowledged so far.
-type question struct {
+type indexRequest struct {
 	from    uint64
 	context []byte
 }
@@ -34,8 +34,8 @@ func (r *readPath) askLeader(context []byte, out *Output) {
 
 // handleIndexRequest queues another member's request for the read index until the next round, or rejects it if this
 // replica does not lead. A new request replaces the member's earlier one.
-func (r *readPath) handleQuestion(m *raftpb.Message) {
-	q := question{from: m.GetFrom(), context: m.GetContext()}
+func (r *readPath) handleIndexRequest(m *raftpb.Message) {
+	q := indexRequest{from: m.GetFrom(), context: m.GetContext()}
 	if len(q.context) != contextBytes {
 		return
 	}
@@ -43,18 +43,18 @@ func (r *readPath) handleQuestion(m *raftpb.Message) {
 		r.reply(q, 0)
 		return
 	}
-	for i := range r.pending.questions {
-		if r.pending.questions[i].from == q.from {
-			r.pending.questions[i] = q
+	for i := range r.pending.indexRequests {
+		if r.pending.indexRequests[i].from == q.from {
+			r.pending.indexRequests[i] = q
 			return
 		}
 	}
-	r.pending.questions = append(r.pending.questions, q)
+	r.pending.indexRequests = append(r.pending.indexRequests, q)
 }
 
 // reply answers a request for the read index; the next Finish sends the answer. Index 0 means that this replica does
 // not lead.
-func (r *readPath) reply(q question, index katakv.Index) {
+func (r *readPath) reply(q indexRequest, index katakv.Index) {
 	r.raft.send(raftpb.MsgReadIndexResp, q.from, &raftpb.Message{
 		Context: q.context, Index: new(uint64(index)), Reject: new(index == 0),
 	})
@@ -65,7 +65,7 @@ func (r *readPath) reply(q question, index katakv.Index) {
 // heartbeats that do the same.
 func (r *readPath) sendCommitToAskers() {
 	commit := r.raft.BasicStatus().GetCommit()
-	for _, q := range r.pending.roundQuestions {
+	for _, q := range r.pending.roundRequests {
 		p, _ := r.raft.progress(katakv.ReplicaID(q.from))
 		r.raft.send(raftpb.MsgHeartbeat, q.from, &raftpb.Message{
 			Term: new(uint64(r.raft.term)), Commit: new(min(commit, p.Match)),
@@ -74,16 +74,16 @@ func (r *readPath) sendCommitToAskers() {
 }
 
 // refuseIndexRequests rejects all queued requests for the read index, because this replica no longer leads.
-func (r *readPath) refuseQuestions() {
-	for _, q := range r.pending.questions {
+func (r *readPath) refuseIndexRequests() {
+	for _, q := range r.pending.indexRequests {
 		r.reply(q, 0)
 	}
-	r.pending.questions = nil
+	r.pending.indexRequests = nil
 }
 
 // handleIndexResponse handles the leader's response to this replica's request for the read index. After a rejection,
 // the next tick starts another round.
-func (r *readPath) handleIndex(m *raftpb.Message) {
+func (r *readPath) handleIndexResponse(m *raftpb.Message) {
 	context := m.GetContext()
 	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.pending.context || r.raft.leads {
 		return

@@ -9,7 +9,7 @@ import (
 )
 
 // shardMap maps each shard that has needed one to a T. Readers take no lock: the map is copied on write.
-type places[T any] struct {
+type shardMap[T any] struct {
 	all     atomic.Pointer[map[katakv.ShardID]*T]
 	growing sync.Mutex
 	// first has the first shards again, which are all that most clusters have. Each GET looks here twice.
@@ -17,7 +17,7 @@ type places[T any] struct {
 }
 
 // find returns the T of a shard, or nil.
-func (p *places[T]) find(shard katakv.ShardID) *T {
+func (p *shardMap[T]) find(shard katakv.ShardID) *T {
 	if shard < katakv.ShardID(len(p.first)) {
 		return p.first[shard].Load()
 	}
@@ -25,7 +25,7 @@ func (p *places[T]) find(shard katakv.ShardID) *T {
 }
 
 // known returns all by shard. The map never changes.
-func (p *places[T]) known() map[katakv.ShardID]*T {
+func (p *shardMap[T]) known() map[katakv.ShardID]*T {
 	if all := p.all.Load(); all != nil {
 		return *all
 	}
@@ -33,7 +33,7 @@ func (p *places[T]) known() map[katakv.ShardID]*T {
 }
 
 // of returns the T of a shard, and makes it if there is none.
-func (p *places[T]) of(shard katakv.ShardID) *T {
+func (p *shardMap[T]) of(shard katakv.ShardID) *T {
 	if place := p.find(shard); place != nil {
 		return place
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// RunApart executes a batch whose only call is a [txn.Transaction] with keys in several slots. No shard can execute
+// RunCrossSlot executes a batch whose only call is a [txn.Transaction] with keys in several slots. No shard can execute
 // that as it is, so run gets an atomic batch with the commands as calls. Then the transaction gets the reply that a
-// shard gives to one. RunApart returns false for any other batch, and does nothing.
-func (b *Batch) RunApart(run func(Batch)) bool {
+// shard gives to one. RunCrossSlot returns false for any other batch, and does nothing.
+func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	if len(b.Calls) != 1 {
 		return false
 	}
@@ -18,20 +18,20 @@ func (b *Batch) RunApart(run func(Batch)) bool {
 	if t == nil || t.OneSlot() {
 		return false
 	}
-	apart := *b
-	apart.Mode, apart.Atomic = Forward, &Atomic{Idempotent: whole.Operation.Idempotent}
+	crossSlot := *b
+	crossSlot.Mode, crossSlot.Atomic = Forward, &Atomic{Idempotent: whole.Operation.Idempotent}
 	for _, w := range t.Watched {
-		apart.Atomic.Watched = append(apart.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
+		crossSlot.Atomic.Watched = append(crossSlot.Atomic.Watched, txn.WatchedIn{DB: t.DB, Watched: w})
 	}
-	apart.Calls = make([]Call, len(t.Commands))
+	crossSlot.Calls = make([]Call, len(t.Commands))
 	for i, op := range t.Commands {
 		op.DB, op.ScriptRules = t.DB, whole.Operation.ScriptRules
-		apart.Calls[i] = Call{Operation: op, Tracked: whole.Tracked}
+		crossSlot.Calls[i] = Call{Operation: op, Tracked: whole.Tracked}
 	}
-	run(apart)
-	whole.Reply = apart.AtomicReply()
-	if len(apart.Calls) > 0 {
-		whole.ServedByShard = apart.Calls[0].ServedByShard
+	run(crossSlot)
+	whole.Reply = crossSlot.AtomicReply()
+	if len(crossSlot.Calls) > 0 {
+		whole.ServedByShard = crossSlot.Calls[0].ServedByShard
 	}
 	return true
 }
