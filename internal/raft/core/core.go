@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/raftlog"
 	"github.com/katakv/katakv/internal/store/space"
@@ -139,7 +139,7 @@ type member struct {
 type Core struct {
 	cfg         Config
 	writer      *kv.Writer
-	subkeyCache *partcache.Pool
+	subkeyCache *subkeycache.Pool
 
 	members map[katakv.ShardID]*member
 	ordered []*member // by shard, so that nothing depends on map order
@@ -220,7 +220,7 @@ func New(cfg Config) *Core {
 	c := &Core{
 		cfg:         cfg,
 		writer:      kv.NewWriter(cfg.Engine),
-		subkeyCache: partcache.NewPool(cmp.Or(cfg.SubkeyCacheBytes, partcache.MaxBytes)),
+		subkeyCache: subkeycache.NewPool(cmp.Or(cfg.SubkeyCacheBytes, subkeycache.MaxBytes)),
 		members:     make(map[katakv.ShardID]*member),
 		nodeOf:      make(map[katakv.ReplicaID]katakv.NodeID),
 		replicasOn:  make(map[katakv.NodeID][]raftlog.ReplicaKey),

@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
 // Indexes are the node's search indexes. No method blocks.
 type Indexes interface {
-	notes.Observer
+	dirtykeys.Observer
 	// ReplicasChanged is called after a replica was created, deleted or replaced by a snapshot.
 	ReplicasChanged()
 	// Backlogged reports whether new writes to a shard must wait. They continue with [Core.BacklogEnded] or a tick.

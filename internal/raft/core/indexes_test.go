@@ -6,15 +6,15 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/raft/core"
-	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
 type laggingIndexes struct{ backlogged bool }
 
-func (*laggingIndexes) Filter() *notes.Filter               { return nil }
-func (*laggingIndexes) Recorded(*notes.Report) katakv.Index { return 0 }
-func (*laggingIndexes) ReplicasChanged()                    {}
-func (x *laggingIndexes) Backlogged(katakv.ShardID) bool    { return x.backlogged }
+func (*laggingIndexes) Filter() *dirtykeys.Filter               { return nil }
+func (*laggingIndexes) Recorded(*dirtykeys.Report) katakv.Index { return 0 }
+func (*laggingIndexes) ReplicasChanged()                        {}
+func (x *laggingIndexes) Backlogged(katakv.ShardID) bool        { return x.backlogged }
 
 func TestIndexBacklogDelaysOnlyWrites(t *testing.T) {
 	indexes := &laggingIndexes{backlogged: true}

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -62,7 +62,7 @@ type Config struct {
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
 	Backlogged func(katakv.ShardID) bool
 	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
-	SubkeyCache *partcache.Pool
+	SubkeyCache *subkeycache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
 	// Grants are the lease grants between this node and others.

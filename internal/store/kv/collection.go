@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 const (
@@ -310,20 +310,20 @@ func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byt
 		return
 	}
 	// A list bounds its scans of elements by its ends. Beyond them lie deleted ones, which the engine skips slowly.
-	scan := partcache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
+	scan := subkeycache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
 	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")
 }
 
 // cache returns the evaluator's cache for the types whose writes scan short subkeys, and nil otherwise.
-func (c *elements) cache() *partcache.Cache {
+func (c *elements) cache() *subkeycache.Cache {
 	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
 		return nil
 	}
 	return c.tx.writer.pending.cache
 }
 
-// scanView is a [partcache.Source].
-func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
+// scanView is a [subkeycache.Source].
+func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) error {
 	span, prefixBytes := c.spanOf(r.From, r.To)
 	if string(span.Start) >= string(span.End) {
 		return nil

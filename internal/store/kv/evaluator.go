@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 // Evaluator executes writes on a shard's leader, once for all replicas. For each log entry, the core calls:
@@ -150,7 +150,7 @@ func NewEvaluator(r engine.Reader, m *ShardState) *Evaluator {
 }
 
 // CacheSubkeys makes the evaluator cache subkeys of collections in a pool; nil: it caches none.
-func (e *Evaluator) CacheSubkeys(pool *partcache.Pool) {
+func (e *Evaluator) CacheSubkeys(pool *subkeycache.Pool) {
 	e.pending.cache = pool.NewCache()
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // counter finds out what the pending entry changes in the sizes of databases. It looks at each write once.
@@ -174,7 +174,7 @@ func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum i
 		left--
 		return left > 0
 	}
-	proposed := parttree.NewCursor(e.overlay.ordered(), span, false)
+	proposed := subkeytree.NewCursor(e.overlay.ordered(), span, false)
 	err := e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed)
 	e.tx.fail(err, "count the subkeys of a collection")
 	e.limited.recount = e.limited.recount || left == 0

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // overlay holds the effects of entries that were proposed and are not applied yet.
@@ -18,7 +18,7 @@ type overlay struct {
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
 	// unapplied holds the subkeys that the first inOrder layers write, sorted.
-	unapplied *parttree.Tree
+	unapplied *subkeytree.Tree
 	inOrder   int
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/traces"
 )
 
@@ -31,7 +31,7 @@ type ShardState struct {
 
 	// history is the end of the history of changes, which the Writer continues.
 	history   history.Log
-	dirtyKeys notes.Log // for search indexes
+	dirtyKeys dirtykeys.Log // for search indexes
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool

@@ -15,15 +15,15 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/logical"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 // cacheTwins are two leaders of the same shard. Only the first has a part cache.
 type cacheTwins struct {
 	t       *testing.T
 	rng     *rand.Rand
-	pool    *partcache.Pool
+	pool    *subkeycache.Pool
 	leaders [2]*leader
 	reads   [2]visitCounter
 	waiting [][]byte // proposed entries
@@ -31,7 +31,7 @@ type cacheTwins struct {
 }
 
 // elect starts a new term. The proposed entries are lost, so their indexes are used again.
-func (c *cacheTwins) elect(pool *partcache.Pool) {
+func (c *cacheTwins) elect(pool *subkeycache.Pool) {
 	for i, l := range c.leaders {
 		c.reads[i].Reader = l.engine
 		l.evaluator, l.next = kv.NewEvaluator(&c.reads[i], l.machine), l.machine.Meta().Applied+1
@@ -215,7 +215,7 @@ var cacheHazards = []struct {
 }
 
 func newCacheTwins(t *testing.T, seed uint64, poolBytes int) *cacheTwins {
-	c := &cacheTwins{t: t, rng: rand.New(rand.NewPCG(seed, 0)), pool: partcache.NewPool(poolBytes), now: noon}
+	c := &cacheTwins{t: t, rng: rand.New(rand.NewPCG(seed, 0)), pool: subkeycache.NewPool(poolBytes), now: noon}
 	for i := range c.leaders {
 		c.leaders[i] = newLeaderOf(t, engine.NewMemory(), 1, new(slot.All))
 	}

@@ -6,32 +6,32 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // ordered returns the subkeys that the pending entry has written or deleted, sorted.
-func (w *writes) ordered() *parttree.Tree {
+func (w *writes) ordered() *subkeytree.Tree {
 	if w.unapplied == nil {
-		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, parttree.Gaps{}
+		w.unapplied, w.inOrder, w.gaps = subkeytree.New(), 0, subkeytree.Gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
 		if next := &w.list[w.inOrder]; layout.IsSubkey(next.Key) && next.Effect != layout.EffectDeleteRange {
-			w.unapplied.ReplaceOrInsert(parttree.Subkey{Key: next.Key, At: w.inOrder})
+			w.unapplied.ReplaceOrInsert(subkeytree.Subkey{Key: next.Key, At: w.inOrder})
 		}
 	}
 	return w.unapplied
 }
 
 // ordered returns the subkeys that proposed entries have written or deleted, sorted.
-func (o *overlay) ordered() *parttree.Tree {
+func (o *overlay) ordered() *subkeytree.Tree {
 	if o.unapplied == nil {
-		o.unapplied = parttree.New()
+		o.unapplied = subkeytree.New()
 	}
 	for ; o.inOrder < len(o.layers); o.inOrder++ {
 		l := &o.layers[o.inOrder]
 		l.each(func(kind layout.Effect, key, value []byte) {
 			if layout.IsSubkey(key) {
-				o.unapplied.ReplaceOrInsert(parttree.Subkey{
+				o.unapplied.ReplaceOrInsert(subkeytree.Subkey{
 					Key: key, Index: l.index, Present: kind == layout.EffectPut, Value: value,
 				})
 			}
@@ -44,7 +44,7 @@ func (o *overlay) ordered() *parttree.Tree {
 func (o *overlay) forget(l *layer) {
 	l.each(func(_ layout.Effect, key, _ []byte) {
 		if layout.IsSubkey(key) {
-			if p, ok := o.unapplied.Get(parttree.Subkey{Key: key}); ok && p.Index == l.index {
+			if p, ok := o.unapplied.Get(subkeytree.Subkey{Key: key}); ok && p.Index == l.index {
 				o.unapplied.Delete(p)
 			}
 		}
@@ -67,25 +67,25 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		return nil
 	}
 	return v.mergeAhead(rest, down, created, v.pending.ranges, func(key, value []byte) bool {
-		if !found && known.Passed-passed >= parttree.MinGapSubkeys && v.refusal == nil { // else subkeys may be missing
+		if !found && known.Passed-passed >= subkeytree.MinGapSubkeys && v.refusal == nil { // else subkeys may be missing
 			known.Add(span, down, key)
 		}
 		found = true
 		return visit(key, value)
-	}, parttree.NewCursor(pending, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
+	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
 // mergeAhead is merge with the given deleted ranges of the pending entry, and cursors over unapplied subkeys, the
 // newest first.
 func (v *view) mergeAhead(
 	span engine.Span, down bool, created katakv.Index, pendingRanges []engine.Span,
-	visit func(key, value []byte) bool, ahead ...*parttree.Cursor,
+	visit func(key, value []byte) bool, ahead ...*subkeytree.Cursor,
 ) error {
 	deleted, spans := v.deletedIn(span, pendingRanges), []engine.Span{span}
 	if deleted != nil {
 		spans = deleted.remainder(span, down)
 	}
-	resolve := func(p parttree.Subkey) parttree.Subkey {
+	resolve := func(p subkeytree.Subkey) subkeytree.Subkey {
 		if p.Index != 0 {
 			p.Present = p.Present && !deleted.hide(&p)
 			return p
@@ -100,7 +100,7 @@ func (v *view) mergeAhead(
 	if created > v.meta.Applied { // the engine holds no subkey of the collection yet
 		spans = nil
 	}
-	m := parttree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
+	m := subkeytree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
 	return m.Run(v.reader, spans...)
 }
 
@@ -114,7 +114,7 @@ func (w *writes) recordRange(span engine.Span) {
 	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
-	w.ordered().AscendRange(parttree.Subkey{Key: span.Start}, parttree.Subkey{Key: span.End}, func(p parttree.Subkey) bool {
+	w.ordered().AscendRange(subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}, func(p subkeytree.Subkey) bool {
 		if w.list[p.At].Effect == layout.EffectPut {
 			w.delete(p.Key)
 		}
@@ -151,7 +151,7 @@ func overlap(a, b engine.Span) bool {
 }
 
 // hide reports whether a later entry deletes a subkey that a proposed one has written.
-func (all deletedRanges) hide(p *parttree.Subkey) bool {
+func (all deletedRanges) hide(p *subkeytree.Subkey) bool {
 	for _, c := range all {
 		if c.index > p.Index && within(c.spans, p.Key) {
 			return true
@@ -166,5 +166,5 @@ func (all deletedRanges) remainder(span engine.Span, down bool) (spans []engine.
 	for _, c := range all {
 		deleted = append(deleted, c.spans...)
 	}
-	return parttree.Remainder(span, deleted, down)
+	return subkeytree.Remainder(span, deleted, down)
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 )
 
 // Writer applies entries of many shards in one engine batch. It reads from the engine only for splits, timelines and
@@ -25,7 +25,7 @@ type Writer struct {
 	engine    engine.Engine
 	batch     engine.Batch
 	history   history.Writer
-	dirtyKeys notes.Writer
+	dirtyKeys dirtykeys.Writer
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -49,8 +49,8 @@ func NewWriter(e engine.Engine) *Writer {
 }
 
 // Observe makes the writer record the changed keys that o asks for. Call it before the first entry.
-func (w *Writer) Observe(o notes.Observer) {
-	w.dirtyKeys = notes.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
+func (w *Writer) Observe(o dirtykeys.Observer) {
+	w.dirtyKeys = dirtykeys.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
 }
 
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.

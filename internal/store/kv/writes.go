@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
 	"github.com/katakv/katakv/internal/store/kv/logical"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // writes collects the effects of the pending entry, in order. A later write of a key replaces the earlier one in the
@@ -36,9 +36,9 @@ type writes struct {
 	replaced []replaced
 	// unapplied holds the subkeys among the first inOrder writes, sorted; nil until a command iterates over a
 	// collection.
-	unapplied *parttree.Tree
+	unapplied *subkeytree.Tree
 	inOrder   int
-	gaps      parttree.Gaps // valid as long as unapplied is
+	gaps      subkeytree.Gaps // valid as long as unapplied is
 	bytes     int
 	changes   int             // number of calls that wrote something, even if later ones replaced it
 	keys      []byte          // buffer for engine keys
@@ -57,7 +57,7 @@ type writes struct {
 	annotations logical.Annotations
 	footprint   footprint
 	// cache receives every write. Invariant: it agrees with view, which includes these writes.
-	cache *partcache.Cache
+	cache *subkeycache.Cache
 	view  *view
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // keyCache holds the keys of a [Workspace] as they are before its open group.
@@ -43,7 +43,7 @@ type cachedKey struct {
 	// subkeys holds what was fetched, and all changes that the workspace has made since the revision base. So a replica
 	// at any revision from base to revision supplies the other subkeys. Within the covered spans, which are ascending
 	// and disjoint, there are no others.
-	subkeys     *parttree.Tree
+	subkeys     *subkeytree.Tree
 	covered     []engine.Span
 	subkeyBytes int
 	base        katakv.Revision
@@ -82,9 +82,9 @@ func (k *cachedKey) value() layout.ValueID {
 // putSubkey stores a subkey, or that it is absent. It keeps the slices.
 func (k *cachedKey) putSubkey(key, value []byte, present bool) {
 	if k.subkeys == nil {
-		k.subkeys = parttree.New()
+		k.subkeys = subkeytree.New()
 	}
-	old, _ := k.subkeys.ReplaceOrInsert(parttree.Subkey{Key: key, Present: present, Value: value})
+	old, _ := k.subkeys.ReplaceOrInsert(subkeytree.Subkey{Key: key, Present: present, Value: value})
 	k.subkeyBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
 }
 
@@ -267,7 +267,7 @@ func (w host) subkey(key []byte) ([]byte, error) {
 		return nil, engine.ErrNotFound
 	}
 	if k.subkeys != nil {
-		if p, ok := k.subkeys.Get(parttree.Subkey{Key: key}); ok && p.Present {
+		if p, ok := k.subkeys.Get(subkeytree.Subkey{Key: key}); ok && p.Present {
 			return p.Value, nil
 		} else if ok {
 			return nil, engine.ErrNotFound
@@ -335,9 +335,9 @@ func (w *Workspace) stop() {
 }
 
 // merge returns an iteration over the cached subkeys in a span.
-func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *parttree.Merge {
-	cursors := []*parttree.Cursor{parttree.NewCursor(k.subkeys, span, down)}
-	return &parttree.Merge{Down: down, Cursors: cursors, Visit: visit}
+func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []byte) bool) *subkeytree.Merge {
+	cursors := []*subkeytree.Cursor{subkeytree.NewCursor(k.subkeys, span, down)}
+	return &subkeytree.Merge{Down: down, Cursors: cursors, Visit: visit}
 }
 
 // forgetRange is for a range of subkeys that a workspace has deleted. Replicas that lack the deletion supply no subkeys
@@ -347,7 +347,7 @@ func (k *cachedKey) forgetRange(span engine.Span) {
 		return
 	}
 	var deleted [][]byte
-	k.subkeys.AscendRange(parttree.Subkey{Key: span.Start}, parttree.Subkey{Key: span.End}, func(p parttree.Subkey) bool {
+	k.subkeys.AscendRange(subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}, func(p subkeytree.Subkey) bool {
 		deleted = append(deleted, p.Key)
 		return true
 	})

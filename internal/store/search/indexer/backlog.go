@@ -5,18 +5,18 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
 // backlogSteps is how many steps of indexing a replica may lag before its leader delays writes. A query has to do that
 // much work before it can start.
 const backlogSteps = 2
 
-// Filter implements [notes.Observer].
-func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
+// Filter implements [dirtykeys.Observer].
+func (x *Indexer) Filter() *dirtykeys.Filter { return x.filter.Load() }
 
-// Recorded implements [notes.Observer].
-func (x *Indexer) Recorded(report *notes.Report) (obsolete katakv.Index) {
+// Recorded implements [dirtykeys.Observer].
+func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r, applied := x.replicas[report.Shard], report.Meta.Applied
@@ -76,7 +76,7 @@ func (p *partition) currentLocked() state {
 	}
 	s := p.state
 	if s.started() && p.cleanThrough > s.position.Index {
-		s.position, s.horizon = notes.Position{Index: p.cleanThrough}, max(s.horizon, p.cleanThrough)
+		s.position, s.horizon = dirtykeys.Position{Index: p.cleanThrough}, max(s.horizon, p.cleanThrough)
 	}
 	return s
 }

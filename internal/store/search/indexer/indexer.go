@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
@@ -72,7 +72,7 @@ type Indexer struct {
 	stepWork  int
 	heapLimit int // for segments that are only in memory
 
-	filter        atomic.Pointer[notes.Filter]
+	filter        atomic.Pointer[dirtykeys.Filter]
 	lastSegmentID atomic.Uint64
 	backlogged    atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
@@ -190,12 +190,12 @@ func find(definitions []*definition, id uint64) *definition {
 	return nil
 }
 
-func filterOf(definitions []*definition) *notes.Filter {
-	scopes := make([]notes.Scope, len(definitions))
+func filterOf(definitions []*definition) *dirtykeys.Filter {
+	scopes := make([]dirtykeys.Scope, len(definitions))
 	for i, d := range definitions {
-		scopes[i] = notes.Scope{ID: d.ID, Database: uint8(d.Database), Prefixes: d.prefixes}
+		scopes[i] = dirtykeys.Scope{ID: d.ID, Database: uint8(d.Database), Prefixes: d.prefixes}
 	}
-	return notes.NewFilter(scopes)
+	return dirtykeys.NewFilter(scopes)
 }
 
 // ReplicasChanged must be called after a replica was created, deleted or replaced by a snapshot. It does not block.

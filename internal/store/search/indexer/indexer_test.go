@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/kv/snapshot"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 )
@@ -377,7 +377,7 @@ func TestReplayedSplitKeepsDirtyKeys(t *testing.T) {
 	n.Flush()
 	n.crash()
 	n.work()
-	if obsolete := n.Recorded(&notes.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
+	if obsolete := n.Recorded(&dirtykeys.Report{Shard: 1, Meta: n.shards[1].Meta()}); obsolete > n.shards[1].Meta().Applied {
 		t.Errorf("dirty keys up to %d count as obsolete, but the child has not read them", obsolete)
 	}
 }

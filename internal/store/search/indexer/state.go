@@ -15,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
@@ -82,7 +82,7 @@ func (d *definition) span(slots slot.Range) engine.Span {
 // state is one version of a partition; see the package comment. The zero value has not begun its backfill.
 type state struct {
 	slots    slot.Range
-	position notes.Position
+	position dirtykeys.Position
 	horizon  katakv.Index
 	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
 	cursor   []byte

@@ -9,8 +9,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
 )
@@ -137,7 +137,7 @@ func (u *update) restart(rebuild bool) {
 	u.batch, u.p.readAt = batch{}, nil
 	// With the cursor at the start, invariant 2 holds for any position, so earlier dirty keys are not needed.
 	u.state = state{
-		slots: *u.meta.Slots, position: notes.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
+		slots: *u.meta.Slots, position: dirtykeys.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
 		cursor: u.span.Start, rebuild: rebuild,
 	}
 }
@@ -179,10 +179,10 @@ func (u *update) step() error {
 	// The horizon moves to the snapshot even if the batch fills before the position gets there: a dirty key is indexed
 	// with its value in the snapshot, not with the value that it had when it was logged.
 	u.batch, s.segments, s.horizon = batch{}, slices.Clone(s.segments), u.meta.Applied
-	position, err := notes.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.applyDirtyKey)
+	position, err := dirtykeys.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.applyDirtyKey)
 	u.mustFit = false
 	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
-	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, notes.ErrGap) {
+	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, dirtykeys.ErrGap) {
 		u.restart(true)
 	}
 	done := min(u.work, u.backlog)

@@ -1,4 +1,4 @@
-package parttree
+package subkeytree
 
 import (
 	"bytes"

@@ -5,4 +5,4 @@
 // # Concurrency
 //
 // A [Pool] and all its caches are for one goroutine at a time.
-package partcache
+package subkeycache

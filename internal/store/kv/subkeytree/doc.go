@@ -4,4 +4,4 @@
 // # Concurrency
 //
 // All types are for one goroutine at a time.
-package parttree
+package subkeytree

@@ -16,4 +16,4 @@
 // # Concurrency
 //
 // A Writer and its [Log]s belong to one core. A [Filter] is immutable. Read needs an engine snapshot.
-package notes
+package dirtykeys

@@ -1,4 +1,4 @@
-package notes
+package dirtykeys
 
 import (
 	"encoding/binary"
