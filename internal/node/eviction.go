@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/raft/replica"
 	"github.com/katakv/katakv/internal/raft/wire"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // limited has what the leaders on this node report of databases with a limit.
@@ -70,7 +70,7 @@ const accessStatsLife = time.Minute
 
 // shardAccessStats is the table of a shard that this node leads or recently led. The struct is immutable.
 type shardAccessStats struct {
-	table   *traces.Table
+	table   *lrustats.Table
 	retired bool
 }
 

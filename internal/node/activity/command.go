@@ -11,9 +11,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 // Client identifies a connection.
@@ -82,15 +82,15 @@ type key struct {
 }
 
 func newKey(db uint8, name []byte) key {
-	return key{DB: db, Slot: slot.In(db, name), Name: census.ShortName(name)}
+	return key{DB: db, Slot: slot.In(db, name), Name: keycounts.ShortName(name)}
 }
 
 // ShortName returns as much of a name as a summary shows.
 func ShortName(name string) string {
-	if len(name) <= census.MaxNameBytes {
+	if len(name) <= keycounts.MaxNameBytes {
 		return name
 	}
-	return strings.Clone(name[:census.MaxNameBytes+1])
+	return strings.Clone(name[:keycounts.MaxNameBytes+1])
 }
 
 // maxCountedKeys bounds the work for a command with many keys.
@@ -119,7 +119,7 @@ type Viewer interface {
 
 // sees reports whether a viewer may see the key with a shortened name. Key patterns cannot be applied to a cut name.
 func sees(v Viewer, name string) bool {
-	return v.SeesAllKeys() || len(name) <= census.MaxNameBytes && v.SeesKey([]byte(name))
+	return v.SeesAllKeys() || len(name) <= keycounts.MaxNameBytes && v.SeesKey([]byte(name))
 }
 
 // maxSubjectKeys bounds the keys that are kept with a command to check permissions.
@@ -142,7 +142,7 @@ func subjectOf(op *command.Operation) (s Subject) {
 		return s
 	}
 	for i := range op.NumKeys() {
-		s.Keys = append(s.Keys, census.ShortName(op.Key(i)))
+		s.Keys = append(s.Keys, keycounts.ShortName(op.Key(i)))
 	}
 	return s
 }
@@ -158,8 +158,8 @@ func (s *Subject) VisibleTo(v Viewer) bool {
 
 // withEllipsis marks a name that was cut.
 func withEllipsis(name string) string {
-	if len(name) > census.MaxNameBytes {
-		return name[:census.MaxNameBytes] + "..."
+	if len(name) > keycounts.MaxNameBytes {
+		return name[:keycounts.MaxNameBytes] + "..."
 	}
 	return name
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 const (
@@ -60,7 +60,7 @@ func allShardRanges(t *router.Topology) (ranges []ShardRange) {
 
 // Count is the number of keys in each database, as clients number them.
 type Count struct {
-	Databases [slot.Single]census.Totals
+	Databases [slot.Single]keycounts.Totals
 
 	big     []bigKey // the biggest first
 	started time.Duration
@@ -68,7 +68,7 @@ type Count struct {
 }
 
 type bigKey struct {
-	census.BigKey
+	keycounts.BigKey
 	db    uint8
 	shard katakv.ShardID
 }
@@ -84,7 +84,7 @@ type Keyspace struct {
 	restUntil time.Duration
 
 	// results has each part's last result, which stands in while its shard is down. It belongs to the running count.
-	results map[ShardRange]census.Result
+	results map[ShardRange]keycounts.Result
 }
 
 type runningCount struct {
@@ -168,7 +168,7 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 	if t.Map.FeatureLevel < feature.KeyCounts {
 		operation = keyspace.CountRange
 	}
-	results := make(map[ShardRange]census.Result)
+	results := make(map[ShardRange]keycounts.Result)
 	for ranges := k.ranges(t); len(ranges) > 0; {
 		calls := make([]router.Call, min(len(ranges), rangesPerBatch))
 		for i := range calls {

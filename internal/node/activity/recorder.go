@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 const (
@@ -125,7 +125,7 @@ func (h *Hub) RecordCrossShard(now time.Time, script string, op *command.Operati
 	if call.Subject.Keys == nil {
 		call.DB, call.Undeclared = op.DB, undeclared
 		for i := range min(op.NumKeys(), maxScriptKeys) {
-			call.Subject.Keys = append(call.Subject.Keys, census.ShortName(op.Key(i)))
+			call.Subject.Keys = append(call.Subject.Keys, keycounts.ShortName(op.Key(i)))
 		}
 	}
 }

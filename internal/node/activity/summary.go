@@ -8,14 +8,14 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 const (
 	// DefaultRows is the default length of a summary's lists.
 	DefaultRows = 10
 	// MaxRows is their maximum length.
-	MaxRows = census.MaxBigKeys
+	MaxRows = keycounts.MaxBigKeys
 	// minSamples keeps keys out of the list that are in the table by chance.
 	minSamples = 3
 )

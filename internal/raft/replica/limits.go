@@ -5,8 +5,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/kv"
+	"github.com/katakv/katakv/internal/store/lrustats"
 	"github.com/katakv/katakv/internal/store/quota"
-	"github.com/katakv/katakv/internal/store/traces"
 )
 
 // DatabaseSizes says how large the databases with a limit are in a shard. A leader reports them after each change, and
@@ -18,7 +18,7 @@ type DatabaseSizes struct {
 	Evicted uint64
 	// AccessStats has the leader's access statistics for eviction. It is nil until the first count has determined its
 	// size.
-	AccessStats *traces.Table
+	AccessStats *lrustats.Table
 	// Usage is what counts toward a limit that all databases share. Without one it has no databases.
 	Usage quota.Usage
 }
@@ -27,7 +27,7 @@ type DatabaseSizes struct {
 type limits struct {
 	reported    []kv.DatabaseSize
 	evicted     uint64 // by the present evaluator
-	accessStats *traces.Table
+	accessStats *lrustats.Table
 	usage       []quota.Database
 	// usages are those of all shards.
 	usages []quota.Usage
@@ -61,7 +61,7 @@ func (w *writePath) reportSizes(out *Output) {
 		sizes, evicted = w.evaluator.Sizes()
 		usage = w.evaluator.Usage()
 	}
-	var table *traces.Table
+	var table *lrustats.Table
 	if t := w.raft.state.AccessStats(); t != nil && (len(sizes) > 0 || l.accessStats != nil) {
 		table = t.Table
 	}

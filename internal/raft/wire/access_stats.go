@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // AccessStatsRequest asks for a page of a shard's access statistics for eviction. A node that has none does not answer.
@@ -43,5 +43,5 @@ func (m *AccessStatsPage) appendTo(dst []byte) []byte {
 }
 
 func decodeAccessStatsPage(d *decoder) Message {
-	return &AccessStatsPage{Shard: katakv.ShardID(d.uvarint()), Next: d.uvarint(), Page: d.bytes(traces.MaxPageBytes)}
+	return &AccessStatsPage{Shard: katakv.ShardID(d.uvarint()), Next: d.uvarint(), Page: d.bytes(lrustats.MaxPageBytes)}
 }

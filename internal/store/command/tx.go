@@ -3,8 +3,8 @@ package command
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/keyevent"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/collection"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 // KeyInfo describes what a key holds, without the value itself.
@@ -139,7 +139,7 @@ type Keyspace interface {
 	// shard ends there. It returns 0 if keys of the walk are left.
 	Walk(w Walk, visit func(s katakv.Slot, key []byte, v KeyInfo) bool) (next int)
 	// KeyCounts counts the keys of a walk, from cached counts where it can. next is as for Walk.
-	KeyCounts(w Walk) (result census.Result, next int)
+	KeyCounts(w Walk) (result keycounts.Result, next int)
 	// Flush deletes the keys of the database in the slots of w, or those of all databases if all is set. Its result is
 	// that of Walk.
 	Flush(w Walk, all bool) (next int)

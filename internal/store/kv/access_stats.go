@@ -4,13 +4,13 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // AccessStats holds a shard's LRU and LFU statistics, and says which databases record them. A leader shares it with the
 // goroutines that read under its read lease.
 type AccessStats struct {
-	*traces.Table
+	*lrustats.Table
 	of placement.DatabaseLimits
 }
 
@@ -23,7 +23,7 @@ func (m *ShardState) RecordLastUses(now int64) bool {
 	if m.lastUses != nil {
 		return false
 	}
-	m.lastUses = traces.New(0, now)
+	m.lastUses = lrustats.New(0, now)
 	return true
 }
 
@@ -34,7 +34,7 @@ func (t *tx) recordAccess(op *command.Operation) {
 		return
 	}
 	for i := range op.NumKeys() {
-		hash := traces.Hash(t.database, op.Key(i))
+		hash := lrustats.Hash(t.database, op.Key(i))
 		if limited {
 			t.shard.accessStats.Use(hash, t.Now(), t.random.next())
 		}
@@ -54,11 +54,11 @@ func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 	s := t.shard.accessStats
 	if !s.covers(t.database) {
 		if last := t.shard.lastUses; last != nil {
-			idle = last.LeastIdle(traces.Hash(t.database, key), t.Now())
+			idle = last.LeastIdle(lrustats.Hash(t.database, key), t.Now())
 		}
 		return idle, 0, false
 	}
-	use, _ := s.Of(traces.Hash(t.database, key), t.Now())
+	use, _ := s.Of(lrustats.Hash(t.database, key), t.Now())
 	return use.Idle, use.Frequency, true
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // Once a database has more bytes than its limit, each entry that the leader makes also evicts keys, and entries are
@@ -260,11 +260,11 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 	switch policy := e.limited.limits[database].Eviction; {
 	case policy.Random(): // an order that favors neither a database nor, over time, a key
-		return uint64(traces.Hash(database, key) * (2*uint32(e.pending.index) + 1))
+		return uint64(lrustats.Hash(database, key) * (2*uint32(e.pending.index) + 1))
 	case policy == placement.VolatileTTL:
 		return math.MaxUint64 - uint64(expireAt)
 	default:
-		use, _ := e.shard.accessStats.Of(traces.Hash(database, key), e.pending.state.Time)
+		use, _ := e.shard.accessStats.Of(lrustats.Hash(database, key), e.pending.state.Time)
 		if policy == placement.AllKeysLRU || policy == placement.VolatileLRU {
 			return uint64(use.Idle)
 		}

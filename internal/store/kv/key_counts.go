@@ -3,15 +3,15 @@ package kv
 import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/keycounts"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
 // keyCountIndexes has an index of cached key counts for each database whose keys were counted lately. Writes to other
 // databases cost nothing.
-type keyCountIndexes [slot.Single + 1]*census.Index
+type keyCountIndexes [slot.Single + 1]*keycounts.Index
 
 // record invalidates the cached counts that an effect changes. c may be nil.
 func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
@@ -40,21 +40,21 @@ func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation)
 			m.keyCounts = new(keyCountIndexes)
 		}
 		if m.keyCounts[db] == nil {
-			m.keyCounts[db] = new(census.Index)
+			m.keyCounts[db] = new(keycounts.Index)
 		}
 		if frozen.keyCountViews == nil {
-			frozen.keyCountViews = make(map[uint8]*census.View)
+			frozen.keyCountViews = make(map[uint8]*keycounts.View)
 		}
 		frozen.keyCountViews[db] = m.keyCounts[db].View()
 	}
 }
 
 // KeyCounts implements [command.Tx].
-func (t *tx) KeyCounts(w command.Walk) (result census.Result, next int) {
+func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
 	view := t.shard.keyCountViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {
-		result, _ = new(census.View).Count(t.clock.time(), func(_, _ string, visit func(*census.Record)) bool {
-			var r census.Record
+		result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record)) bool {
+			var r keycounts.Record
 			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
 				r = keyCountRecord(key, v)
 				visit(&r)
@@ -80,15 +80,15 @@ func (m *ShardState) coversDatabase(database uint8, w command.Walk) bool {
 	return slots != nil && w.First == slot.In(database, nil) && w.Last >= w.First && slots.Contains(w.First)
 }
 
-func keyCountRecord(name []byte, v command.KeyInfo) census.Record {
-	return census.Record{
-		Name: name, Size: census.Size{Type: v.Type.String(), Length: int64(v.Size)},
+func keyCountRecord(name []byte, v command.KeyInfo) keycounts.Record {
+	return keycounts.Record{
+		Name: name, Size: keycounts.Size{Type: v.Type.String(), Length: int64(v.Size)},
 		ExpireAt: v.ExpireAt, RecheckAt: v.ExpireAt,
 	}
 }
 
-// scanForKeyCounts is a [census.Scan] of the shard's records in the command's database.
-func (t *tx) scanForKeyCounts(start, end string, visit func(*census.Record)) bool {
+// scanForKeyCounts is a [keycounts.Scan] of the shard's records in the command's database.
+func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) bool {
 	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {
 		span.Start = []byte(start)
@@ -96,7 +96,7 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*census.Record)) boo
 	if end != "" {
 		span.End = []byte(end)
 	}
-	var counted census.Record
+	var counted keycounts.Record
 	pace := walker{tx: t}
 	t.fail(t.view.reader.Scan(span, func(key, data []byte) bool {
 		name := layout.ClientKey(key)

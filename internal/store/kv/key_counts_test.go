@@ -8,22 +8,22 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/keycounts"
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
 // beginKeyCount prepares a count as a leader does. The function finishes it, and compares it with a walk over all keys.
-func beginKeyCount(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now int64) func() census.Result {
+func beginKeyCount(t *testing.T, e engine.Engine, m *kv.ShardState, db uint8, now int64) func() keycounts.Result {
 	slots := slot.All
 	if db != 0 {
 		slots = slot.Range{First: slot.In(db, nil), Last: slot.In(db, nil)}
 	}
 	op, view, cached, plain := in(db, keyspace.KeyCountsRange(slots)), e.NewSnapshot(), m.FrozenAt(now), m.FrozenAt(now)
 	m.ShareKeyCounts(cached, []command.Operation{op})
-	return func() census.Result {
+	return func() keycounts.Result {
 		t.Helper()
 		defer view.Close()
 		a, b := read(cached, view, op), read(plain, view, op)
@@ -41,7 +41,7 @@ func TestKeyCountsEqualAWalk(t *testing.T) {
 	e := engine.NewMemory()
 	m, w := makeReplica(t, e, 1, every()), kv.NewWriter(e)
 	now, long := int64(noon), strings.Repeat("x", 100_000)
-	var open []func() census.Result
+	var open []func() keycounts.Result
 	for round := range 1000 {
 		db, writes := uint8(3*rng.IntN(2)), 2
 		if round%300 < 6 {
@@ -95,11 +95,11 @@ func TestKeyCountsReadOnlyWhatChanged(t *testing.T) {
 		applyAt(t, w, m, noon, in(db, do("set", "new", "v", "px", "500")))
 		for _, step := range []struct {
 			after, mostRead int64
-			want            census.Totals
+			want            keycounts.Totals
 		}{
-			{0, 129, census.Totals{Keys: 10_001, Expires: 1, TTL: 500}},
-			{100, 0, census.Totals{Keys: 10_001, Expires: 1, TTL: 400}},
-			{500, 129, census.Totals{Keys: 10_000}},
+			{0, 129, keycounts.Totals{Keys: 10_001, Expires: 1, TTL: 500}},
+			{100, 0, keycounts.Totals{Keys: 10_001, Expires: 1, TTL: 400}},
+			{500, 129, keycounts.Totals{Keys: 10_000}},
 		} {
 			if got := beginKeyCount(t, e, m, db, noon+step.after)(); got.Totals != step.want || got.Read > step.mostRead {
 				t.Errorf("database %d: got %+v, want %+v", db, got, step)

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // SetLimits sets the limits on the cluster's databases, of which each shard has its share; nil: there are none. It
@@ -42,7 +42,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	}
 	l.limits, l.hands, l.shedTo = limits, [layout.Databases]hand{}, [layout.Databases]int64{}
 	if e.shard.accessStats == nil {
-		e.shard.accessStats = &AccessStats{Table: traces.New(0, e.shard.meta.Time)}
+		e.shard.accessStats = &AccessStats{Table: lrustats.New(0, e.shard.meta.Time)}
 	}
 	e.shard.accessStats = &AccessStats{Table: e.shard.accessStats.Table, of: limits}
 }

@@ -6,14 +6,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/keycounts"
 	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // ShardState is the state of one replica besides its keys, which are in the engine: the index of the last applied log
@@ -43,11 +43,11 @@ type ShardState struct {
 	accessStats *AccessStats
 	// lastUses is a leader's table of the most recently used keys, for OBJECT IDLETIME in databases without a limit.
 	// It keeps its minimum size of 32 KiB, because every command writes to it.
-	lastUses *traces.Table
+	lastUses *lrustats.Table
 
 	// keyCounts caches key counts; nil: no keys were counted. Only a frozen copy has keyCountViews, by database.
 	keyCounts     *keyCountIndexes
-	keyCountViews map[uint8]*census.View
+	keyCountViews map[uint8]*keycounts.View
 
 	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
 	PublishesMisses bool

@@ -148,10 +148,10 @@ var Packages = map[string]Rule{
 	"internal/store/script": {Pure: true, Except: []string{"sync"}},
 
 	// reads outside the core leave traces too; in the simulator nothing runs at the same time
-	"internal/store/traces": {Pure: true, Except: []string{"sync/atomic"}},
+	"internal/store/lrustats": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// a count outside the core publishes its table, which does not affect results
-	"internal/store/census": {Pure: true, Except: []string{"sync/atomic"}},
+	"internal/store/keycounts": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// queries and jobs share the indexes; in the simulator nothing runs at the same time
 	"internal/store/search":         {Pure: true, Except: []string{"sync/atomic"}},

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/keycounts"
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
@@ -49,7 +49,7 @@ func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
 
 // DecodeKeyCounts decodes the reply to [KeyCountsRange], or that to [CountRange], which only has the number of keys. next is
 // the slot after those that it covers.
-func DecodeKeyCounts(r *command.Reply) (c census.Result, next int, err error) {
+func DecodeKeyCounts(r *command.Reply) (c keycounts.Result, next int, err error) {
 	a := r.Array
 	switch {
 	case r.Kind == command.ReplyError:
@@ -61,8 +61,8 @@ func DecodeKeyCounts(r *command.Reply) (c census.Result, next int, err error) {
 	}
 	c.Keys, c.Expires, c.TTL, c.Read = a[1].Int, a[2].Int, math.Float64frombits(uint64(a[3].Int)), a[4].Int
 	for rest := a[keyCountsHead:]; len(rest) > 0; rest = rest[bigKeyFields:] {
-		c.Big = append(c.Big, census.BigKey{
-			Name: string(rest[0].Bulk), Size: census.Size{Type: string(rest[1].Bulk), Length: rest[2].Int},
+		c.Big = append(c.Big, keycounts.BigKey{
+			Name: string(rest[0].Bulk), Size: keycounts.Size{Type: string(rest[1].Bulk), Length: rest[2].Int},
 		})
 	}
 	return c, int(a[0].Int), nil

@@ -1,4 +1,4 @@
-package traces
+package lrustats
 
 // The counter of uses works as Redis's does with its default settings, so that OBJECT FREQ shows familiar numbers. The
 // higher it is, the less likely a use increases it: a million uses make it 255.

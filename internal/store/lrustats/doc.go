@@ -11,4 +11,4 @@
 //
 // Any goroutine may call the methods of a Table: reads that the core does not see are recorded too. Calls at the same
 // time may lose one update, which only makes a key look a little less used.
-package traces
+package lrustats

@@ -1,19 +1,19 @@
-package traces_test
+package lrustats_test
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 const noon = 1_790_000_000_000
 
-func hash(i int) uint32 { return traces.Hash(0, fmt.Appendf(nil, "user:%d", i)) }
+func hash(i int) uint32 { return lrustats.Hash(0, fmt.Appendf(nil, "user:%d", i)) }
 
 func TestUse(t *testing.T) {
-	table := traces.New(10, noon)
+	table := lrustats.New(10, noon)
 	if use, known := table.Of(hash(1), noon+90_000); known || use.Idle < 89_000 || use.Frequency != 4 {
 		t.Errorf("of a key without statistics: %+v, %v", use, known)
 	}
@@ -28,7 +28,7 @@ func TestUse(t *testing.T) {
 	if use, _ := table.Of(hash(1), noon+10*60_000); use.Frequency != 0 {
 		t.Errorf("after ten minutes: %+v", use)
 	}
-	if traces.Hash(1, []byte("k")) == traces.Hash(2, []byte("k")) {
+	if lrustats.Hash(1, []byte("k")) == lrustats.Hash(2, []byte("k")) {
 		t.Error("a key has the same hash in two databases")
 	}
 }
@@ -36,7 +36,7 @@ func TestUse(t *testing.T) {
 // A million uses make the counter 255, as Redis says of its own.
 func TestFrequencyIsLogarithmic(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	table, uses := traces.New(10, noon), 0
+	table, uses := lrustats.New(10, noon), 0
 	for _, step := range []struct {
 		uses        int
 		least, most uint8
@@ -52,7 +52,7 @@ func TestFrequencyIsLogarithmic(t *testing.T) {
 
 // Nearly all keys keep their statistics while the table grows with them, and the newest ones when it is full.
 func TestStatisticsStay(t *testing.T) {
-	table := traces.New(0, noon)
+	table := lrustats.New(0, noon)
 	const keys = 20_000
 	for i := range keys {
 		table = table.Grown(i)
@@ -80,7 +80,7 @@ func TestStatisticsStay(t *testing.T) {
 func BenchmarkUse(b *testing.B) {
 	for _, keys := range []int{1000, 4_000_000} {
 		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {
-			table, at := traces.New(keys, noon), uint32(1)
+			table, at := lrustats.New(keys, noon), uint32(1)
 			for i := range uint32(keys) { // also gets the memory from the system
 				table.Use(i*0x9e3779b1, noon, 0)
 			}

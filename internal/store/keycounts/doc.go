@@ -10,4 +10,4 @@
 //
 // An Index belongs to the goroutine that applies the shard's log. A [View] may be counted on any goroutine, also
 // concurrently with other views.
-package census
+package keycounts

@@ -1,23 +1,23 @@
-package traces_test
+package lrustats_test
 
 import (
 	"fmt"
 	"testing"
 
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 func TestMergePages(t *testing.T) {
 	const keys, start, moved = 2000, 6_000_000, 6_030_000
-	hash := func(i int) uint32 { return traces.Hash(0, fmt.Append(nil, "key", i)) }
-	old := traces.New(50*keys, start)
+	hash := func(i int) uint32 { return lrustats.Hash(0, fmt.Append(nil, "key", i)) }
+	old := lrustats.New(50*keys, start)
 	for i := range keys {
 		for range 2 + i%7 {
 			old.Use(hash(i), start+int64(10*i), 0)
 		}
 	}
 	for _, size := range []int{10 * keys, 200 * keys} {
-		next := traces.New(size, moved)
+		next := lrustats.New(size, moved)
 		next.Use(hash(0), moved, 0)
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
 			var page []byte

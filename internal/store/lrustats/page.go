@@ -1,4 +1,4 @@
-package traces
+package lrustats
 
 import "encoding/binary"
 
