@@ -15,14 +15,14 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/api/adminapi"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
 // accessFlags are the flags for TLS and for signing in. The password has no flag, only a variable or a file: every user
 // of the machine can read the arguments of a process.
 type accessFlags struct {
-	files        secure.Files
+	files        tlsconfig.Files
 	user         string
 	passwordFile string
 }
@@ -30,7 +30,7 @@ type accessFlags struct {
 // access is what accessFlags.read makes of the flags. [accessOf] returns it from a command's context.
 type access struct {
 	tls            *tls.Config // nil without TLS
-	files          secure.Files
+	files          tlsconfig.Files
 	user, password string
 }
 
@@ -86,7 +86,7 @@ func (f *accessFlags) read() (*access, error) {
 	a := &access{files: f.files, user: f.user, password: os.Getenv(config.EnvName(passwordVariable))}
 	if f.passwordFile != "" {
 		var err error
-		if a.password, err = secure.ReadPassword(passwordFileVariable, f.passwordFile); err != nil {
+		if a.password, err = tlsconfig.ReadPassword(passwordFileVariable, f.passwordFile); err != nil {
 			return nil, err
 		}
 	}
@@ -95,13 +95,13 @@ func (f *accessFlags) read() (*access, error) {
 			a.user, config.EnvName(passwordVariable), passwordFileVariable)
 	}
 	if f.files.CA == "" {
-		if f.files != (secure.Files{}) {
+		if f.files != (tlsconfig.Files{}) {
 			return nil, errors.New("--tls-cert and --tls-key require --tls-ca")
 		}
 		return a, nil
 	}
 	var err error
-	a.tls, err = secure.ReadClientConfig(f.files, "tls-")
+	a.tls, err = tlsconfig.ReadClientConfig(f.files, "tls-")
 	return a, err
 }
 
@@ -122,17 +122,17 @@ func clientOptions(ctx context.Context, timeout time.Duration) client.Options {
 // nodeDialer returns how to connect to peer ports. With TLS these accept only connections with a node's certificate.
 func nodeDialer(ctx context.Context) (transport.DialFunc, error) {
 	files := accessOf(ctx).files
-	if files == (secure.Files{}) {
+	if files == (tlsconfig.Files{}) {
 		return transport.DialTCP, nil
 	}
 	if files.Cert == "" {
 		return nil, usagef("peer ports require a node certificate: pass one with --tls-cert and --tls-key")
 	}
-	keeper, err := secure.Open(files, slog.New(slog.DiscardHandler))
+	keeper, err := tlsconfig.Open(files, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		return keeper.Dial(ctx, secure.Require, address, transport.DialTCP)
+		return keeper.Dial(ctx, tlsconfig.Require, address, transport.DialTCP)
 	}, nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 func TestWhoSignsIn(t *testing.T) {
@@ -24,8 +24,8 @@ func TestWhoSignsIn(t *testing.T) {
 		{"by the file", "of the variable", accessFlags{passwordFile: file}, " of the file ", ""},
 		{"without a password", "", accessFlags{user: "ops"}, "", "KATAKV_PASSWORD"},
 		{"without the file", "x", accessFlags{passwordFile: file + "2"}, "", "password-file"},
-		{"a certificate alone", "", accessFlags{files: secure.Files{Cert: file}}, "", "tls-ca"},
-		{"an authority that is none", "", accessFlags{files: secure.Files{CA: file}}, "", "contains no certificate"},
+		{"a certificate alone", "", accessFlags{files: tlsconfig.Files{Cert: file}}, "", "tls-ca"},
+		{"an authority that is none", "", accessFlags{files: tlsconfig.Files{CA: file}}, "", "contains no certificate"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("KATAKV_PASSWORD", c.variable)
@@ -56,7 +56,7 @@ func TestPasswordFileEncodings(t *testing.T) {
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := secure.ReadPassword("password-file", file); got != want || err != nil {
+		if got, err := tlsconfig.ReadPassword("password-file", file); got != want || err != nil {
 			t.Errorf("%q: got %q, %v, want %q", content, got, err, want)
 		}
 	}

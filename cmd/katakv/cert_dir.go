@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/base/textfile"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/store/disk"
 )
 
@@ -26,9 +26,9 @@ var errCertName = errors.New("is not a valid certificate name: use a plain file 
 type certDir string
 
 // Files returns the paths of the named certificate, its key, and the CA certificate.
-func (d certDir) Files(name string) secure.Files {
+func (d certDir) Files(name string) tlsconfig.Files {
 	path := filepath.Join(string(d), name)
-	return secure.Files{Cert: path + ".crt", Key: path + ".key", CA: filepath.Join(string(d), caName+".crt")}
+	return tlsconfig.Files{Cert: path + ".crt", Key: path + ".key", CA: filepath.Join(string(d), caName+".crt")}
 }
 
 // loopbackNames are in the certificate of every node, so that commands on its own machine can connect.
@@ -81,7 +81,7 @@ func (d certDir) Issue(subject authority.Subject) error {
 }
 
 // writePair writes a certificate and its private key, which only the owner of the file may read.
-func writePair(files secure.Files, pair authority.Pair) error {
+func writePair(files tlsconfig.Files, pair authority.Pair) error {
 	err := disk.Replace(files.Key, pair.Key, 0o600)
 	if err == nil {
 		err = disk.Replace(files.Cert, pair.Cert, 0o644)

@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/internal/base/filelock"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/disk"
@@ -28,7 +28,7 @@ const sentinelPasswordVariable = "sentinel-password"
 
 // redisFlags are the flags for signing in to a Redis, beside its URL.
 type redisFlags struct {
-	files        secure.Files
+	files        tlsconfig.Files
 	passwordFile string
 }
 
@@ -52,7 +52,7 @@ func (f *redisFlags) source(url string) (remote.Server, error) {
 		source.Password = password
 	}
 	if f.passwordFile != "" {
-		if source.Password, err = secure.ReadPassword(redisPasswordFileVariable, f.passwordFile); err != nil {
+		if source.Password, err = tlsconfig.ReadPassword(redisPasswordFileVariable, f.passwordFile); err != nil {
 			return source, &usageError{err}
 		}
 	}
@@ -63,13 +63,13 @@ func (f *redisFlags) source(url string) (remote.Server, error) {
 		return source, usagef("no password for Redis user %s: set $%s or --%s",
 			source.User, config.EnvName(redisPasswordVariable), redisPasswordFileVariable)
 	}
-	if f.files == (secure.Files{}) {
+	if f.files == (tlsconfig.Files{}) {
 		return source, nil
 	}
 	if source.TLS == nil {
 		return source, usagef("--redis-ca, --redis-cert and --redis-key require a rediss:// URL")
 	}
-	if source.TLS, err = secure.ReadClientConfig(f.files, "--redis-"); err != nil {
+	if source.TLS, err = tlsconfig.ReadClientConfig(f.files, "--redis-"); err != nil {
 		return source, &usageError{err}
 	}
 	return source, nil

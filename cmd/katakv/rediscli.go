@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 	"github.com/katakv/katakv/cmd/katakv/rediscli"
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // redisCLIName is the name of a link to this program in the container images. Compose files that were written for Redis
@@ -24,6 +24,6 @@ func runRedisCLI(ctx context.Context, args []string, stdout, stderr io.Writer) i
 		Stdin: os.Stdin, Stdout: stdout, Stderr: stderr,
 		StdinIsTerminal: isTerminal(os.Stdin), StdoutIsTerminal: isTerminal(stdout),
 		Getenv:  os.Getenv,
-		NodeTLS: secure.Files{CA: setting("tls-ca"), Cert: setting("tls-cert"), Key: setting("tls-key")},
+		NodeTLS: tlsconfig.Files{CA: setting("tls-ca"), Cert: setting("tls-cert"), Key: setting("tls-key")},
 	}, args)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/config"
 	users "github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -56,7 +56,7 @@ func parseInitialSettings(text string) (bootstrap.Options, error) {
 
 // requirePassword gives a new cluster's default user the password in the file that a flag names, if there is one.
 func requirePassword(options *bootstrap.Options, flag, file string) error {
-	password, err := secure.ReadNewPassword(flag, file)
+	password, err := tlsconfig.ReadNewPassword(flag, file)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // secure creates a certificate for the nodes, and returns the file with the certificate of its authority. The authority
@@ -29,7 +29,7 @@ func (f *upFlags) secure() (ca string, err error) {
 	if err := dir.Issue(authority.Subject{Name: "node", Node: true}); err != nil {
 		return "", err
 	}
-	if f.options.TLS, err = secure.Open(files, slog.New(slog.DiscardHandler)); err != nil {
+	if f.options.TLS, err = tlsconfig.Open(files, slog.New(slog.DiscardHandler)); err != nil {
 		return "", err
 	}
 	f.options.ServeArgs = append(f.options.ServeArgs,

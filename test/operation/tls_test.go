@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/test/harness"
 )
@@ -43,9 +43,9 @@ func (dir certs) files(name string) []string {
 	return []string{"--tls-ca", dir.path("ca.crt"), "--tls-cert", dir.path(name + ".crt"), "--tls-key", dir.path(name + ".key")}
 }
 
-func (dir certs) keeper(t *testing.T) *secure.Keeper {
+func (dir certs) keeper(t *testing.T) *tlsconfig.Keeper {
 	t.Helper()
-	keeper, err := secure.Open(secure.Files{Cert: dir.path("node.crt"), Key: dir.path("node.key"), CA: dir.path("ca.crt")}, slog.New(slog.DiscardHandler))
+	keeper, err := tlsconfig.Open(tlsconfig.Files{Cert: dir.path("node.crt"), Key: dir.path("node.key"), CA: dir.path("ca.crt")}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/placement"
 )
 
@@ -64,7 +64,7 @@ func (c *Config) validateAddresses() []error {
 // checkExposure refuses to listen beyond loopback without TLS, unless InsecureListen is set. With TLS, nodes prove by
 // certificates who they are, and clients need a password or a certificate: see [Config.Protected].
 func (c *Config) checkExposure(name, host, address string) error {
-	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == secure.Require {
+	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == tlsconfig.Require {
 		return nil
 	}
 	if c.Redis != nil && name == "plain" {

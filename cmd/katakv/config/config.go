@@ -9,7 +9,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
 )
@@ -89,9 +89,9 @@ type Config struct {
 	InsecureListen bool
 	// TLS has the files with the node's certificate, its key and the certificates of the authority. All are empty
 	// without TLS.
-	TLS secure.Files
+	TLS tlsconfig.Files
 	// TLSMode says whether connections without TLS are accepted and made.
-	TLSMode secure.Mode
+	TLSMode tlsconfig.Mode
 	// TLSAuthClients requires a certificate of the authority from clients.
 	TLSAuthClients bool
 	// ResetPasswordFile has a new password for the default user; empty: the password stays.
@@ -201,7 +201,7 @@ func (c *Config) tlsFiles() (given, missing []string) {
 }
 
 // Secured reports whether the node speaks TLS.
-func (c *Config) Secured() bool { return c.TLS != secure.Files{} }
+func (c *Config) Secured() bool { return c.TLS != tlsconfig.Files{} }
 
 // Protected reports whether clients of other machines are refused while the default user needs no password.
 // A node with an initial password always refuses them, so it is not open before the cluster has formed.

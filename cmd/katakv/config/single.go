@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
@@ -85,7 +85,7 @@ func (c *Config) applyMode(origins map[string]origin, lookup func(string) (strin
 
 // ReadPasswordFile sets Password from PasswordFile, if there is one.
 func (c *Config) ReadPasswordFile() error {
-	password, err := secure.ReadNewPassword("password-file", c.PasswordFile)
+	password, err := tlsconfig.ReadNewPassword("password-file", c.PasswordFile)
 	c.Password = cmp.Or(password, c.Password)
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/api/server/ft"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
@@ -79,7 +79,7 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 // serve opens the node and serves the ports.
 func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
-	password, err := secure.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
+	password, err := tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
 	if err != nil {
 		return err
 	}
@@ -195,12 +195,12 @@ func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) 
 // followAccess reads how to sign in to a cluster that this one follows.
 func followAccess(cfg *Config) (access link.Access, err error) {
 	if cfg.FollowPasswordFile != "" {
-		if access.Password, err = secure.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
+		if access.Password, err = tlsconfig.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
 			return access, err
 		}
 	}
 	if cfg.FollowCA != "" {
-		access.TLS, err = secure.ReadClientConfig(secure.Files{CA: cfg.FollowCA}, "follow-")
+		access.TLS, err = tlsconfig.ReadClientConfig(tlsconfig.Files{CA: cfg.FollowCA}, "follow-")
 	}
 	return access, err
 }

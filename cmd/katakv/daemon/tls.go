@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
@@ -27,7 +27,7 @@ const (
 // secure adds TLS to the ports, as far as the settings ask for it, and merges the plain port's listeners. Goroutines
 // reload replaced certificates until ctx ends.
 func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
-	var clients, redisClients *secure.Port
+	var clients, redisClients *tlsconfig.Port
 	if cfg.Secured() {
 		if clients, err = d.secureNode(ctx, cfg, logger); err != nil {
 			return err
@@ -42,9 +42,9 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 	for _, listener := range d.plainListeners {
 		switch {
 		case listener.RedisTLS:
-			listeners = append(listeners, secure.Listen(listener, *redisClients))
+			listeners = append(listeners, tlsconfig.Listen(listener, *redisClients))
 		case clients != nil && !listener.Unix():
-			listeners = append(listeners, secure.Listen(listener, *clients))
+			listeners = append(listeners, tlsconfig.Listen(listener, *clients))
 		default:
 			listeners = append(listeners, listener)
 		}
@@ -54,28 +54,28 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 }
 
 // secureNode adds TLS with the node's certificate to all ports except the plain port, for which it returns the options.
-func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*secure.Port, error) {
-	keeper, err := secure.Open(cfg.TLS, logger)
+func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*tlsconfig.Port, error) {
+	keeper, err := tlsconfig.Open(cfg.TLS, logger)
 	if err != nil {
 		return nil, err
 	}
 	d.keepCurrent(ctx, keeper)
-	d.peer = secure.Listen(d.peer, secure.Port{
+	d.peer = tlsconfig.Listen(d.peer, tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode,
 		Nodes: true, Refusal: transport.NeedsTLS,
 	})
-	clients := secure.Port{
+	clients := tlsconfig.Port{
 		Keeper: keeper, Mode: cfg.TLSMode, ClientCerts: cfg.TLSAuthClients,
 		Refusal: redisNeedsTLS, Log: logger,
 	}
-	d.cluster = secure.Listen(d.cluster, clients)
+	d.cluster = tlsconfig.Listen(d.cluster, clients)
 	if d.sentinel != nil {
-		d.sentinel = secure.Listen(d.sentinel, clients)
+		d.sentinel = tlsconfig.Listen(d.sentinel, clients)
 	}
 	httpClients := clients
 	httpClients.Refusal = httpNeedsTLS
-	d.http = secure.Listen(d.http, httpClients)
-	if cfg.TLSMode == secure.Require {
+	d.http = tlsconfig.Listen(d.http, httpClients)
+	if cfg.TLSMode == tlsconfig.Require {
 		d.outgoing = keeper.ClientConfig
 	}
 	d.dial = func(ctx context.Context, address string) (net.Conn, error) {
@@ -86,8 +86,8 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 }
 
 // openRedisTLS returns the options of Redis's tls-port.
-func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*secure.Port, error) {
-	keeper, err := secure.OpenServer(secure.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, secure.ServerOptions{
+func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*tlsconfig.Port, error) {
+	keeper, err := tlsconfig.OpenServer(tlsconfig.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, tlsconfig.ServerOptions{
 		CADir: t.CADir, ClientAuth: t.ClientAuth,
 		MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
 	}, logger)
@@ -95,11 +95,11 @@ func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *
 		return nil, err
 	}
 	d.keepCurrent(ctx, keeper)
-	return &secure.Port{Keeper: keeper, Mode: secure.Require, Refusal: redisNeedsTLS, Log: logger}, nil
+	return &tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Require, Refusal: redisNeedsTLS, Log: logger}, nil
 }
 
 // keepCurrent reloads a certificate until ctx ends. The node reports the expiry of the first one.
-func (d *openPorts) keepCurrent(ctx context.Context, keeper *secure.Keeper) {
+func (d *openPorts) keepCurrent(ctx context.Context, keeper *tlsconfig.Keeper) {
 	if d.certificateExpiry == nil {
 		d.certificateExpiry = keeper.Expiry
 	}

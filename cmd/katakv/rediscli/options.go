@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // options are the parsed command line.
@@ -28,7 +28,7 @@ type options struct {
 	followRedirects    bool
 
 	tls, insecure bool
-	files         secure.Files
+	files         tlsconfig.Files
 	serverName    string
 
 	repeat           int // negative: forever
@@ -120,14 +120,14 @@ func (o *options) endpoint() (network, address string) {
 
 // readTLSConfig returns nil for a connection without TLS. Without --tls it uses the node's own files, if there are any,
 // so that enabling TLS on a node breaks no health check.
-func (o *options) readTLSConfig(node secure.Files) (*tls.Config, error) {
+func (o *options) readTLSConfig(node tlsconfig.Files) (*tls.Config, error) {
 	if !o.tls {
 		if node.CA == "" || o.socket != "" {
 			return nil, nil
 		}
-		return secure.ReadClientConfig(node, "tls-")
+		return tlsconfig.ReadClientConfig(node, "tls-")
 	}
-	config, err := secure.ReadClientConfig(o.files, "")
+	config, err := tlsconfig.ReadClientConfig(o.files, "")
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // maxRedirects ends a loop of redirections, which a cluster may produce during a failover.
@@ -37,7 +37,7 @@ type Process struct {
 
 	Getenv func(name string) string
 	// NodeTLS are the TLS files of the node in the same container, if it has any.
-	NodeTLS secure.Files
+	NodeTLS tlsconfig.Files
 }
 
 // Run runs the command in args, or else those on standard input, and returns the exit code.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/katakv/katakv/cmd/katakv/rediscli"
 	"github.com/katakv/katakv/internal/base/require"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // outcome is what a script sees of a run.
@@ -159,7 +159,7 @@ func TestTLS(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	files := secure.Files{CA: dir + "/server.crt", Cert: dir + "/server.crt", Key: dir + "/server.key"}
+	files := tlsconfig.Files{CA: dir + "/server.crt", Cert: dir + "/server.crt", Key: dir + "/server.key"}
 	address := require.RedisTLS(t, files.Cert, files.Key, files.CA, "--tls-auth-clients", "yes")
 	identity := fmt.Sprintf(" --cert %s --key %s ping", files.Cert, files.Key)
 	for args, want := range map[string]int{
@@ -181,7 +181,7 @@ func TestTLS(t *testing.T) {
 	if got := (invocation{args: "ping"}).substitute(t, address, rediscli.Process{NodeTLS: files}); got.code != 1 {
 		t.Errorf("with a node's certificate for another host: got %+v", got)
 	}
-	files = secure.Files{CA: dir + "/other.crt", Cert: dir + "/other.crt", Key: dir + "/other.key"}
+	files = tlsconfig.Files{CA: dir + "/other.crt", Cert: dir + "/other.crt", Key: dir + "/other.key"}
 	address = require.RedisTLS(t, files.Cert, files.Key, files.CA, "--tls-auth-clients", "yes")
 	if got := (invocation{args: "ping"}).substitute(t, address, rediscli.Process{NodeTLS: files}); got.stdout != "PONG\n" {
 		t.Errorf("with the node's files: got %+v", got)

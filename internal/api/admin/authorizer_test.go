@@ -130,7 +130,7 @@ func TestNewRoutesAreClosed(t *testing.T) {
 	}
 }
 
-// securedListener accepts connections that say they speak TLS, as those of package secure do.
+// securedListener accepts connections that say they speak TLS, as those of package tlsconfig do.
 type securedListener struct{ net.Listener }
 
 type securedConn struct{ net.Conn }

@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/filelock"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/bootstrap"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/transport"
@@ -69,7 +69,7 @@ type Options struct {
 	ServeArgs []string
 	// TLS, if not nil, is used to ask nodes whether they are ready, whether or not they use TLS already. ServeArgs
 	// determine what the nodes use.
-	TLS *secure.Keeper
+	TLS *tlsconfig.Keeper
 	// Hosts are the addresses on which the nodes listen, by number; the default is 127.0.0.1. A node on an address
 	// beyond loopback gets --insecure-listen, so the address should be in a network made for the cluster.
 	Hosts []string
@@ -228,7 +228,7 @@ func (c *Cluster) setDialer() {
 	c.dial = transport.DialTCP
 	if keeper := c.options.TLS; keeper != nil {
 		c.dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return keeper.Dial(ctx, secure.Prefer, address, transport.DialTCP)
+			return keeper.Dial(ctx, tlsconfig.Prefer, address, transport.DialTCP)
 		}
 	}
 	c.http = &http.Client{Transport: &http.Transport{

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/ops/recovery"
 	"github.com/katakv/katakv/internal/raft/transport"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -26,7 +26,7 @@ func CheckStopped(ctx context.Context, dial transport.DialFunc, plan *recovery.P
 		probes.Go(func() {
 			answer, err := dial.Ask(ctx, n.Addresses.Peer, &wire.NodeStatusRequest{})
 			status, ok := answer.(*wire.NodeStatus)
-			if handshake, listening := errors.AsType[*secure.Error](err); listening {
+			if handshake, listening := errors.AsType[*tlsconfig.Error](err); listening {
 				errs[i] = fmt.Errorf("node %v would be removed, but the server at %s cannot be identified: %w",
 					n.ID, n.Addresses.Peer, handshake)
 			} else if err == nil && ok && status.Cluster == plan.Old && status.Node == n.ID {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
@@ -74,7 +74,7 @@ func writeHello(w io.Writer, hello *wire.Hello) error {
 func readHello(r io.Reader) (*wire.Hello, error) {
 	var magic [len(wire.Magic)]byte
 	if n, err := io.ReadFull(r, magic[:]); err != nil {
-		if refused, ok := errors.AsType[*secure.Error](secure.Explain(err)); ok {
+		if refused, ok := errors.AsType[*tlsconfig.Error](tlsconfig.Explain(err)); ok {
 			return nil, refused
 		}
 		return nil, fmt.Errorf("after %d bytes: %w", n, err)
@@ -85,7 +85,7 @@ func readHello(r io.Reader) (*wire.Hello, error) {
 			return nil, errRedisClient
 		case string(magic[:2]) == NeedsTLS[:2]:
 			return nil, errNeedsTLS
-		case magic[0] == secure.HandshakeByte:
+		case magic[0] == tlsconfig.HandshakeByte:
 			return nil, errSpeaksTLS
 		}
 		return nil, fmt.Errorf("not a KataKV node: %s", describe(magic[:]))
@@ -121,9 +121,9 @@ func readHello(r io.Reader) (*wire.Hello, error) {
 const NeedsTLS = "\x15\x03\x01\x00\x02\x02\x46" + "\x15\x03\x01\x00\x02\x02\x46"
 
 var (
-	errNeedsTLS = secure.NewError(
+	errNeedsTLS = tlsconfig.NewError(
 		"it speaks TLS only, and no node certificate is configured: set --tls-cert, --tls-key and --tls-ca")
-	errSpeaksTLS = secure.NewError(
+	errSpeaksTLS = tlsconfig.NewError(
 		"it speaks TLS, and this node has no certificate (--tls-cert, --tls-key, --tls-ca)")
 )
 

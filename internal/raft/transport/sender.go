@@ -12,8 +12,8 @@ import (
 
 	"github.com/katakv/katakv/internal/base/backoff"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/secure"
 	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
@@ -102,7 +102,7 @@ func (s *sender) worthWarning(failures int, err error) bool {
 	if s.class != wire.ClassControl || errors.Is(err, syscall.ECONNREFUSED) {
 		return false
 	}
-	if _, foreign := errors.AsType[*secure.Error](err); foreign {
+	if _, foreign := errors.AsType[*tlsconfig.Error](err); foreign {
 		return true
 	}
 	return failures >= warnAfterFailures || errors.Is(err, ErrRefused) && !errors.Is(err, errNotInCluster)

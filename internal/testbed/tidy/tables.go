@@ -76,7 +76,7 @@ var Packages = map[string]Rule{
 		"internal/node/steering", "internal/raft/transport",
 	}},
 	"internal/base/socket": {OnlyFrom: []string{
-		"internal/base/secure", "internal/raft/transport",
+		"internal/base/tlsconfig", "internal/raft/transport",
 		"internal/api/server", "internal/api/server/pubsub", "client",
 	}},
 
@@ -282,7 +282,7 @@ const (
 // osOwners start processes or use files outside the engine and the log.
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
-	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
+	"internal/base/tlsconfig", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
 	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
 	"internal/testbed/manual", "internal/ops/load", "internal/ops/exporter",
@@ -350,7 +350,7 @@ var Owners = []Owner{
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
 	// on. keycopy follows a Redis as its replicas do.
 	{"net", []string{
-		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
+		"internal/base/socket", "internal/base/tlsconfig", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",

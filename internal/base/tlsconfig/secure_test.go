@@ -1,4 +1,4 @@
-package secure_test
+package tlsconfig_test
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/base/secure"
+	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
 // lines is a log.
@@ -48,7 +48,7 @@ func newAuthority(t *testing.T, name string) authority.Pair {
 }
 
 // write issues a certificate and writes the three files.
-func write(t *testing.T, files secure.Files, root authority.Pair, subject authority.Subject) {
+func write(t *testing.T, files tlsconfig.Files, root authority.Pair, subject authority.Subject) {
 	t.Helper()
 	subject.Hosts = append(subject.Hosts, "127.0.0.1")
 	issued, err := root.Issue(subject, time.Now())
@@ -62,16 +62,16 @@ func write(t *testing.T, files secure.Files, root authority.Pair, subject author
 	}
 }
 
-func newFiles(t *testing.T) secure.Files {
+func newFiles(t *testing.T) tlsconfig.Files {
 	dir := t.TempDir()
-	return secure.Files{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}
+	return tlsconfig.Files{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}
 }
 
-func newKeeper(t *testing.T, root authority.Pair) *secure.Keeper {
+func newKeeper(t *testing.T, root authority.Pair) *tlsconfig.Keeper {
 	t.Helper()
 	files := newFiles(t)
 	write(t, files, root, authority.Subject{Name: "n", Node: true})
-	keeper, err := secure.Open(files, slog.New(slog.DiscardHandler))
+	keeper, err := tlsconfig.Open(files, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,13 +79,13 @@ func newKeeper(t *testing.T, root authority.Pair) *secure.Keeper {
 }
 
 // echo answers what comes, and what ended the connections goes to the channel.
-func echo(t *testing.T, port secure.Port) (address string, ended <-chan error) {
+func echo(t *testing.T, port tlsconfig.Port) (address string, ended <-chan error) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener, ends := secure.Listen(tcp, port), make(chan error, 100)
+	listener, ends := tlsconfig.Listen(tcp, port), make(chan error, 100)
 	t.Cleanup(func() { _ = listener.Close() })
 	go func() {
 		for {
@@ -143,27 +143,27 @@ func TestWhoIsHeard(t *testing.T) {
 			return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
 		}
 	}
-	asNode := func(k *secure.Keeper, mode secure.Mode) func(context.Context, string) (net.Conn, error) {
+	asNode := func(k *tlsconfig.Keeper, mode tlsconfig.Mode) func(context.Context, string) (net.Conn, error) {
 		return func(ctx context.Context, address string) (net.Conn, error) {
 			return k.Dial(ctx, mode, address, dialTCP)
 		}
 	}
-	nodes := secure.Port{Keeper: ours, Nodes: true}
-	rolling := secure.Port{Keeper: ours, Nodes: true, Mode: secure.Prefer}
-	clients := secure.Port{Keeper: ours, Refusal: "TLS, please"}
-	known := secure.Port{Keeper: ours, ClientCerts: true}
+	nodes := tlsconfig.Port{Keeper: ours, Nodes: true}
+	rolling := tlsconfig.Port{Keeper: ours, Nodes: true, Mode: tlsconfig.Prefer}
+	clients := tlsconfig.Port{Keeper: ours, Refusal: "TLS, please"}
+	known := tlsconfig.Port{Keeper: ours, ClientCerts: true}
 	for _, c := range []struct {
 		name string
-		port secure.Port
+		port tlsconfig.Port
 		dial func(context.Context, string) (net.Conn, error)
 		want string // what is heard, or why nothing is
 	}{
-		{"a node", nodes, asNode(ours, secure.Require), "hello"},
-		{"a node during the change", rolling, asNode(ours, secure.Prefer), "hello"},
+		{"a node", nodes, asNode(ours, tlsconfig.Require), "hello"},
+		{"a node during the change", rolling, asNode(ours, tlsconfig.Prefer), "hello"},
 		{"a node without TLS during the change", rolling, dialTCP, "hello"},
 		{"a node without TLS", nodes, dialTCP, "does not use TLS"},
-		{"a node of another authority", nodes, asNode(theirs, secure.Require), "not signed by a trusted CA"},
-		{"a node of another authority during the change", rolling, asNode(theirs, secure.Prefer), "not signed by a trusted CA"},
+		{"a node of another authority", nodes, asNode(theirs, tlsconfig.Require), "not signed by a trusted CA"},
+		{"a node of another authority during the change", rolling, asNode(theirs, tlsconfig.Prefer), "not signed by a trusted CA"},
 		{"a client among nodes", nodes, asClient(&root), "not a node certificate"},
 		{"nobody's certificate among nodes", nodes, asClient(nil), "didn't provide a certificate"},
 		{"a client", clients, asClient(nil), "hello"},
@@ -221,7 +221,7 @@ func TestDialWithoutTLS(t *testing.T) {
 		}
 	}()
 	keeper := newKeeper(t, newAuthority(t, "ours"))
-	for mode, want := range map[secure.Mode]string{secure.Prefer: "", secure.Require: "does not use TLS"} {
+	for mode, want := range map[tlsconfig.Mode]string{tlsconfig.Prefer: "", tlsconfig.Require: "does not use TLS"} {
 		heard, err := say(keeper.Dial(t.Context(), mode, listener.Addr().String(), dialTCP))
 		if want == "" && (err != nil || heard != "hello") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v: got %q, %v", mode, heard, err)
@@ -232,11 +232,11 @@ func TestDialWithoutTLS(t *testing.T) {
 func TestNewFiles(t *testing.T) {
 	root, log, files := newAuthority(t, "ours"), &lines{}, newFiles(t)
 	write(t, files, root, authority.Subject{Name: "first", Node: true})
-	keeper, err := secure.Open(files, slog.New(slog.NewTextHandler(log, nil)))
+	keeper, err := tlsconfig.Open(files, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	address, _ := echo(t, secure.Port{Keeper: keeper})
+	address, _ := echo(t, tlsconfig.Port{Keeper: keeper})
 	shown := func() string {
 		pool := x509.NewCertPool()
 		pool.AppendCertsFromPEM(root.Cert)

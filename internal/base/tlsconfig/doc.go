@@ -1,4 +1,4 @@
-// Package secure provides TLS for a node's ports and for its connections to other nodes.
+// Package tlsconfig provides TLS for a node's ports and for its connections to other nodes.
 //
 //	keeper, err := secure.Open(secure.Files{Cert: "node.crt", Key: "node.key", CA: "ca.crt"}, logger)
 //	listener := secure.Listen(tcp, secure.Port{Keeper: keeper, Mode: secure.Prefer, Nodes: true})
@@ -21,4 +21,4 @@
 // detects the protocol and makes the handshake.
 //
 // Locks: the mutexes of conn and listener are never held together with another one.
-package secure
+package tlsconfig
