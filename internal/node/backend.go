@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/node/feeds"
-	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/membership"
 	"github.com/katakv/katakv/internal/placement"
@@ -33,7 +33,7 @@ type backend struct {
 	writers    []*logWriter
 	flusher    *flusher
 	readLeases *readLeases
-	indexes    *indexes.Service
+	indexes    *indexing.Service
 
 	halted   chan struct{} // closed when the first loop has ended
 	haltOnce sync.Once

@@ -13,11 +13,11 @@ import (
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/membership"
-	"github.com/katakv/katakv/internal/node/replication"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/scripts"
-	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/node/snapshots"
+	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/node/steering"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/archive"
@@ -35,15 +35,15 @@ type components struct {
 	Invalidations *tracking.Reporter
 	Joiner        *membership.Joiner
 	PubSub        *channels.Broker
-	Search        *searches.Service
-	Standby       *replication.Standby
+	Search        *queries.Service
+	Standby       *standby.Standby
 	Steering      *steering.Director
 
 	admission   *membership.Admission
 	auditor     *auditor
 	blocking    *blocking.Hub
 	executor    *executor.Executor
-	fence       replication.Fence
+	fence       standby.Fence
 	accessStats *accessStats
 	receiver    *snapshots.Receiver
 	scripts     *scripts.Cache
@@ -60,12 +60,12 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 	n.PubSub = channels.NewBroker(h, boot)
 	n.Invalidations = tracking.NewReporter(h)
-	n.Search = searches.New(n.ctx, searches.Config{
+	n.Search = queries.New(n.ctx, queries.Config{
 		Topology: n.Topology, Execute: n.execute, Engine: h.Engine, Random: newSeed,
 		Indexer: func() *indexer.Indexer { return n.backend.Load().indexes.Indexer },
 	})
 	n.scripts = scripts.New(n, n.Search)
-	n.fence = replication.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
+	n.fence = standby.Fence{Host: n, Timeout: n.cfg.RequestTimeout}
 	n.accessStats = &accessStats{group: n.group, peers: h}
 	n.blocking = blocking.New(n.ctx, blocking.Config{Execute: n.executeStage, Topology: n.Topology, Go: n.group.Start})
 	n.executor = executor.New(executor.Config{
@@ -85,7 +85,7 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 		Promote: func(epoch katakv.Epoch) error { return n.Standby.Promote(epoch) }, // Standby is built below
 	})
 	n.Backups = backups.New(n.ctx, backups.Config{Host: h, Group: n.group, BytesPerSecond: rate, Fence: n.fence.Reader})
-	n.Standby = replication.New(n.ctx, replication.Config{
+	n.Standby = standby.New(n.ctx, standby.Config{
 		Host: n, Changes: n.Changes, Logger: log, Access: n.cfg.Follow, RequestTimeout: n.cfg.RequestTimeout,
 		BytesPerSecond: rate, Source: n.Backups.Source,
 	})

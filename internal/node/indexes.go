@@ -6,7 +6,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/raft/core"
 	"github.com/katakv/katakv/internal/raft/wire"
@@ -15,7 +15,7 @@ import (
 
 // openIndexes opens the search indexes. The cores need them before they replay the log.
 func (n *Node) openIndexes(m *backend) (err error) {
-	m.indexes, err = indexes.Open(indexes.Config{
+	m.indexes, err = indexing.Open(indexing.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
 		DiskNearlyFull: func() bool { return n.disk.status().Reserve.Low }, Logger: n.cfg.Logger, Cluster: host{n},
 		Resume: func(shard katakv.ShardID) {
@@ -40,12 +40,12 @@ func (h host) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	h.machine.GossipSoon()
 }
 
-// IndexSources implements [indexes.Cluster].
+// IndexSources implements [indexing.Cluster].
 func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
 	return h.machine.IndexSources(shard)
 }
 
-// ReserveBandwidth implements [indexes.Cluster].
+// ReserveBandwidth implements [indexing.Cluster].
 func (h host) ReserveBandwidth(bytes int) time.Duration { return h.sender.Reserve(bytes) }
 
 // receiveIndexTransfer keeps the connection free while a request is served.

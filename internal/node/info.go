@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/replication"
+	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -235,7 +235,7 @@ func followInfo(f *link.Status) []Field {
 		state = "down"
 	}
 	seconds := int64(-1)
-	if age := replication.Lag(f); age >= 0 {
+	if age := standby.Lag(f); age >= 0 {
 		seconds = int64(age / time.Second)
 	}
 	return []Field{

@@ -14,8 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/node/backups"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/mapchange"
-	"github.com/katakv/katakv/internal/node/replication"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/standby"
 	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/search/definitions"
@@ -79,7 +79,7 @@ type backend struct {
 	*node.Node
 	*mapchange.Changer
 	*backups.Service
-	*replication.Standby
+	*standby.Standby
 	config     *Config
 	advertised placement.Addresses
 	series     metrics.Source

@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/searches"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/store/engine"
@@ -61,7 +61,7 @@ func (s *Source) Metrics() []admin.Metric {
 		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps), searchMetrics(s.Node.Search.Metrics()))
 }
 
-func searchMetrics(m searches.Metrics) []admin.Metric {
+func searchMetrics(m queries.Metrics) []admin.Metric {
 	return []admin.Metric{
 		gauge("katakv_search_indexes", "Search indexes that the node maintains.", m.Indexes),
 		gauge("katakv_search_indexes_building", "Search indexes that the node is still building.", m.Building),

@@ -13,7 +13,7 @@
 //	adoption-*/     what an adoption of those files is building (see adoption.go)
 //	log-N/          the Raft log (raftlog)
 //	state/          the state engine (engine/pebble)
-//	state/search/   the search indexes, which are derived from it (node/indexes)
+//	state/search/   the search indexes, which are derived from it (node/indexing)
 //
 // An empty directory belongs to no cluster. A directory with a log, a state or a map belongs to a node, and is refused
 // without a valid IDENTITY: if it were taken for a new one, the node would forget its votes. A bootstrap therefore

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
-	"github.com/katakv/katakv/internal/node/searches"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
 	"github.com/katakv/katakv/internal/store/search/gather"
@@ -37,7 +37,7 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		if r.Scan != nil {
 			r.Scan.CapacityBytes = x.cursors.batchCapacity()
 		}
-		options := searches.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
+		options := queries.Options{Client: x.Client, Timeout: max(left(), time.Nanosecond), BuildWait: buildWait}
 		return x.indexes.Run(x.ctx, ix, r, options)
 	}
 	classes := x.classes
@@ -67,7 +67,7 @@ func (x execution) runAvailable(ix *schema.Index) (*search.Request, error) {
 	if previous == nil || !search.IgnoresAddedFields(x.Args, previous, ix) {
 		return x.run(x.Args, ix, 0)
 	}
-	r, err := x.run(x.Args, ix, searches.NoBuildWait)
+	r, err := x.run(x.Args, ix, queries.NoBuildWait)
 	if _, building := errors.AsType[*gather.Building](err); building {
 		return x.run(x.Args, previous, 0)
 	}
@@ -105,7 +105,7 @@ func (x execution) info(ix *schema.Index) (command.Reply, error) {
 	if building {
 		info.Building, info.Progress = true, build.Progress
 		counted := cmp.Or(x.indexes.Previous(ix), ix) // after FT.ALTER, the previous index saves a scan of the keys
-		if err := x.indexes.Run(x.ctx, counted, r, searches.Options{Client: x.Client}); err != nil {
+		if err := x.indexes.Run(x.ctx, counted, r, queries.Options{Client: x.Client}); err != nil {
 			return command.Reply{}, err
 		}
 	}

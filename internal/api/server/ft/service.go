@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/access"
 	"github.com/katakv/katakv/internal/node/activity"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/node/searches"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/search"
@@ -36,7 +36,7 @@ type Settings interface {
 type Service struct {
 	node     Node
 	settings Settings
-	indexes  *searches.Service
+	indexes  *queries.Service
 	hub      *activity.Hub
 	classes  []sizeClass
 	cursors  cursors
@@ -44,7 +44,7 @@ type Service struct {
 
 // New returns a service that also answers other nodes' requests for its cursors. Call it before the node starts.
 // memoryBytes is the memory of the whole node.
-func New(node Node, settings Settings, indexes *searches.Service, hub *activity.Hub, memoryBytes int64) *Service {
+func New(node Node, settings Settings, indexes *queries.Service, hub *activity.Hub, memoryBytes int64) *Service {
 	s := &Service{node: node, settings: settings, indexes: indexes, hub: hub, classes: sizeClasses(memoryBytes)}
 	s.cursors.open, s.cursors.maxBytes = make(map[uint64]*cursor), largeBytes(memoryBytes)/2
 	activity.Handle(hub, activity.QueryCursor, s.serveCursor)

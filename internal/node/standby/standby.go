@@ -1,4 +1,4 @@
-package replication
+package standby
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/node/mapchange"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/cuts"
-	"github.com/katakv/katakv/internal/ops/standby"
+	standbyops "github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/ops/standby/link"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
@@ -35,7 +35,7 @@ type Config struct {
 	RequestTimeout time.Duration
 	BytesPerSecond int // limits copying key by key
 	// Source returns this cluster as a primary, for a switchover.
-	Source func(context.Context) standby.Source
+	Source func(context.Context) standbyops.Source
 }
 
 // Standby replicates the primary of its cluster, if there is one.
@@ -81,7 +81,7 @@ func Lag(f *link.Status) time.Duration {
 // applied at that point.
 func (s *Standby) BetweenCuts(ctx context.Context, point cuts.Cut) bool {
 	return !hasFence(s.cfg.Host.Topology().Map) ||
-		standby.WasOpenAt(point, &s.replicator.Cluster(ctx).Ask([]command.Operation{standby.ReadFenceRecord()})[0])
+		standbyops.WasOpenAt(point, &s.replicator.Cluster(ctx).Ask([]command.Operation{standbyops.ReadFenceRecord()})[0])
 }
 
 var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
@@ -92,8 +92,8 @@ var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
 func (s *Standby) Promote(epoch katakv.Epoch) error {
 	ctx, cancel := context.WithTimeout(s.ctx, promoteTimeout+s.keyCopyPause())
 	defer cancel()
-	status, err := s.replicator.ReadStatus(ctx, standby.LinkOf(s.cfg.Host.Topology().Map))
-	if err == nil && status.Patches { // standby.Promote stops a node that still replicates
+	status, err := s.replicator.ReadStatus(ctx, standbyops.LinkOf(s.cfg.Host.Topology().Map))
+	if err == nil && status.Patches { // standbyops.Promote stops a node that still replicates
 		s.cfg.Changes.AwaitBriefly(ctx, epoch)
 	} else if !s.awaitKeyCopyEnd(ctx, epoch) {
 		return errNotPromoted
@@ -156,7 +156,7 @@ func (n linkNode) Commit(
 func (n linkNode) Administer(ctx context.Context, c placement.Change) error { return n.Change(ctx, c) }
 
 // Source implements [link.Node].
-func (n linkNode) Source(ctx context.Context) standby.Source { return n.Config.Source(ctx) }
+func (n linkNode) Source(ctx context.Context) standbyops.Source { return n.Config.Source(ctx) }
 
 // LastSlot implements [link.Node].
 func (n linkNode) LastSlot(s katakv.Slot) katakv.Slot {

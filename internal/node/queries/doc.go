@@ -1,4 +1,4 @@
-// Package searches is a node's interface to search. It reads and changes index definitions, passes them to the node's
+// Package queries is a node's interface to search. It reads and changes index definitions, passes them to the node's
 // indexer, sends searches to the shards, and executes the tasks of the shards that the node leads. See
 // docs/decisions/0079.
 //
@@ -9,4 +9,4 @@
 //
 // Service.changing is taken before Service.loading. Both are held while the shard with the definitions answers.
 // Service.defining is held while the indexer is called.
-package searches
+package queries

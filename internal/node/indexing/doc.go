@@ -1,4 +1,4 @@
-// Package indexes runs a node's search indexer: it provides the worker goroutines, the clock, memory-mapped files and
+// Package indexing runs a node's search indexer: it provides the worker goroutines, the clock, memory-mapped files and
 // requests to other nodes.
 //
 // # Concurrency
@@ -8,4 +8,4 @@
 //
 // Idle workers never wake up. Service.Run itself scrubs the segments. The methods of the embedded Indexer may be called
 // from any goroutine until [Service.Close].
-package indexes
+package indexing

@@ -1,4 +1,4 @@
-package indexes_test
+package indexing_test
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/node/indexes"
+	"github.com/katakv/katakv/internal/node/indexing"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
@@ -31,7 +31,7 @@ import (
 
 // fixture is one shard on Pebble, with one index and running workers.
 type fixture struct {
-	*indexes.Service
+	*indexing.Service
 	t             *testing.T
 	dir           string
 	engine        engine.Engine
@@ -43,7 +43,7 @@ type fixture struct {
 }
 
 // singleNode is a cluster without other nodes.
-type singleNode struct{ indexes.Cluster }
+type singleNode struct{ indexing.Cluster }
 
 func (singleNode) IndexSources(katakv.ShardID) []katakv.NodeID { return nil }
 
@@ -72,7 +72,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) start() {
 	var err error
-	f.Service, err = indexes.Open(indexes.Config{
+	f.Service, err = indexing.Open(indexing.Config{
 		Dir: f.dir, Engine: f.engine, MemoryBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
 		DiskNearlyFull: func() bool { return false }, Resume: func(katakv.ShardID) {}, Cluster: singleNode{},
 		ScrubInterval: f.scrubInterval,

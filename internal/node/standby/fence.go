@@ -1,4 +1,4 @@
-package replication
+package standby
 
 import (
 	"context"
@@ -10,13 +10,13 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/node/pipeline"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/ops/standby"
+	standbyops "github.com/katakv/katakv/internal/ops/standby"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
 // Fence runs strong reads of several keys between two cuts, which a standby applies shard by shard: see
-// [standby.Fence].
+// [standbyops.Fence].
 type Fence struct {
 	Host    Host
 	Timeout time.Duration // of a request
@@ -52,7 +52,7 @@ func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Co
 		atomic = *batch.Atomic
 	}
 	mayWrite := slices.ContainsFunc(calls, func(c router.Call) bool { return c.Operation.Writes() })
-	_, err := standby.ReadBetweenCuts(f.Reader(ctx), mayWrite, func() {
+	_, err := standbyops.ReadBetweenCuts(f.Reader(ctx), mayWrite, func() {
 		if copy(batch.Calls, calls); batch.Atomic != nil {
 			*batch.Atomic = atomic
 		}
@@ -63,7 +63,7 @@ func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Co
 	}
 }
 
-// fenceReader is the [standby.FenceReader] of one request.
+// fenceReader is the [standbyops.FenceReader] of one request.
 type fenceReader struct {
 	host     Host
 	ctx      context.Context
@@ -71,20 +71,20 @@ type fenceReader struct {
 }
 
 // Reader returns the fence for one request.
-func (f *Fence) Reader(ctx context.Context) standby.FenceReader {
+func (f *Fence) Reader(ctx context.Context) standbyops.FenceReader {
 	return fenceReader{f.Host, ctx, clock.Monotonic() + f.Timeout}
 }
 
 // Fence returns the fence, which is empty in a cluster that is no standby.
-func (r fenceReader) Fence() (standby.Fence, *katakv.Error) {
+func (r fenceReader) Fence() (standbyops.Fence, *katakv.Error) {
 	if !hasFence(r.host.Topology().Map) {
 		return "", nil
 	}
-	calls := r.host.Ask(r.ctx, standby.ReadFence())
-	return standby.Fence(calls[0].Reply.Bulk), calls[0].Reply.Err
+	calls := r.host.Ask(r.ctx, standbyops.ReadFence())
+	return standbyops.Fence(calls[0].Reply.Bulk), calls[0].Reply.Err
 }
 
-// Pause implements [standby.FenceReader].
+// Pause implements [standbyops.FenceReader].
 func (r fenceReader) Pause(d time.Duration) bool {
 	if r.ctx.Err() != nil || clock.Monotonic() > r.deadline {
 		return false
