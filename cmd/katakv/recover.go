@@ -10,7 +10,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/textfile"
 	"github.com/katakv/katakv/internal/ops/recovery"
-	"github.com/katakv/katakv/internal/ops/survivor"
+	"github.com/katakv/katakv/internal/ops/recovery/survivor"
 )
 
 func newRecoverCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/recovery"
-	"github.com/katakv/katakv/internal/ops/survivor"
+	"github.com/katakv/katakv/internal/ops/recovery/survivor"
 )
 
 // writeRecovery describes a plan: the surviving nodes, the replica from which each shard continues, and what may be

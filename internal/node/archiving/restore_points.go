@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/ops/archive"
-	"github.com/katakv/katakv/internal/ops/archiver"
+	"github.com/katakv/katakv/internal/ops/archive/archiver"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/cdc"

@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/base/doze"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/ops/archive"
-	"github.com/katakv/katakv/internal/ops/archiver"
+	"github.com/katakv/katakv/internal/ops/archive/archiver"
 	"github.com/katakv/katakv/internal/ops/cuts"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/recovery"
-	"github.com/katakv/katakv/internal/ops/survivor"
+	"github.com/katakv/katakv/internal/ops/recovery/survivor"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
