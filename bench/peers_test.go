@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // builtKataKV returns the path of a katakv to measure beside Redis.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 const fakeID = katakv.ClusterID(0xfeed)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/memnet"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/memnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // fakeServer accepts one connection and hands it to serve.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/memnet"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // DialInMemory lets clients reach the listeners of package memnet. Call it before the first test.

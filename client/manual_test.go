@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestProgramOfTheManual runs the program that docs/go-client.md shows.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // crowd is how many callers wait while a node is held up.

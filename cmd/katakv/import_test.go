@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/authority"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestImportSaysHowToSignInToTheRedis(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/base/session"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 // target is a fake node to load into, of a cluster or, if that is 0, of none, as a Redis server. It takes a number of writes.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement/compare"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestRingCompare(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestMain lets the test binary be the worker that its tests start.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // fakeWorker fails seeds 3 and 50 with the mutant "bug", and seed 9 with and without a mutant.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // moveAll stops all nodes and makes each listen somewhere else the next time.

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestWritesAfterOpening writes to every shard as soon as the cluster is open again. Some leaders are on nodes that hear

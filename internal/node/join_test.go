@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/datadir"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // addEmpty starts one more node with an empty directory, which asks the others to be taken in.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // split splits a shard in the middle, and waits until all is done.

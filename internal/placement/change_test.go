@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // apply takes the map one step on and checks what holds for every step.

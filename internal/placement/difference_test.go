@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestDifferencesLeadToTheSameMap applies differences to a map from before the first one, as a node does that lags.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestLeadersFollowWeights(t *testing.T) {

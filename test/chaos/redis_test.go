@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/chaos"
 	"github.com/katakv/katakv/internal/lab/powercut"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/chaos"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // sample is what a plain run takes: processes, network, disks. Each line names a scenario, and one in its place for

@@ -19,7 +19,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBenchmark")

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 var slow = flag.Bool("kubernetes", false, "also run the slow tests of the chart, some of which need kube-apiserver")

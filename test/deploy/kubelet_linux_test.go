@@ -18,7 +18,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // maxPods is how many pods have host names.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // patience bounds every wait, on a machine that may be overloaded.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/store/script"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 

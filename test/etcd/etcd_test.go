@@ -19,10 +19,10 @@ import (
 
 	"github.com/katakv/katakv/bench"
 	"github.com/katakv/katakv/internal/base/freeport"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/system"
 	"github.com/katakv/katakv/internal/lab/failover"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // etcdStore is etcd. It has one group.

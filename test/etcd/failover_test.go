@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/failover"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (

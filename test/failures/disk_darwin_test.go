@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func mountReadOnly(t *testing.T, _ string) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // Patience bounds every wait: far longer than anything takes on a busy machine.

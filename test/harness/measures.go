@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // Sized returns full where a measurement runs at its full size, and otherwise the sample.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/workload"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // executable is the path of the katakv binary under test.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/internal/testbed/manual"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // pageTimeout bounds a page, or the README with the tutorials: clusters start in it, and programs are built.

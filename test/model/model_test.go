@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (

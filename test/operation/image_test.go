@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/faultnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/archive"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // deafAddress returns an address that belongs to the test, and at which nobody listens.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/lab/workload"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/internal/testbed/searchload"
 	"github.com/katakv/katakv/test/harness"
 )

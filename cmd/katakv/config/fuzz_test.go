@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/cmd/katakv/config"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // FuzzLoad reads any text as file, and any as one setting from flag and environment. What is accepted is valid, and

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestGrowth: a small heap stays small, and a large one within its limit.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/cmd/katakv/rediscli"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/tlsconfig"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // outcome is what a script sees of a run.

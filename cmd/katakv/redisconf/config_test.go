@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // inDirectory makes a new directory with these files the working directory.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/testbed/manual"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestDocumentation(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestSavedRules allows and denies every command and category of a server, and applies the lines that it would save.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // redis is a connection to a new Redis.

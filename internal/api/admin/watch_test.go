@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/memnet"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/memnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestMain(m *testing.M) {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // counted counts what is read of a body.

@@ -16,12 +16,12 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/api/httpapi"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/node/router/routertest"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // fakeNode executes operations as a node of a cluster.

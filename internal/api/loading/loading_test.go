@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/access"
-	"github.com/katakv/katakv/internal/base/memnet"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 func TestHandshakeWorksAndCommandsWait(t *testing.T) {

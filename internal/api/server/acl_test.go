@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // run sends lines and compares each reply with what stands behind " => ". A line of "---" begins a new connection.

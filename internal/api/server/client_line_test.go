@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // fieldsOf returns the fields of a line of CLIENT LIST, and their names in order.

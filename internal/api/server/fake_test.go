@@ -17,7 +17,6 @@ import (
 	"github.com/katakv/katakv/internal/api/server/clusterinfo"
 	"github.com/katakv/katakv/internal/api/server/monitoring"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/channels"
 	"github.com/katakv/katakv/internal/node/coordinator"
@@ -31,6 +30,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/internode"
 	"github.com/katakv/katakv/internal/store/kv/kvtest"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // fakeBackend is one node of a fake cluster: it executes on the store, and redirects as a node would.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // watchingBackend hands over who waits for each batch.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // times matches what HOTKEYS GET has measured with a clock.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/katakv/katakv/internal/api/server"
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // panickingBackend panics for commands on the key "bug".

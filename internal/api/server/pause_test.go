@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // TestPauseAwaitsRunningWrites checks that the data no longer changes once CLIENT PAUSE has replied.

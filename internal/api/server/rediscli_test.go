@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // redisCLI runs redis-cli against a node and returns what it prints.

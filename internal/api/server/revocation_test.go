@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/katakv/katakv/internal/api/server"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 // TestRevocationDuringPause sends pipelines that CLIENT PAUSE holds back while their user loses the key k.

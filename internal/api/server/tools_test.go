@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/memnet"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/memnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // patience bounds every wait: far longer than anything takes on a busy machine.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestWatchdogKillsAStoppedProcess(t *testing.T) {

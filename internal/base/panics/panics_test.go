@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/panics"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func faultyRequest() (failed bool) {

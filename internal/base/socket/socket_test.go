@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/socket"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // patience bounds a wait for something that must happen.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 // fakeCluster is a cluster of nodes in this process that keep one map. A node owns the slots below its bound.

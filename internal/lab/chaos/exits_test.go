@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // releaser is a progress log that lets a stopping process exit once the harness waits for it.

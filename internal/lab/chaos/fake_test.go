@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 // fake is a store of one process that answers the commands of the workload, right or wrong.

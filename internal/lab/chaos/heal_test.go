@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/lab/localcluster"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 var onlyShard = []shardSlots{{id: 1, slots: slot.Split(1)[0]}}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/lab/workload"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 // fakeShop is a store of lists for one client at a time. It loses, or gives twice, one element in fifty if it is sick.

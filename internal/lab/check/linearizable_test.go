@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/check"
 	"github.com/katakv/katakv/internal/testbed/checktest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestLinearizable(t *testing.T) {

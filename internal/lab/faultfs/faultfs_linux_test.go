@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/faultfs"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // patience bounds what should happen at once.

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/faultnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/katakv/katakv/internal/base/filelock"
 	"github.com/katakv/katakv/internal/base/freeport"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // whileProcessesStart repeats an action while another goroutine starts processes. Each of them shares this process's

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestAnotherNodeAnswers(t *testing.T) {

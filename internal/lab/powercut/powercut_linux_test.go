@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/powercut"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // need skips the test where disks cannot be made.

@@ -17,9 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/ops/archive/archivetest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const stallTimeout = 30 * time.Second

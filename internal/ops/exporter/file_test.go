@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/backup"
 	"github.com/katakv/katakv/internal/ops/keycopy"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestFileWithoutSnapshot(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // largeStream has more pending entries than one chunk, some of which the stream has no longer.

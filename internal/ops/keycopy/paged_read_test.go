@@ -20,10 +20,10 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/paging"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // testServer is a Redis or Valkey with a connection to it.

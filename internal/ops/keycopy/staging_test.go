@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // intercepted is a target that calls a function before each write, one at a time. An error replaces the write.

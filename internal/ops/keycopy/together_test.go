@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestLaneKeepsWrittenValuesInOrder adds a key that waits to be read, is written by a transaction and changes again. The

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/resp"
-	"github.com/katakv/katakv/internal/base/resp/resptest"
+	"github.com/katakv/katakv/internal/testbed/resptest"
 )
 
 // store is what all fake nodes of a test share.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/load"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // records returns n lines with keys of their own.

@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // FuzzStream reads any bytes as a connection is read: the handshake, then frames. However they arrive, the same comes

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/raft/wire"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // writtenStats returns the counters once everything queued is counted as sent: a message can be received and

@@ -16,7 +16,6 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/journey"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/base/subcode"
 	"github.com/katakv/katakv/internal/placement"
@@ -24,6 +23,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/space"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // fillProto sets every field of m, lists and nested messages included, to drawn values.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/aof"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const maxArgBytes = 100

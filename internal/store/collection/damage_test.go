@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/list"
 	"github.com/katakv/katakv/internal/store/datatype/zset"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // damages are ways in which something that was stored comes to be another thing.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // mapModel holds a map to a plain one.

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // rows returns all commands and subcommands that shards execute.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestHashesAndSetsAsInRedis compares random calls on hashes and sets, but for the order of elements.

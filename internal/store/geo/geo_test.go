@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/geo"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestPositions compares with what Redis answers.

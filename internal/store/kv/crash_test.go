@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/raftlog"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // disk is a node's whole disk: the Raft log and the state engine crash together.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // step applies a clock step that sets the time to now, and shifts all records.

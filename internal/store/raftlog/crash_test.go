@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/raftlog"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // hookFS calls hook before every operation that changes the disk.

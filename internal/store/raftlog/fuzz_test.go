@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/raftlog"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // FuzzDirectory damages a log and opens it. Each four bytes of the input change something: a byte, the end of a file,

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/raftlog"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // entries builds one entry of term at each index from first to last.

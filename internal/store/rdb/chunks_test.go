@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/rdb"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // collectionsFile returns a file with a key of each kind of collection.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // AskRedis sends calls to a new Redis, and returns the answers as show writes them.

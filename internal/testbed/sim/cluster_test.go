@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/node/router"
 	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/internal/testbed/sim"
 	"github.com/katakv/katakv/internal/testbed/simcheck"
 )

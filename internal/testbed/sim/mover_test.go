@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/internal/testbed/sim"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestShardsForgetSoon carries out the plans that the first seeds draw with a small retention.

@@ -65,8 +65,8 @@ func TestBrokenTrees(t *testing.T) {
 		{"imports: nested module", tidy.Imports, files{"tools/go.mod": "module x", "tools/a/a.go": "package a"}, ""},
 		{"only from: another", tidy.Imports, files{"cmd/katakv/a.go": imports("main", "internal/testbed/sim")}, `only cmd/katasim and tests may`},
 		{"only from: that one", tidy.Imports, files{"cmd/katasim/a.go": imports("main", "internal/testbed/sim", "internal/ops/controller")}, ""},
-		{"test help: product", tidy.Imports, files{"cmd/katakv/a.go": imports("main", "internal/base/require")}, `for tests only`},
-		{"test help: test", tidy.Imports, files{"cmd/katakv/a_test.go": imports("main", "internal/base/require")}, ""},
+		{"test help: product", tidy.Imports, files{"cmd/katakv/a.go": imports("main", "internal/testbed/require")}, `for tests only`},
+		{"test help: test", tidy.Imports, files{"cmd/katakv/a_test.go": imports("main", "internal/testbed/require")}, ""},
 
 		{"owner: right", tidy.Owned, files{"internal/store/engine/pebble/a.go": imports("pebble", "github.com/cockroachdb/pebble/v2", "os")}, ""},
 		{"owner: wrong", tidy.Owned, files{"internal/node/a.go": imports("node", "github.com/cockroachdb/pebble/v2")}, `belongs to internal/store/engine/pebble`},

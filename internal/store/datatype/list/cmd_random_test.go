@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestListsAsInRedis compares random calls on lists, and SORT. Some lists grow long.

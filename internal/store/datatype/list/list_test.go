@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/list"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // modelList is a list beside a slice that must hold the same.

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestBitsAsInRedis sets, counts and finds bits at random, in strings that are there and in such that are not.

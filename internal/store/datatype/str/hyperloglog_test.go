@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestHyperLogLogsAsInRedis adds, merges and counts elements, few and many. The strings are the same byte for byte: PFCOUNT is told

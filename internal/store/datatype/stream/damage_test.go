@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // damageSubkey truncates a random subkey, flips one of its bits, or deletes it.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // longStream returns a stream with several blocks, of which one entry fills one by itself, and without some entries.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // heldGroup is what the model knows of a group.

@@ -11,7 +11,7 @@ import (
 	library "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestBulkLoadsPostponeCompactions(t *testing.T) {

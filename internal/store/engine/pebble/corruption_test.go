@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 	"github.com/katakv/katakv/internal/testbed/crashfs"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestFlippedBit flips one durable bit in some file of an engine and opens it again. It must be refused, or met while

@@ -14,10 +14,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/enginetest"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const dir = "state"

@@ -11,7 +11,7 @@ import (
 	library "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // optionSets are ways to set up Pebble that must not be told apart by what the engine answers.

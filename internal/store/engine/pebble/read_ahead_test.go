@@ -13,8 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func beyondKeysFrom(first, count int) (keys [][]byte) {

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/search/indexer"
 	"github.com/katakv/katakv/internal/store/search/schema"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // model applies random events to a node, and compares each view with what ordinary commands read.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/search/query"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/text"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // Applications put their users' words into queries. Punctuation in those must not become a syntax error.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/search/block"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // embeddings imitates text embeddings: unit vectors around topics, with a common offset, one dominant dimension and a

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func useTinyPages(t *testing.T) {

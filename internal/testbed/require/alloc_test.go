@@ -3,7 +3,7 @@ package require_test
 import (
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 var sink []byte

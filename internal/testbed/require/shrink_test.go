@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestShrink(t *testing.T) {

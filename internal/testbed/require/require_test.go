@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // recorder is a testing.TB that records how it ended instead of ending the test.
