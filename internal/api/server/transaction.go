@@ -40,7 +40,8 @@ const (
 	argBytes = 24
 	// maxWatchedBytes bounds the watched keys of a connection: some ten thousand, while applications watch a few.
 	maxWatchedBytes = 1 << 20
-	// maxTransactionArgs reserves arguments for the watched keys and their revisions, which travel in the same operation.
+	// maxTransactionArgs reserves arguments for the watched keys and their revisions, which travel in the same
+	// operation.
 	maxTransactionArgs = katakv.MaxCommandArgs - 3*maxWatchedBytes/argBytes
 )
 

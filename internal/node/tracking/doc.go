@@ -1,5 +1,5 @@
-// Package tracking implements CLIENT TRACKING: it decides which keys the clients of a node may have in their own caches,
-// and when to invalidate them. A [Reporter] carries the reports between nodes.
+// Package tracking implements CLIENT TRACKING: it decides which keys the clients of a node may have in their own
+// caches, and when to invalidate them. A [Reporter] carries the reports between nodes.
 //
 //	leader's node                                   client's node
 //	Reports  ── written keys, or a heartbeat ──>  Table ── invalidations ──> client
@@ -13,8 +13,8 @@
 // A key is tracked only after it was read. The table keeps the latest reports of each shard. They show whether the key
 // was written during the read, or after the state of the stale replica that answered.
 //
-// The guarantee: once a write is acknowledged, no cache has an older value for longer than [Silence] plus the latency of
-// a message.
+// The guarantee: once a write is acknowledged, no cache has an older value for longer than [Silence] plus the latency
+// of a message.
 //
 // # Concurrency
 //

@@ -24,8 +24,8 @@ type Client interface {
 // Table holds the keys that the clients of a node may have in their caches.
 type Table struct {
 	mu sync.Mutex
-	// tracked has the clients that have read a key since it was last reported. Databases may have keys of the same name,
-	// in different shards.
+	// tracked has the clients that have read a key since it was last reported. Databases may have keys of the same
+	// name, in different shards.
 	tracked map[place]*trackedKey
 	// places are those of tracked, and the next one to be forgotten if there are too many. Whoever removes some goes
 	// backward over this list, not over the map: so the same events always leave the same order.

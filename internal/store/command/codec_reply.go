@@ -44,8 +44,8 @@ const (
 	// reply to the size of the largest value.
 	maxReplyElements = katakv.MaxValueBytes / 8
 
-	// firstArrayCapacity limits the elements for which memory is allocated before they are decoded, so that a wrong count
-	// in a damaged message cannot exhaust the memory.
+	// firstArrayCapacity limits the elements for which memory is allocated before they are decoded, so that a wrong
+	// count in a damaged message cannot exhaust the memory.
 	firstArrayCapacity = 64
 	// arrayGrowth is the factor by which that capacity grows once it is full, up to the announced count.
 	arrayGrowth = 8

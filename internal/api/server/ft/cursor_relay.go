@@ -56,7 +56,8 @@ func (s *Service) serveCursor(ctx context.Context, q cursorQuery) *cursorRespons
 	return &cursorResponse{execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(q.Cursor)}
 }
 
-// readRemoteCursor reads a cursor of another node. It returns false if there was no response; the page may then be lost.
+// readRemoteCursor reads a cursor of another node. It returns false if there was no response; the page may then be
+// lost.
 func (s *Service) readRemoteCursor(ctx context.Context, node katakv.NodeID, read cursorRead) (cursorPage, bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -47,8 +47,8 @@ func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: fields}
 }
 
-// DecodeKeyCounts decodes the reply to [KeyCountsRange], or that to [CountRange], which only has the number of keys. next is
-// the slot after those that it covers.
+// DecodeKeyCounts decodes the reply to [KeyCountsRange], or that to [CountRange], which only has the number of keys.
+// next is the slot after those that it covers.
 func DecodeKeyCounts(r *command.Reply) (c keycounts.Result, next int, err error) {
 	a := r.Array
 	switch {

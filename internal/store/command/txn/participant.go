@@ -56,8 +56,8 @@ type Participant struct {
 	ScriptRules []byte
 	// Watched are keys whose revisions must be the given ones.
 	Watched []WatchedIn
-	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers ParticipantConflict if
-	// it lacks a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
+	// Commands are executed in order. Each has a key or is a [keyspace.FlushRange]. The shard answers
+	// ParticipantConflict if it lacks a slot of one. Only the fields Spec, DB, Args and AllowOOM count.
 	Commands []command.Operation
 }
 
@@ -185,7 +185,8 @@ func (p *Participant) takeHead(data []byte) bool {
 
 var errMalformedPrepare = syntax.Invalidf("malformed transaction part")
 
-// ParseParticipant parses the arguments of [Participant.Operation]. The result aliases args, and lacks the rules for scripts.
+// ParseParticipant parses the arguments of [Participant.Operation]. The result aliases args, and lacks the rules for
+// scripts.
 func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	s, _ := syntax.ParseInt(args[1])
 	p := &Participant{Slot: katakv.Slot(s)}
@@ -273,13 +274,14 @@ const (
 	// ParticipantLogged means that the participant is prepared: it is in the log, and its keys are locked. Replies has
 	// the reply that the client gets for each command if the transaction commits.
 	ParticipantLogged ParticipantOutcome = iota + 1
-	// ParticipantRecalled means that an earlier attempt with the same request id was committed. Replies are its replies. This
-	// attempt has locked nothing here.
+	// ParticipantRecalled means that an earlier attempt with the same request id was committed. Replies are its
+	// replies. This attempt has locked nothing here.
 	ParticipantRecalled
-	// ParticipantConflict means that another transaction has locked a key and goes first, or that the shard is being split or
-	// emptied. Abort, and repeat the transaction with one more repetition.
+	// ParticipantConflict means that another transaction has locked a key and goes first, or that the shard is being
+	// split or emptied. Abort, and repeat the transaction with one more repetition.
 	ParticipantConflict
-	// ParticipantChanged means that a watched key has another revision. With a request id, no attempt is executed any more.
+	// ParticipantChanged means that a watched key has another revision. With a request id, no attempt is executed any
+	// more.
 	ParticipantChanged
 	// ParticipantRefused means that the prepare came too late: somebody has aborted the transaction.
 	ParticipantRefused
