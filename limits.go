@@ -38,15 +38,15 @@ const (
 // Limits on requests with an id, whose replies are stored so that retries are safe; see
 // docs/decisions/0020-request-ids.md.
 const (
-	// MaxRequestIDBytes bounds a request id: room for any UUID or hash in text, and little to store.
+	// MaxRequestIDBytes bounds a request id: enough for any UUID or hash in text, and little to store.
 	MaxRequestIDBytes = 128
 
 	// DefaultRequestRetention is how long a request is remembered: far longer than any client should retry, and short
-	// enough that a shard has room for all requests of that time.
+	// enough that a shard has capacity for all requests of that time.
 	DefaultRequestRetention = 10 * time.Minute
 
 	// MinRequestRetention and MaxRequestRetention bound the setting: most retries come later than a second, and a shard
-	// has no room for the requests of more than a day.
+	// has no capacity for the requests of more than a day.
 	MinRequestRetention = time.Second
 	MaxRequestRetention = 24 * time.Hour
 
@@ -55,8 +55,8 @@ const (
 	MaxRememberedReplyBytes = 64 << 10
 
 	// MaxRememberedBytes bounds the ids and replies that one shard stores. At the default retention that is enough for
-	// some two thousand requests a second, and snapshots are still sent quickly. The Go client's own ids take room only
-	// for its writes in flight. With shards on demand, a shard stores this much for each twelfth of the slots.
+	// some two thousand requests a second, and snapshots are still sent quickly. The Go client's own ids take space
+	// only for its writes in flight. With shards on demand, a shard stores this much for each twelfth of the slots.
 	MaxRememberedBytes = 256 << 20
 )
 

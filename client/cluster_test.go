@@ -244,7 +244,7 @@ func (f *scripted) open(change func(*client.Config)) *client.Client {
 	return c
 }
 
-// inSequence answers a list of answers in turn, each to the next command that begins so, and then the usual.
+// inSequence gives a list of answers in order, each to the next command that begins so, and then the usual.
 func inSequence(prefix string, answers ...string) func(int, string) string {
 	var mu sync.Mutex
 	return func(_ int, command string) string {

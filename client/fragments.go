@@ -28,7 +28,7 @@ func (c Commands) divideBySlot(keys []string, build func(key []byte, keys [][]by
 }
 
 // divide groups keys by slotOf, and calls build for each group with its first key and all its keys.
-func divide(keys []string, slotOf func(key string) katakv.Slot, build func(key []byte, keys [][]byte) *call) []fragment {
+func divide(keys []string, slotOf func(string) katakv.Slot, build func(key []byte, keys [][]byte) *call) []fragment {
 	index := map[katakv.Slot]int{}
 	var fragments []fragment
 	var list [][][]byte

@@ -88,7 +88,8 @@ func (s *SetPreferred) apply(m *Map) (*Map, error) {
 		return nil, ErrNoChange
 	}
 	if s.Node != 0 {
-		if err := cmp.Or(m.RequireLevel("preferred nodes", feature.LeaderPlacement), m.checkActive(s.Node)); err != nil {
+		err := cmp.Or(m.RequireLevel("preferred nodes", feature.LeaderPlacement), m.checkActive(s.Node))
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -19,5 +19,6 @@ func (e *SetKeyspaceEvents) String() string {
 }
 
 func (e *SetKeyspaceEvents) apply(m *Map) (*Map, error) {
-	return m.withFeature("keyspace notifications", feature.KeyspaceEvents, func(s *Settings) { s.KeyspaceEvents = e.Events })
+	set := func(s *Settings) { s.KeyspaceEvents = e.Events }
+	return m.withFeature("keyspace notifications", feature.KeyspaceEvents, set)
 }

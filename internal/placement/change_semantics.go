@@ -47,7 +47,8 @@ func (o *SetPipelineOrder) apply(m *Map) (*Map, error) {
 	if o.Order.OrDefault() == m.Settings.PipelineOrder.OrDefault() {
 		return nil, ErrNoChange
 	}
-	return m.withFeature("changes of pipeline-order", feature.CommandSemantics, func(s *Settings) { s.PipelineOrder = o.Order })
+	set := func(s *Settings) { s.PipelineOrder = o.Order }
+	return m.withFeature("changes of pipeline-order", feature.CommandSemantics, set)
 }
 
 // MultiKeyCommands chooses how MSET, DEL, UNLINK, MGET, EXISTS and TOUCH are executed on keys of several shards.

@@ -87,7 +87,8 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 
 // openRedisTLS returns the options of Redis's tls-port.
 func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*tlsconfig.Port, error) {
-	keeper, err := tlsconfig.OpenServer(tlsconfig.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}, tlsconfig.ServerOptions{
+	files := tlsconfig.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}
+	keeper, err := tlsconfig.OpenServer(files, tlsconfig.ServerOptions{
 		CADir: t.CADir, ClientAuth: t.ClientAuth,
 		MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, Ciphers: t.Ciphers,
 	}, logger)

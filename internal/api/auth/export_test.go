@@ -1,6 +1,6 @@
 package auth
 
-// Guessers returns how many are remembered.
+// Sources returns how many sources of failed attempts are remembered.
 func (a *Authenticator) Sources() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -113,9 +113,7 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyCh
 
 // writeKey writes a key that was set, and its value if that is asked for.
 func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
-	record := kata.Record{
-		Key: c.Key, Revision: c.Revision, ExpireAt: c.ExpireAt, Type: c.Type, Elements: c.Size,
-	}
+	record := kata.Record{Key: c.Key, Revision: c.Revision, ExpireAt: c.ExpireAt, Type: c.Type, Elements: c.Size}
 	writeAttributes(out, &record)
 	switch {
 	case c.Dump != nil:

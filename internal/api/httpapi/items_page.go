@@ -48,7 +48,8 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 			return false
 		}
 		p.components = p.components[:p.fitting()]
-		if end := p.firstIndex() + uint64(len(p.components)/width); len(p.components) > 0 && end < uint64(p.record.Elements) {
+		end := p.firstIndex() + uint64(len(p.components)/width)
+		if len(p.components) > 0 && end < uint64(p.record.Elements) {
 			p.next = strconv.FormatUint(end, 10)
 		}
 		return true

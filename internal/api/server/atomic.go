@@ -30,7 +30,8 @@ func (r *request) kataCrossSlot() {
 	case word != "on" && word != "off":
 		r.Fail("syntax error")
 	case word == "on" && r.Topology.Map.FeatureLevel < feature.CrossShardTransactions:
-		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, r.Topology.Map.FeatureLevel))
+		level := r.Topology.Map.FeatureLevel
+		r.Error(command.FeatureLevelError("KATA CROSSSLOT", feature.CrossShardTransactions, level))
 	default:
 		r.anySlots = word == "on"
 		r.OK()
@@ -121,7 +122,7 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 
 // runSpread executes a transaction over several slots. The reply is an array, or nil if a watched key has changed.
 func (r *request) runSpread(
-	t *spreadTransaction, idempotent *command.Idempotent, traced *journey.Journey,
+	t *spreadTransaction, id *command.Idempotent, traced *journey.Journey,
 ) (router.Call, *katakv.Error) {
 	batch := router.Batch{
 		Atomic: &router.Atomic{Watched: t.watched}, Calls: make([]router.Call, len(t.commands)),
@@ -134,7 +135,7 @@ func (r *request) runSpread(
 		batch.Calls[i] = router.Call{Operation: op, Tracked: t.tracked, KeepsMessages: t.publishes}
 	}
 	if anyWrites(batch.Calls) {
-		batch.Atomic.Idempotent = idempotent
+		batch.Atomic.Idempotent = id
 	}
 	if !r.awaitPause(anyWrites(batch.Calls)) {
 		r.closing = true

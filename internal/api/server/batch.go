@@ -171,8 +171,8 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 	return true
 }
 
-var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command or of "+
-	"XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
+var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
+	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
 // parse turns a data command into an operation, and checks it against limits, feature level and slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
@@ -203,8 +203,8 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	if level := op.FeatureLevel(); level > topology.Map.FeatureLevel {
 		return command.FeatureLevelError(op.Spec.FullName(), level, topology.Map.FeatureLevel)
 	}
-	if level := topology.Map.FeatureLevel; level < feature.CrossShardTransactions && op.KeylessIdempotent() {
-		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, level)
+	if have := topology.Map.FeatureLevel; have < feature.CrossShardTransactions && op.KeylessIdempotent() {
+		return command.FeatureLevelError("a request id for a script without keys", feature.CrossShardTransactions, have)
 	}
 	return c.limits.Check(op)
 }

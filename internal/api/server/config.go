@@ -112,8 +112,8 @@ type Config struct {
 	Protected bool
 	// Announce returns the value of discovery.Header for the response to HTTP requests; nil: there is no such header.
 	Announce func() string
-	// DropIndexes, unless nil, is called after a flush of one database, or of all. once may be nil.
-	DropIndexes func(ctx context.Context, database uint8, all bool, idempotent *command.Idempotent) *katakv.Error
+	// DropIndexes, unless nil, is called after a flush of one database, or of all. id may be nil.
+	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error
 	// LogLevel is changed by CONFIG SET loglevel. The ports of a node share it.
 	LogLevel *slog.LevelVar
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.

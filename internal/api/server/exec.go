@@ -136,7 +136,7 @@ func (r *request) executeTransaction(options execOptions) {
 
 // runTransaction sends the data commands of the transaction to their shard, which executes them if no watched key has
 // changed.
-func (r *request) runTransaction(idempotent *command.Idempotent, traced *journey.Journey) (call router.Call, err *katakv.Error) {
+func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey) (call router.Call, err *katakv.Error) {
 	all := r.collectTransaction()
 	if len(all.commands)+len(all.watched) == 0 {
 		call.Reply.Kind = command.ReplyArray
@@ -150,14 +150,14 @@ func (r *request) runTransaction(idempotent *command.Idempotent, traced *journey
 			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):
-		return r.runSpread(all, idempotent, traced)
+		return r.runSpread(all, id, trace)
 	case !oneDatabase:
 		return call, errDatabases
 	default:
 		return call, r.crossSlot()
 	}
 	if op.Writes() {
-		op.Idempotent = idempotent
+		op.Idempotent = id
 	}
 	if !r.awaitPause(op.Writes()) {
 		r.closing = true
@@ -168,8 +168,8 @@ func (r *request) runTransaction(idempotent *command.Idempotent, traced *journey
 	}
 	op.ScriptRules, op.NoTouch = r.identity.scriptRules(&op), r.skipsAccessStats(r.Topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
-	if traced != nil {
-		r.runTraced(calls, traced)
+	if trace != nil {
+		r.runTraced(calls, trace)
 	} else {
 		r.run(calls, []*withOptions{nil}, r.Topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
@@ -197,9 +197,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 		t.publishes = t.publishes || q.spec.Name == "publish" || q.spec.Name == "spublish"
 		if q.runsOnShards() {
 			t.tracked = tracks
-			t.commands = append(t.commands, command.Operation{
-				Spec: q.spec, DB: r.db.internal(selected), Args: q.args,
-			})
+			t.commands = append(t.commands, command.Operation{Spec: q.spec, DB: r.db.internal(selected), Args: q.args})
 		}
 	}
 	return t
@@ -208,7 +206,7 @@ func (r *request) collectTransaction() *spreadTransaction {
 // writeExecuted writes the replies to all commands of a transaction. Commands that are not about data, such as PING,
 // are executed only now.
 func (r *request) writeExecuted(
-	commands []queuedCommand, reply *command.Reply, topology *router.Topology, idempotent *command.Idempotent,
+	commands []queuedCommand, reply *command.Reply, topology *router.Topology, id *command.Idempotent,
 ) {
 	if reply.Kind == command.ReplyNil {
 		control.WriteNilArray(r.W)
@@ -222,7 +220,7 @@ func (r *request) writeExecuted(
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
 			if isFlush(q.spec) && answers[0].Err == nil {
-				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", idempotent), answers[0])
+				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]

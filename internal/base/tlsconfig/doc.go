@@ -1,8 +1,8 @@
 // Package tlsconfig provides TLS for a node's ports and for its connections to other nodes.
 //
-//	keeper, err := secure.Open(secure.Files{Cert: "node.crt", Key: "node.key", CA: "ca.crt"}, logger)
-//	listener := secure.Listen(tcp, secure.Port{Keeper: keeper, Mode: secure.Prefer, Nodes: true})
-//	conn, err := keeper.Dial(ctx, secure.Prefer, "10.0.0.2:7100", dialTCP) // another node
+//	keeper, err := tlsconfig.Open(tlsconfig.Files{Cert: "node.crt", Key: "node.key", CA: "ca.crt"}, logger)
+//	listener := tlsconfig.Listen(tcp, tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Prefer, Nodes: true})
+//	conn, err := keeper.Dial(ctx, tlsconfig.Prefer, "10.0.0.2:7100", dialTCP) // another node
 //
 // With [Require] no connection works without TLS. [Prefer] does not protect against an attacker who can change network
 // traffic: it accepts connections with and without TLS, and connects without TLS to nodes that do not support it. It

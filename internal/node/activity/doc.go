@@ -12,6 +12,6 @@
 //	goroutine  owner      receives                     ends
 //	responder  Config.Go  one query of another node    with the response
 //	query      its caller one node's response          with that, or the timeout
-//	census     Config.Go  the shards' key counts       with those
+//	counter    Config.Go  the shards' key counts       with those
 //	relay      Monitor    one other node's commands    with the monitor's context
 package activity

@@ -73,7 +73,7 @@ type bigKey struct {
 	shard katakv.ShardID
 }
 
-// Keyspace counts the keys of some parts. Concurrent callers share a count.
+// Keyspace counts the keys of some shard ranges. Concurrent callers share a count.
 type Keyspace struct {
 	hub    *Hub
 	ranges func(*router.Topology) []ShardRange
@@ -83,7 +83,7 @@ type Keyspace struct {
 	running   *runningCount // nil: none
 	restUntil time.Duration
 
-	// results has each part's last result, which stands in while its shard is down. It belongs to the running count.
+	// results has each range's last result, which stands in while its shard is down. It belongs to the running count.
 	results map[ShardRange]keycounts.Result
 }
 
@@ -92,7 +92,7 @@ type runningCount struct {
 	done    chan struct{}
 }
 
-// NewKeyspace returns a keyspace. parts is called for each count, with a topology that has a map.
+// NewKeyspace returns a keyspace. ranges is called for each count, with a topology that has a map.
 func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace {
 	return &Keyspace{hub: h, ranges: ranges}
 }
@@ -176,16 +176,16 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 			calls[i].Operation.DB = ranges[i].DB
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-		for i, shardRange := range ranges[:len(calls)] {
+		for i, r := range ranges[:len(calls)] {
 			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
-			if err != nil || next <= int(shardRange.Slots.First) {
-				result = k.results[shardRange]
-			} else if next <= int(shardRange.Slots.Last) { // the shard was split
-				ranges = append(ranges, ShardRange{shardRange.DB, slot.Range{First: katakv.Slot(next), Last: shardRange.Slots.Last}})
-				shardRange.Slots.Last = katakv.Slot(next - 1)
+			if err != nil || next <= int(r.Slots.First) {
+				result = k.results[r]
+			} else if next <= int(r.Slots.Last) { // the shard was split
+				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})
+				r.Slots.Last = katakv.Slot(next - 1)
 			}
-			results[shardRange] = result
+			results[r] = result
 		}
 		ranges = ranges[len(calls):]
 	}

@@ -240,7 +240,7 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		if t != nil {
 			c.judgeAbsent(t, a, v)
 		}
-	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
+	case v.doubtful > 0 || t == nil: // only the primary can tell whether it is committed
 		// All prepares may be logged, so a takeover may commit the attempt. Neither unlock keys nor retry before the
 		// primary has answered: its first decision stands, and a retry after a commit would execute the commands twice.
 		c.decide(a, txn.StepAbort)
@@ -294,7 +294,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 
 // onlyReads reports whether it makes no difference to a transaction's keys whether it is committed or aborted.
 func (t *Transaction) onlyReads() bool {
-	return t.Idempotent == nil && !slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.Writes() })
+	return t.Idempotent == nil && !slices.ContainsFunc(t.Commands, func(c command.Operation) bool { return c.Writes() })
 }
 
 func (t *Transaction) sharesWithCommands() int {
@@ -314,7 +314,8 @@ func (c *Coordinator) committed(a *attempt) {
 	}
 	// The replies came with the answers to the prepares, and are lost for a participant in doubt. Only a request id
 	// makes another attempt safe: it recalls the stored replies instead of executing the commands.
-	if t.Idempotent != nil && slices.ContainsFunc(a.participants, func(p participant) bool { return p.state == participantInDoubt }) {
+	inDoubt := func(p participant) bool { return p.state == participantInDoubt }
+	if t.Idempotent != nil && slices.ContainsFunc(a.participants, inDoubt) {
 		t.doubtful = true
 		c.repeat(t) // another node has committed it, and the slots remember the replies
 		return

@@ -210,7 +210,8 @@ func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []comman
 			return c.homeOf(slot.In(database, key)) == p.slot
 		}
 		for _, m := range members {
-			m.ungrouped = m.ungrouped || (answer.Outcome != txn.ParticipantChanged || len(m.Watched) > 0) && m.hasKey(suspect)
+			m.ungrouped = m.ungrouped ||
+				(answer.Outcome != txn.ParticipantChanged || len(m.Watched) > 0) && m.hasKey(suspect)
 		}
 	}
 }

@@ -204,17 +204,17 @@ func (m *Machine) isOutdated(peer katakv.NodeID) bool {
 }
 
 // chooseWall returns the wall clock to use: this node's own, unless a majority agrees on another time; the latest one,
-// if they differ. known has the clocks that are known, and all is the number of nodes.
-func (m *Machine) chooseWall(own time.Duration, known []time.Duration, all int) (replica.ClockAgreement, time.Duration) {
+// if they differ. known has the clocks that are known, and n is the number of nodes.
+func (m *Machine) chooseWall(own time.Duration, known []time.Duration, n int) (replica.ClockAgreement, time.Duration) {
 	slices.Sort(known)
 	middle := known[len(known)/2] // if a majority agrees, this is one of its clocks
 	agree := agreeing(known, own)
 	switch {
-	case 2*agree > all:
+	case 2*agree > n:
 		return replica.ClocksAgree, own
-	case 2*agreeing(known, middle) > all:
+	case 2*agreeing(known, middle) > n:
 		return replica.ClocksAgree, middle
-	case 2*len(known) > all:
+	case 2*len(known) > n:
 		return replica.ClocksDiffer, known[len(known)-1]
 	case m.clocks.state != replica.ClocksUnknown && m.clocks.state != replica.ClocksAlone ||
 		m.host.Boot()-m.clocks.since <= majorityClocksTimeout:

@@ -80,8 +80,8 @@ func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, o
 }
 
 // needsNoPlan reports whether the router gets the batch as it is.
-func (s *Sequence) needsNoPlan(topology *router.Topology) bool {
-	return s.batch.Atomic != nil || s.batch.Meta || topology.Map == nil || topology.Map.FeatureLevel < feature.CrossShardTransactions
+func (s *Sequence) needsNoPlan(t *router.Topology) bool {
+	return s.batch.Atomic != nil || s.batch.Meta || t.Map == nil || t.Map.FeatureLevel < feature.CrossShardTransactions
 }
 
 func (s *Sequence) planner(topology *router.Topology) planner {

@@ -19,15 +19,15 @@ import (
 // place of keys with a TTL, which internal databases cannot have.
 var flushesKey = []byte("flushes")
 
-// DropAll removes the indexes of one database, or of all, after a flush. once is the flush's request id, or nil.
+// DropAll removes the indexes of one database, or of all, after a flush. id is the flush's request id, or nil.
 //
 // A retry of the request gets the stored reply and deletes no keys. It must finish an interrupted drop, but must not
 // drop the indexes that were created after the first attempt had ended. So flushesKey records that end.
-func (s *Service) DropAll(ctx context.Context, database uint8, all bool, idempotent *command.Idempotent) *katakv.Error {
+func (s *Service) DropAll(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error {
 	if s.checkLevel() != nil {
 		return nil
 	}
-	if idempotent == nil || !s.definitionsHaveLeader() {
+	if id == nil || !s.definitionsHaveLeader() {
 		return s.dropAll(ctx, database, all)
 	}
 	ask := func(name string, args ...[]byte) command.Reply {
@@ -35,7 +35,7 @@ func (s *Service) DropAll(ctx context.Context, database uint8, all bool, idempot
 		op.DB = slot.Indexes
 		return s.asker(ctx)(op)
 	}
-	now, flush := clock.Wall(), fmt.Appendf(nil, "%d %t %s", database, all, idempotent.ID)
+	now, flush := clock.Wall(), fmt.Appendf(nil, "%d %t %s", database, all, id.ID)
 	retention := cmp.Or(s.cfg.Topology().Map.Settings.RequestRetention, katakv.DefaultRequestRetention)
 	forgotten, finished := now.Add(-retention), ask("zscore", flush)
 	if finished.Err != nil {

@@ -99,9 +99,9 @@ func (t *tracer) prepares(prepares *Batch) {
 	}
 	for i := range prepares.Calls {
 		c := &prepares.Calls[i]
-		if answer, err := txn.DecodeParticipantAnswer(&c.Reply); err == nil {
+		if a, err := txn.DecodeParticipantAnswer(&c.Reply); err == nil {
 			prepares.Journey.Record(*t.now, journey.Step{
-				Kind: participantKinds[answer.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
+				Kind: participantKinds[a.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
 			})
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
-// leaseFixture is a node alone, with two shards and their read leases.
+// leaseFixture is a single node, with two shards and their read leases.
 type leaseFixture struct {
 	leases   map[katakv.ShardID]*replica.ReadLease
 	engine   engine.Engine

@@ -79,9 +79,9 @@ func Lag(f *link.Status) time.Duration {
 
 // BetweenCuts reports whether a restore point of this standby is consistent: no cut of the primary cluster was partly
 // applied at that point.
-func (s *Standby) BetweenCuts(ctx context.Context, point cuts.Cut) bool {
+func (s *Standby) BetweenCuts(ctx context.Context, at cuts.Cut) bool {
 	return !hasFence(s.cfg.Host.Topology().Map) ||
-		standbyops.WasOpenAt(point, &s.replicator.Cluster(ctx).Ask([]command.Operation{standbyops.ReadFenceRecord()})[0])
+		standbyops.WasOpenAt(at, &s.replicator.Cluster(ctx).Ask([]command.Operation{standbyops.ReadFenceRecord()})[0])
 }
 
 var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,

@@ -60,8 +60,8 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
 	for gate.Sleep(ctx.Done(), Interval) {
-		before := level
-		if level = r.host.Topology().Map.FeatureLevel; before != 0 && before < feature.AnySlotScripts && level > before {
+		prev := level
+		if level = r.host.Topology().Map.FeatureLevel; prev != 0 && prev < feature.AnySlotScripts && level > prev {
 			r.table.InvalidateAll() // until now, the undeclared keys of scripts were not tracked
 		}
 		if r.table.Clients() > 0 {

@@ -27,8 +27,8 @@ type Reports struct {
 	last map[katakv.ShardID]wire.Written
 }
 
-// Request notes that a node wants reports for some seconds. It returns true if no node did: then the cores must begin
-// to report what they write.
+// Request records that a node wants reports for some seconds. It returns true if no node did: then the cores must
+// begin to report what they write.
 func (r *Reports) Request(node katakv.NodeID, now time.Duration) (begins bool) {
 	begins = !r.Wanted()
 	if begins {
@@ -44,7 +44,7 @@ func (r *Reports) Wanted() bool { return len(r.until) > 0 }
 // Receivers returns the nodes that want reports, in order.
 func (r *Reports) Receivers() []katakv.NodeID { return slices.Sorted(maps.Keys(r.until)) }
 
-// Made notes the reports of a pass, which go to all receivers.
+// Made records the reports of a pass, which go to all receivers.
 func (r *Reports) Made(reports []wire.Written) {
 	if r.last == nil {
 		return

@@ -74,7 +74,7 @@ func (t *transaction) queue(ctx context.Context, q *queue) error {
 func (l *lane) addWritten(q *queue, e entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if factor := q.capacityFactor(); len(l.mu.waiting) >= factor*maxWaitingChanged || l.mu.bytes >= factor*maxChangeBytes {
+	if n := q.capacityFactor(); len(l.mu.waiting) >= n*maxWaitingChanged || l.mu.bytes >= n*maxChangeBytes {
 		return false
 	}
 	for i := range e.written {

@@ -94,8 +94,8 @@ func (t *tracker) retry(records int, cause error) {
 func (t *tracker) progress() Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.mu.counts
-	p.Position, p.Bad, p.Duplicates = t.mu.readTo, int64(t.mu.noteCounts[NoteSkipped]), int64(t.mu.noteCounts[NoteDuplicate])
+	p, notes := t.mu.counts, t.mu.noteCounts
+	p.Position, p.Bad, p.Duplicates = t.mu.readTo, int64(notes[NoteSkipped]), int64(notes[NoteDuplicate])
 	for _, open := range t.mu.openBatches {
 		if len(open) > 0 && open[0].Bytes < p.Bytes {
 			p.Position = open[0]

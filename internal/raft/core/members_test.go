@@ -106,7 +106,7 @@ func (h *harness) change(c placement.Change, cores ...int) {
 	}
 }
 
-// pass some ticks.
+// ticks lets n ticks pass.
 func (h *harness) ticks(n int) {
 	h.t.Helper()
 	for range n {

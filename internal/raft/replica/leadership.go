@@ -62,7 +62,8 @@ func (r *Replica) updateLeadership(out *Output) {
 // The first commit of a term is sent at once: clients of the former leader wait for it, because only the log tells the
 // outcome of their writes.
 func (r *Replica) onlyCommit(m *raftpb.Message) bool {
-	return len(m.GetEntries()) == 0 && !r.probes && r.raft.termApplied() && r.raft.replicating(katakv.ReplicaID(m.GetTo()))
+	return len(m.GetEntries()) == 0 && !r.probes && r.raft.termApplied() &&
+		r.raft.replicating(katakv.ReplicaID(m.GetTo()))
 }
 
 // CanCatchUpByLog reports whether a voter can catch up with the log alone, without a snapshot.

@@ -171,14 +171,14 @@ func (c *Counted) cachedLeaf(g goal, from, to []byte) (at cover, elements packed
 }
 
 // cachedElements returns the elements of a leaf, or nil if the store does not cache them. reads is [Group.Reads].
-func (c *Counted) cachedElements(leaf cover, reads int) packedGroup {
-	if c.Ends != nil && len(leaf.from) == 0 {
-		leaf.from = c.Ends.FirstKey()
+func (c *Counted) cachedElements(at cover, reads int) packedGroup {
+	if c.Ends != nil && len(at.from) == 0 {
+		at.from = c.Ends.FirstKey()
 	}
-	if c.Ends != nil && leaf.to == nil {
-		leaf.to = c.Ends.BehindLastKey()
+	if c.Ends != nil && at.to == nil {
+		at.to = c.Ends.BehindLastKey()
 	}
-	return c.store.CachedGroup(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
+	return c.store.CachedGroup(Group{First: c.firstByte, From: at.from, To: at.to, Reads: reads, Pack: packElements})
 }
 
 // cachedChild returns the child of parent that covers a goal, by binary search in the cached group of its children.

@@ -157,7 +157,8 @@ func (op *Operation) Fragment(keys []int) Operation {
 		at := s.FirstKey + k*s.Step
 		fragment.Args = append(fragment.Args, op.Args[at:at+s.Step]...)
 	}
-	fragment.Args = append(fragment.Args, op.Args[min(s.FirstKey+op.NumKeys()*s.Step, len(op.Args)):]...) // JSON.MGET's path
+	// Arguments after the keys, such as JSON.MGET's path, go to every fragment.
+	fragment.Args = append(fragment.Args, op.Args[min(s.FirstKey+op.NumKeys()*s.Step, len(op.Args)):]...)
 	return fragment
 }
 

@@ -6,7 +6,7 @@ import "github.com/katakv/katakv/internal/store/syntax"
 // separate is not zero, the argument there is a key too, and comes first, such as the target of ZUNIONSTORE.
 type KeyPositions struct{ Separate, First, N, Step int }
 
-// KeyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
+// keyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
 func (s *Spec) keyPositions(args [][]byte) KeyPositions {
 	switch {
 	case s.onlyKey > 0:

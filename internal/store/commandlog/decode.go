@@ -13,12 +13,12 @@ import (
 //	| 1 B  | 1 B   | 1..10 B        | 1..3 B        | 1..3 B          | uvarint+bytes | uvarint + bytes |
 //	+------+-------+----------------+---------------+-----------------+---------------+-----------------+
 //
-// One with a request id has the following before it, where idMark stands in the place of a kind:
+// One with a request id has the following before it, where requestIDTag stands in the place of a kind:
 //
-//	+--------+----------------------------+---------------+
-//	| idMark | retention in ms (uvarint)  | id            |
-//	| 1 B    | 1..4 B                     | uvarint+bytes |
-//	+--------+----------------------------+---------------+
+//	+--------------+----------------------------+---------------+
+//	| requestIDTag | retention in ms (uvarint)  | id            |
+//	| 1 B          | 1..4 B                     | uvarint+bytes |
+//	+--------------+----------------------------+---------------+
 const requestIDTag = 0x80
 
 var errMalformed = errors.New("malformed operation")

@@ -6,7 +6,7 @@ package datadir
 //	| {\n  "checksum": "        |   "format": 2,\n  "cluster": ... ,\n  "node": ... \n}\n            |
 //	| 8 hexadecimal digits ",\n |                                                                  |
 //	+-------------------------+------------------------------------------------------------------+
-//	| identityHeadBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
+//	| checksumHeadBytes       | covered by the checksum, a CRC32C (Castagnoli)                   |
 //	+-------------------------+------------------------------------------------------------------+
 //
 // Every format after the first begins like this, so that damage can be told from a newer format.

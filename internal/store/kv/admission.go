@@ -50,8 +50,8 @@ func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	l := t.writer.limited
-	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && t.writer.sharedLimitFull())
+	e, l := t.writer, t.writer.limited
+	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && e.sharedLimitFull())
 }
 
 // full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change

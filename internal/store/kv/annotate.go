@@ -32,10 +32,10 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 		return
 	}
 	d := &e.pending
-	applied := logical.AppliedParticipant{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
+	a := logical.AppliedParticipant{CrossShard: cdc.CrossShard{ID: p.Transaction, Shards: p.Writers}, From: d.count()}
 	apply()
-	applied.To, d.sealed = d.count(), len(d.list)
-	d.annotations.Participants = append(d.annotations.Participants, applied)
+	a.To, d.sealed = d.count(), len(d.list)
+	d.annotations.Participants = append(d.annotations.Participants, a)
 }
 
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Annotations }

@@ -16,8 +16,8 @@ import (
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
 const groupReadsAt, groupSubkeysAt = 8, 9
 
-// CachedGroup implements [collection.Store]. Nothing is kept for commands that may write: they also see changes that
-// the engine does not have yet.
+// CachedGroup implements [collection.Store]. Nothing is cached for commands that may write: they also see changes
+// that the engine does not have yet.
 func (c *elements) CachedGroup(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.view.reader.(engine.Keeper)

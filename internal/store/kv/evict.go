@@ -240,10 +240,10 @@ const readBytesPerStep = 4096
 
 // candidate returns a key that may be evicted, from its engine key: that of the record, or of the expiry marker.
 func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) (c candidate, ok bool) {
-	expireAt := int64(0)
+	expiry := int64(0)
 	if expiring {
 		var err error
-		if _, expireAt, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsMarker}) {
+		if _, expiry, c.key, err = layout.SplitExpiryKey(key); err != nil || bytes.Equal(value, []byte{fieldsMarker}) {
 			return c, false
 		}
 	} else if _, c.key, _ = layout.SplitRecordKey(key); c.key == nil {
@@ -252,7 +252,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	if cdc.FeedStreamOf(e.Feeds, database, c.key) != nil || command.IsStaging(c.key) {
 		return c, false
 	}
-	c.database, c.key, c.rank = database, bytes.Clone(c.key), e.rankOf(database, c.key, expireAt)
+	c.database, c.key, c.rank = database, bytes.Clone(c.key), e.rankOf(database, c.key, expiry)
 	return c, true
 }
 

@@ -170,7 +170,8 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 		return 0
 	}
 	slots := slot.Range{First: w.First, Last: min(w.Last, t.shard.meta.Slots.Last)}
-	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) { // after a split the coordinator divides it anew
+	// If a split has taken some of a participant's slots, the coordinator divides the transaction anew.
+	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) {
 		return 0
 	}
 	if t.locks.acquiring != nil {

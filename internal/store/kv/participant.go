@@ -103,9 +103,7 @@ func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) tx
 }
 
 // decide logs the decision at the primary participant, and applies or drops that participant in the same entry.
-func (x *participant) decide(
-	id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool,
-) txn.State {
+func (x *participant) decide(id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool) txn.State {
 	// The decision replaces the prepared participant in one entry. If the primary had neither for a moment, a node that
 	// asked then would take a committed transaction for aborted.
 	x.endPrepared(s, id, logged, commit)

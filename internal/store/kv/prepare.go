@@ -30,7 +30,8 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
 		return command.Reply{}
 	}
-	if e.FeatureLevel < feature.CrossShardTransactions { // the coordinator has a newer map, which is about to arrive here
+	if e.FeatureLevel < feature.CrossShardTransactions {
+		// The coordinator has a newer map, which is about to arrive here.
 		later := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 		return later.Reply()
 	}
@@ -42,8 +43,8 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
 		// its coordinator aborts and retries it.
 		if e.RefuseParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
-			t.refusal = nil
-			answer = txn.ParticipantAnswer{Outcome: txn.ParticipantConflict, DB: t.locks.key.DB, Key: []byte(t.locks.key.Key)}
+			t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+			answer.DB, answer.Key = t.locks.key.DB, []byte(t.locks.key.Key)
 			if !e.RefuseParticipants && e.FeatureLevel >= feature.KeyReservations {
 				answer.HasPriority = true
 				if t.locks.blocker != reservedLock {
@@ -92,7 +93,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	}
 	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
 	t.locks.acquiring = logged.Lock
-	before, changes := e.pending.mark(), t.changes
+	mark, changes := e.pending.mark(), t.changes
 	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
 		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
 	}
@@ -101,9 +102,9 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
 		t.refuse(errLargeReply)
 	}
-	changed := e.pending.bytes - before.bytes
-	logged.Changes = t.changes - changes + e.pending.changes - before.changes + len(e.pending.events) - len(before.events)
-	e.pending.decide(before, false)
+	changed := e.pending.bytes - mark.bytes
+	logged.Changes = t.changes - changes + e.pending.changes - mark.changes + len(e.pending.events) - len(mark.events)
+	e.pending.decide(mark, false)
 	t.last, t.locks.acquiring = found{}, nil
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
@@ -112,7 +113,8 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if !unchanged {
-		if p.Idempotent != nil { // a late attempt could find the key unchanged again, after the client was told otherwise
+		if p.Idempotent != nil {
+			// A late attempt could find the key unchanged again, after the client was told otherwise.
 			t.writer.participant.rememberReplies(p, nil)
 		}
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
@@ -201,11 +203,11 @@ const maxScheduleWait = 1400
 
 // awaitsSchedule reports whether a participant has arrived before its time, and blocks it if so.
 func (t *tx) awaitsSchedule(p *txn.Participant) bool {
-	at := int64(math.MaxInt64)
+	at, now := int64(math.MaxInt64), t.clock.time()
 	for i := range p.Watched {
 		at = min(at, p.Watched[i].From)
 	}
-	if at <= t.clock.time() || at > t.clock.time()+maxScheduleWait || t.writer.FeatureLevel < feature.ScheduledParticipants {
+	if at <= now || at > now+maxScheduleWait || t.writer.FeatureLevel < feature.ScheduledParticipants {
 		return false
 	}
 	t.locks.block(t.database, nil, nil)

@@ -89,8 +89,8 @@ func (q *requestTable) store(s *sequence, idempotent *command.Idempotent, replie
 	default:
 		for i := range replies {
 			r := &replies[i]
-			q.rememberReply(layout.RequestID{Database: r.Database, Slot: r.Slot, ID: idempotent.ID}, idempotent, r.Fingerprint,
-				&r.Reply)
+			id := layout.RequestID{Database: r.Database, Slot: r.Slot, ID: idempotent.ID}
+			q.rememberReply(id, idempotent, r.Fingerprint, &r.Reply)
 		}
 	}
 }

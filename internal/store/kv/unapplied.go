@@ -67,7 +67,8 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		return nil
 	}
 	return v.mergeAhead(rest, down, created, v.pending.ranges, func(key, value []byte) bool {
-		if !found && known.Passed-passed >= subkeytree.MinGapSubkeys && v.refusal == nil { // else subkeys may be missing
+		// After a refusal, subkeys may be missing, so the gap is not known to be empty.
+		if !found && known.Passed-passed >= subkeytree.MinGapSubkeys && v.refusal == nil {
 			known.Add(span, down, key)
 		}
 		found = true
@@ -114,7 +115,8 @@ func (w *writes) recordRange(span engine.Span) {
 	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // nobody reads a deleted value again
 		return
 	}
-	w.ordered().AscendRange(subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}, func(p subkeytree.Subkey) bool {
+	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
+	w.ordered().AscendRange(start, end, func(p subkeytree.Subkey) bool {
 		if w.list[p.At].Effect == layout.EffectPut {
 			w.delete(p.Key)
 		}

@@ -130,7 +130,8 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 		}
 		v.Type, v.Elements = form.of, form.read(d)
 		d.tooLong = d.tooLong || slices.ContainsFunc(v.Elements, d.isLong)
-		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() || len(v.Elements)%elementsTogether[v.Type] != 0
+		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() ||
+			len(v.Elements)%elementsTogether[v.Type] != 0
 	}
 	switch {
 	case d.tooMany:

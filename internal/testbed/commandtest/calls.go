@@ -46,8 +46,8 @@ func List(items ...string) [][]byte {
 
 // SameOperation reports whether two operations are equal.
 func SameOperation(a, b *command.Operation) bool {
-	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) && reflect.DeepEqual(a.Idempotent, b.Idempotent) &&
-		a.NoTouch == b.NoTouch
+	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) &&
+		reflect.DeepEqual(a.Idempotent, b.Idempotent) && a.NoTouch == b.NoTouch
 }
 
 // Call executes a command, and returns its answer or why it is refused.

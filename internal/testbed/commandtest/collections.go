@@ -37,7 +37,7 @@ func (s *Store) Collection(key []byte, t command.Type) collection.Store {
 	return &opened{held.elements, s, string(key), t}
 }
 
-// Over goes by the clock of the store.
+// Expired goes by the clock of the store.
 func (o *opened) Expired(at int64) bool { return at <= o.s.Now() }
 
 func (o *opened) Set(size int, head []byte) {

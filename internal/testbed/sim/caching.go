@@ -29,7 +29,7 @@ const (
 	cachingShare   = 0.4
 	cachingClients = 5
 	cachedCounters = 6
-	// cachedKeys is how many keys a node notes: sometimes too few.
+	// cachedKeys is how many keys a node tracks: sometimes too few.
 	cachedKeys = 5
 	// Each counter is used for cachedLife and raised for raisedLife only: a later change would hide that a cache has
 	// missed one.

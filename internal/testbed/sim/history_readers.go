@@ -138,7 +138,8 @@ func (r *historyReader) readView(view engine.Snapshot, shard katakv.ShardID) err
 		return err == nil
 	})
 	if errors.Is(err, history.ErrTrimmed) {
-		if from >= r.cluster.trimmed[shard] && !r.cluster.wasNearlyFull { // leaders shorten histories to free disk space
+		// Leaders shorten histories to free disk space.
+		if from >= r.cluster.trimmed[shard] && !r.cluster.wasNearlyFull {
 			return fmt.Errorf("nobody has read index %d: %w", from, err)
 		}
 		r.cluster.logf("a reader begins again with %v: %v", shard, err)

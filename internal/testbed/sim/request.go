@@ -68,8 +68,8 @@ func (e *request) run() {
 // chooseNode returns a node that offers the request, or nil. Half of the requests over several slots go to the first
 // node, as those of an application with one URL do, so that its executor forms groups.
 func (e *request) chooseNode() *Node {
-	n := e.cluster.anyNode(e.rng)
-	if first := e.cluster.nodes[0]; e.level >= feature.CrossShardTransactions && first.reachable() && chance(e.rng, 0.5) {
+	n, first := e.cluster.anyNode(e.rng), e.cluster.nodes[0]
+	if e.level >= feature.CrossShardTransactions && first.reachable() && chance(e.rng, 0.5) {
 		n = first
 	}
 	if n == nil || !e.isOfferedBy(n) {

@@ -41,8 +41,8 @@ const (
 // newStreams starts the clients in a share of the plans.
 func newStreams(c *Cluster, faults []Fault) *streams {
 	rng := newRand(c.opts.Seed, "streams")
-	s := &streams{load: load{cluster: c, level: feature.Streams}, db: pick(rng, uint8(0), 0, 3), trims: chance(rng, 0.5)}
-	s.quiet = chance(rng, 0.4)
+	s := &streams{load: load{cluster: c, level: feature.Streams}, db: pick(rng, uint8(0), 0, 3)}
+	s.trims, s.quiet = chance(rng, 0.5), chance(rng, 0.4)
 	s.exact = !slices.ContainsFunc(faults, func(f Fault) bool { return f.Name == "clock" })
 	if !c.runsLoad("streams", rng, streamsShare) {
 		return s

@@ -147,7 +147,7 @@ var Packages = map[string]Rule{
 	// a cache of compiled scripts, which does not affect results
 	"internal/store/script": {Pure: true, Except: []string{"sync"}},
 
-	// reads outside the core leave traces too; in the simulator nothing runs at the same time
+	// reads outside the core update the statistics too; in the simulator nothing runs at the same time
 	"internal/store/lrustats": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// a count outside the core publishes its table, which does not affect results

@@ -24,7 +24,7 @@ type Port struct {
 		Run(context.Context, router.Batch)
 	}
 	Now         func() time.Time
-	DropIndexes func(ctx context.Context, database uint8, all bool, idempotent *command.Idempotent) *katakv.Error // may be nil
+	DropIndexes func(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error // may be nil
 	// randomKeys counts RANDOMKEY commands. It seeds the random choice, so that simultaneous commands differ.
 	randomKeys atomic.Uint64
 }
@@ -299,13 +299,13 @@ func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	}
 }
 
-// FinishFlush drops the search indexes of the database, or of all, as Redis does. once is the request id of the
+// FinishFlush drops the search indexes of the database, or of all, as Redis does. id is the request id of the
 // flush, or nil.
-func (d Database) FinishFlush(all bool, idempotent *command.Idempotent) *katakv.Error {
+func (d Database) FinishFlush(all bool, id *command.Idempotent) *katakv.Error {
 	if d.Port.DropIndexes == nil {
 		return nil
 	}
-	return d.Port.DropIndexes(d.Port.Context, d.Number, all, idempotent)
+	return d.Port.DropIndexes(d.Port.Context, d.Number, all, id)
 }
 
 func (d Database) clusterGetKeysInSlot(r *control.Request) {

@@ -37,7 +37,8 @@ func (x execution) fill(c *cursor) error {
 			break
 		}
 		x.cursor = c
-		x.Call = &Call{Args: c.args, Database: uint8(c.index.Database), Client: x.Client, AwaitCapacity: x.AwaitCapacity}
+		database := uint8(c.index.Database)
+		x.Call = &Call{Args: c.args, Database: database, Client: x.Client, AwaitCapacity: x.AwaitCapacity}
 		_, err := x.runAvailable(c.index)
 		if coded(err) == definitions.ErrChanged {
 			var ix *schema.Index

@@ -6,7 +6,7 @@
 //
 // # How it works
 //
-// Every second, or at the configured interval, the new entries in a shard's history of changes ([kv.ReadHistory]) are
+// Every second, or at the configured interval, the new entries in a shard's history of changes ([history.Read]) are
 // stored as one change object. Sixty small objects are then merged into one, by reading the history again, and only
 // then may the node trim its history. Merging keeps an archive at a few thousand objects a day for each shard. A shard
 // gets a new base copy if no copy connects to its change objects, if its changes since the last copy take more space

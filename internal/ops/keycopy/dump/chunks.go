@@ -116,7 +116,7 @@ func Encode(v *rdb.Value) []byte {
 	return e.Payload()
 }
 
-// expiringPayload is payloadOf for a hash with fields that expire.
+// expiringPayload is [Encode] for a hash with fields that expire.
 func expiringPayload(v *rdb.Value) []byte {
 	first := int64(0)
 	for _, at := range v.Times {

@@ -43,7 +43,8 @@ const (
 // Event returns the name of the effect in change feeds, which leave out splits.
 func (e KeyEffect) Event() string {
 	return [...]string{
-		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed", ParticipantApplied: "applied",
+		KeySet: "set", KeyDeleted: "deleted", KeyExpired: "expired", KeysFlushed: "flushed",
+		ParticipantApplied: "applied",
 	}[e]
 }
 
@@ -116,7 +117,7 @@ type Query struct {
 	// Applied asks for the changes with the effect ParticipantApplied, whatever keys are wanted.
 	Applied bool
 	// Entries asks for the log entries themselves instead of changes of keys, for a standby cluster. It needs
-	// feature level 11. The page's Changes then hold what kv.EachEntry reads.
+	// feature level 11. The page's Changes then hold what history.EachEntry reads.
 	Entries bool
 }
 

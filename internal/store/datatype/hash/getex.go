@@ -11,8 +11,8 @@ import (
 
 var _ = commands.Add(&command.Spec{
 	Name: "hgetdel", Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
-	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields",
-	Exec:    hashGetDelete,
+	Flags: command.SpecWrite | command.SpecFast, Since: "8.0.0", FeatureLevel: feature.HashGetSetExpire,
+	Complexity: "O(N) for N fields", Exec: hashGetDelete,
 	Summary: "Returns the values of fields of a hash, and deletes them",
 })
 
@@ -86,8 +86,8 @@ func checkHashSetExpire(args [][]byte) *katakv.Error {
 
 var _ = commands.Add(&command.Spec{
 	Name: "hsetex", Arity: -6, Flags: command.SpecWrite | command.SpecDenyOOM | command.SpecFast, Since: "8.0.0",
-	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: hashSetExpire, Options: checkHashSetExpire,
-	Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
+	FeatureLevel: feature.HashGetSetExpire, Complexity: "O(N) for N fields", Exec: hashSetExpire,
+	Options: checkHashSetExpire, Syntax: "key [NX | XX] [FNX | FXX] [" + datatype.ExpirySyntax +
 		" | KEEPTTL] FIELDS numfields field value [field value ...]",
 	OptionsFeatureLevel: func(args [][]byte) katakv.FeatureLevel {
 		o, _ := parseFieldOptions(nil, args, true)

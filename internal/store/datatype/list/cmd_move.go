@@ -148,8 +148,8 @@ var _ = commands.Add(
 
 func waitingPopSpec(name, which string, from End) *command.Spec {
 	return command.WaitingSpec(command.TypeList, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1, LastKey: -2,
-		Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
+		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1,
+		LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "2.0.0", Complexity: "O(N) for N keys",
 		Summary: "Removes the " + which + " element of the first non-empty list, and returns it with the key; blocks" +
 			" until the timeout, or indefinitely with 0",
 		Exec: func(tx command.Tx, args [][]byte) command.Reply {

@@ -124,8 +124,8 @@ var _ = commands.Add(
 
 func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern,
-		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, Since: since, FeatureLevel: feature.Collections,
+		Name: name, Syntax: usage, Arity: -2, FindKeys: sortKeys, DerivesKeys: readsByPattern, Since: since,
+		Flags: flags | command.SpecDangerous, Group: command.GroupKeyspace, FeatureLevel: feature.Collections,
 		Complexity: "O(N+M*log(M)) for M of N elements", Exec: sortElements, Options: syntax.Check(parseSort),
 		Summary: summary,
 	}

@@ -143,8 +143,8 @@ var _ = commands.Add(
 
 func waitingSortedPopSpec(name, which, end string) *command.Spec {
 	return command.WaitingSpec(command.TypeSortedSet, &command.Spec{
-		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: feature.Collections, TimeoutAt: -1,
-		FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
+		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: feature.Collections,
+		TimeoutAt: -1, FirstKey: 1, LastKey: -2, Step: 1, Syntax: "key [key ...] timeout", Since: "5.0.0",
 		Complexity: "O(K+log(N)) for K keys and N members",
 		Summary: "Removes the member with the " + which + " score from the first non-empty sorted set, and returns " +
 			"it with key and score; blocks until the timeout, or indefinitely with 0",

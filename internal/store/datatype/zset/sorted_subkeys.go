@@ -190,7 +190,8 @@ func (elementSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && hea
 
 // ChangedBy implements [collection.ElementSubkeys].
 func (elementSubkeys) ChangedBy(subkey, value []byte) (e collection.Changed, counts, ok bool) {
-	e, counts, ok = collection.MapSubkeys{}.ChangedBy(subkey, nil) // subkeys are named as in a map, but have other values
+	// Subkeys are named as in a map, but have other values.
+	e, counts, ok = collection.MapSubkeys{}.ChangedBy(subkey, nil)
 	if !counts || value == nil {
 		return e, counts, ok
 	}

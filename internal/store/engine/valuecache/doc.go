@@ -4,7 +4,7 @@
 // A read never returns a value that is older than the last commit that had returned before the read began. For that,
 // the engine informs the cache of each change when the change is visible in the engine, and before the commit returns:
 //
-//	reader:  Get, not found, notes the version - reads the engine - Add, if the version is unchanged
+//	reader:  Get, not found, saves the version - reads the engine - Add, if the version is unchanged
 //	writer:  changes the engine - Set, Delete, DeleteRange: increments the version - returns
 //
 // So if a reader reads the engine before a change and calls Add after it, Add does nothing. If it calls Add between the

@@ -79,9 +79,7 @@ func (b *historyBlock) add(index katakv.Index, payload []byte) {
 
 // blockOf calls visit for the block that has the entry at index, or would have it, if there is one. before is the size
 // of all payloads in front of the block.
-func blockOf(
-	r engine.Reader, shard katakv.ShardID, index katakv.Index, visit func(key []byte, before uint64),
-) error {
+func blockOf(r engine.Reader, shard katakv.ShardID, index katakv.Index, visit func(key []byte, before uint64)) error {
 	span := engine.Span{Start: layout.HistoryKey(shard, 0), End: layout.HistoryKey(shard, index+1)}
 	return r.ScanDown(span, func(key, value []byte) bool {
 		visit(bytes.Clone(key), binary.BigEndian.Uint64(value))
@@ -112,9 +110,7 @@ func scanHistory(
 }
 
 // VisitBlock calls visit for each entry of a block until it returns false. The payloads alias value.
-func VisitBlock(
-	key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool,
-) error {
+func VisitBlock(key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool) error {
 	if len(key) != layout.HistoryKeyBytes || len(value) <= beforeBytes {
 		return fmt.Errorf("malformed history block %x of %d bytes", key, len(value))
 	}

@@ -105,8 +105,7 @@ func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first kat
 	case !h.On():
 		return 0, fmt.Errorf("the change history of %v is disabled: %w", shard, ErrTrimmed)
 	case from < h.From:
-		return h.From, fmt.Errorf("the history of %v starts at index %d, after %d: %w", shard, h.From, from,
-			ErrTrimmed)
+		return h.From, fmt.Errorf("the history of %v starts at index %d, after %d: %w", shard, h.From, from, ErrTrimmed)
 	}
 	return 0, nil
 }

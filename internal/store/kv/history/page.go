@@ -26,9 +26,7 @@ const maxDecodedBytes = 256 << 10
 var ErrNoTimeline = errors.New("the timeline has not started yet")
 
 // ReadPage answers a query from the history of the replica that has this Meta in r.
-func ReadPage(
-	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, q *cdc.Query,
-) (page cdc.Page, err error) {
+func ReadPage(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, q *cdc.Query) (page cdc.Page, err error) {
 	page = cdc.Page{Kept: true, Next: q.From, Slots: *meta.Slots}
 	// Nodes below feature level 11 ask without timelines, and get the whole log as timeline 0.
 	timelines := OnlyTimelineZero()

@@ -44,8 +44,8 @@ func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 }
 
 // IsPreparedKey reports whether an engine key is that of a prepared participant.
-func IsPreparedKey(key []byte) bool {
-	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == SubPrepared
+func IsPreparedKey(k []byte) bool {
+	return k[0] == layout.PrefixTransaction && len(k) == transactionKeyBytes && k[layout.SlotKeyBytes] == SubPrepared
 }
 
 func appendTransactionID(dst []byte, id txn.ID) []byte {

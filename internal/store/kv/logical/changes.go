@@ -23,9 +23,7 @@ import (
 // payload, and are valid only during the call.
 //
 // The query says what is wanted of them.
-func Changes(
-	index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange),
-) error {
+func Changes(index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange)) error {
 	e, err := decodeEffects(payload)
 	if err != nil || e.Flags&layout.EntryClockStep != 0 {
 		return err

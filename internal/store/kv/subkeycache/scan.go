@@ -112,11 +112,11 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 // end, unless it has stopped early.
 func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err error) {
 	p := &c.pool.scratch
-	subkeys, live, complete := len(p.cells), p.live, true
+	cells, live, complete := len(p.cells), p.live, true
 	err = source(r, func(name, value []byte) bool {
 		size := len(name) + len(value)
 		c.credit = max(c.credit-size/maxSubkeyBytes, -maxCredit) // a large subkey was read in vain
-		if complete = size <= maxSubkeyBytes && len(p.cells)-subkeys < loadSubkeys && p.live-live < loadBytes; complete {
+		if complete = size <= maxSubkeyBytes && len(p.cells)-cells < loadSubkeys && p.live-live < loadBytes; complete {
 			p.insert(len(p.cells), name, value)
 		}
 		return complete
@@ -124,7 +124,7 @@ func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err erro
 	switch {
 	case complete:
 		return end, err
-	case len(p.cells) == subkeys:
+	case len(p.cells) == cells:
 		return r.start(), err
 	}
 	if bound, _ = p.subkey(len(p.cells) - 1); !r.Down {

@@ -347,7 +347,8 @@ func (k *cachedKey) forgetRange(span engine.Span) {
 		return
 	}
 	var deleted [][]byte
-	k.subkeys.AscendRange(subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}, func(p subkeytree.Subkey) bool {
+	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
+	k.subkeys.AscendRange(start, end, func(p subkeytree.Subkey) bool {
 		deleted = append(deleted, p.Key)
 		return true
 	})

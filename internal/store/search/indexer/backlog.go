@@ -33,7 +33,8 @@ func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
 		if p := r.partitions[id]; p != nil {
-			x.markDirtyLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.workPerKey.Load())))
+			perKey := max(keyWork+report.Bytes/report.Records, int(p.workPerKey.Load()))
+			x.markDirtyLocked(p, applied, report.Keys[id]*perKey)
 		}
 	}
 	// Set last, because markDirtyLocked needs the previous commit: the last one known not to concern a partition.
