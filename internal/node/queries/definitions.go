@@ -14,21 +14,16 @@ import (
 
 // Lookup returns the index with a name or alias, or nil. It costs one strong read.
 func (s *Service) Lookup(ctx context.Context, database uint8, name string) (*schema.Index, *katakv.Error) {
-	c, err := s.current(ctx)
+	c, err := s.Catalog(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return c.Lookup(database, name), nil
 }
 
-// Catalog returns the definitions of all databases. It costs one strong read.
-func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
-	return s.current(ctx)
-}
-
 // List returns the indexes of a database, sorted by name.
 func (s *Service) List(ctx context.Context, database uint8) ([]*schema.Index, *katakv.Error) {
-	c, err := s.current(ctx)
+	c, err := s.Catalog(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +32,7 @@ func (s *Service) List(ctx context.Context, database uint8) ([]*schema.Index, *k
 
 // Aliases returns the aliases of an index, sorted.
 func (s *Service) Aliases(ctx context.Context, ix *schema.Index) ([]string, *katakv.Error) {
-	c, err := s.current(ctx)
+	c, err := s.Catalog(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -113,8 +108,9 @@ func (s *Service) asker(ctx context.Context) definitions.Ask {
 	}
 }
 
-// current returns a catalog that has every change that was acknowledged before the call.
-func (s *Service) current(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
+// Catalog returns the definitions of all databases, with every change that was acknowledged before the call. It costs
+// one strong read.
+func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
 	if err := s.checkLevel(); err != nil {
 		return nil, err
 	}
@@ -152,7 +148,7 @@ func (s *Service) define() {
 
 func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *katakv.Error) *katakv.Error {
 	// Without the lock, so that callers time out together while the shard is down.
-	if _, err := s.current(ctx); err != nil {
+	if _, err := s.Catalog(ctx); err != nil {
 		return err
 	}
 	s.changing.Lock()

@@ -65,7 +65,7 @@ func (s *Service) dropAll(ctx context.Context, database uint8, all bool) *katakv
 		if !s.definitionsHaveLeader() {
 			return nil
 		}
-		if c, err := s.current(ctx); err != nil || c.Len() == 0 {
+		if c, err := s.Catalog(ctx); err != nil || c.Len() == 0 {
 			return nil
 		}
 	}

@@ -163,7 +163,7 @@ func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bo
 	}
 	ix := s.defined.Load().ByID(request.Index)
 	if ix == nil {
-		c, err := s.current(s.ctx)
+		c, err := s.Catalog(s.ctx)
 		if err != nil {
 			s.cfg.Indexer().SetOutdated(true)
 			s.suspect.Store(true) // afterwards, so that the read which Maintain then repeats ends that state

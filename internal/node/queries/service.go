@@ -86,7 +86,7 @@ func (s *Service) Maintain(gate *doze.Gate) {
 		// The indexes on disk may have been dropped while the node was down.
 		if s.suspect.Swap(false) || record.Revision != seen || m.Indexes > 0 && !s.loaded.Load() {
 			seen = record.Revision
-			if _, err := s.current(s.ctx); err != nil {
+			if _, err := s.Catalog(s.ctx); err != nil {
 				s.suspect.Store(true)
 			} else {
 				s.cfg.Indexer().SetOutdated(false)

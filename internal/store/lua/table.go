@@ -127,9 +127,6 @@ func (t *Table) Field(name string) Value {
 // Set sets the value of a key, which must be neither nil nor NaN. s pays for the memory; it may be nil.
 func (t *Table) Set(s *State, key, value Value) { *t.slot(s, key) = value }
 
-// Append adds a value behind the last one of the array.
-func (t *Table) Append(s *State, value Value) { t.Set(s, Int(t.Len()+1), value) }
-
 // slot returns a pointer to the value of a key. It adds the key if the table does not have it.
 func (t *Table) slot(s *State, key Value) *Value {
 	if n := arrayIndex(key); n > 0 && n <= len(t.array) {
@@ -314,9 +311,6 @@ func (t *Table) Next(key Value) (next, value Value, ok bool) {
 	}
 	return Nil, Nil, true
 }
-
-// Meta returns the metatable, or nil.
-func (t *Table) Meta() *Table { return t.meta }
 
 // SetMeta gives the table a metatable.
 func (t *Table) SetMeta(meta *Table) { t.meta = meta }

@@ -113,9 +113,6 @@ func NewReader(in io.Reader, maxBytes int) (*Reader, error) {
 	return r, nil
 }
 
-// Version returns the file's RDB version. Valkey's own versions begin at 80.
-func (r *Reader) Version() int { return int(r.version) }
-
 // Info returns what the file says about itself before its first key, such as redis-ver, once Next was called.
 func (r *Reader) Info(name string) string { return r.info[name] }
 

@@ -36,9 +36,8 @@ func (p *parser) knn() *KNN {
 		case "hybrid_policy":
 			k.Exact = strings.EqualFold(a.value, "ADHOC_BF")
 			p.check(a, k.Exact || strings.EqualFold(a.value, "BATCHES"))
-		case "batch_size", "shard_k_ratio", "epsilon": // They tune shortcuts that only Redis takes.
-			p.magnitude(a)
-		case "weight": // It does not affect distances.
+		case "batch_size", "shard_k_ratio", "epsilon", "weight":
+			// The first three tune shortcuts that only Redis takes, and the weight does not affect distances.
 			p.magnitude(a)
 		default:
 			p.invalid("Error parsing vector similarity parameters: Invalid option %s", printable(a.name))
