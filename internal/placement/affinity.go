@@ -20,10 +20,11 @@ type Affinity struct {
 	Preferred katakv.NodeID `json:"preferred,omitempty"`
 }
 
-// Master returns the node whose plain port the sentinels name. It is never nil.
+// Master returns the Sentinel master: the node to whose plain port the sentinels direct clients. It is never nil.
 //
-// Until the first failover it is the second of the nodes that the cluster was created with. The first one leads the
-// meta shard, and most clients listen only to its sentinel: both should survive the loss of the master.
+// Until the first failover it is the second of the nodes that the cluster was created with. The first node leads the
+// meta shard, and most clients listen only to its sentinel, so it should survive the loss of the master. A node with a
+// token has joined later; without a second original node, the first node is the master.
 func (m *Map) Master() *Node {
 	initial := m.Node(2)
 	if initial == nil || initial.Token != "" {
@@ -58,6 +59,7 @@ type SetMaster struct {
 // String says what the step does.
 func (s *SetMaster) String() string { return fmt.Sprintf("make node %v the Sentinel master", s.Node) }
 
+// apply returns the map with an active node as the Sentinel master. MasterEpoch is the epoch that this map will get.
 func (s *SetMaster) apply(m *Map) (*Map, error) {
 	if s.Node == m.Master().ID {
 		return nil, ErrNoChange
@@ -83,6 +85,8 @@ func (s *SetPreferred) String() string {
 	return fmt.Sprintf("concentrate leaders on node %v", s.Node)
 }
 
+// apply returns the map with an active node as the one on which leaders are concentrated. Clearing the preference needs
+// no checks.
 func (s *SetPreferred) apply(m *Map) (*Map, error) {
 	if s.Node == m.Affinity.Preferred {
 		return nil, ErrNoChange

@@ -40,7 +40,8 @@ func After(m *Map, plan []BeginMove) *Map {
 	return &after
 }
 
-// endMove leaves the shard with the voters that it has after its move, and without the move.
+// endMove changes s, for a forecast, to the state after its replica move has finished or been cancelled: only the
+// resulting voters remain. It builds a new list of replicas, because the real map shares the old one.
 func (m *Map) endMove(s *Shard) {
 	nodes := m.nodesAfterMove(s)
 	var replicas []Replica
@@ -76,8 +77,8 @@ type Load struct {
 	Leads    int `json:"leads"` // shards that it should lead
 }
 
-// Summarize describes what the plan and then [PlanLeaders] change on each node. The plan is one that [Plan] returned
-// for m.
+// Summarize shows operators the effect of a rebalancing plan: for each node, how many replicas arrive and leave, and
+// how many it holds and leads before and after. plan is what [Plan] returned for m. Leaders are those of [PlanLeaders].
 func Summarize(m *Map, plan []BeginMove) Summary {
 	summary := Summary{Moves: len(plan), Minimum: fewestMoves(m), Nodes: make([]NodeChange, len(m.Nodes))}
 	rows := make(map[katakv.NodeID]*NodeChange, len(m.Nodes))
@@ -107,9 +108,10 @@ func Summarize(m *Map, plan []BeginMove) Summary {
 	return summary
 }
 
-// fewestMoves returns a lower bound for the number of moves of any plan. A replica must arrive for each one that a
-// shard lacks or a node has above its share, and for each one that a node has below its share. A shard with more
-// replicas than it should have needs a move for each to remove.
+// fewestMoves returns a lower bound for the number of replica moves of any rebalancing plan, which operators see next
+// to the actual number. A replica must arrive for each one that a shard lacks or a node has above its share, and for
+// each one that a node has below its share. A shard with more replicas than it should have needs a move for each to
+// remove.
 func fewestMoves(m *Map) int {
 	p := newPlanner(m)
 	if len(p.nodes) == 0 {
@@ -125,7 +127,8 @@ func fewestMoves(m *Map) int {
 	return fewest
 }
 
-// fewestMoves returns the lower bound for one group of shards.
+// fewestMoves returns a lower bound for the replica moves that balance a group of shards with the same replication
+// factor. It is the moves that only remove a replica, plus the replicas that must be created.
 func (p *planner) fewestMoves(g *group) int {
 	load := make([]int, len(p.nodes))
 	missing, surplus, removed := 0, 0, 0
@@ -144,5 +147,7 @@ func (p *planner) fewestMoves(g *group) int {
 		tooMuch += max(0, load[n]-s.most)
 		tooLittle += max(0, s.least-load[n])
 	}
+	// One new replica can fix several of these counts at once, so they give a maximum, not a sum. Dropping a shard's
+	// surplus replica relieves an overloaded node without a new one.
 	return removed + max(missing, missing+tooMuch-surplus, tooLittle)
 }

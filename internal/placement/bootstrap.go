@@ -59,7 +59,9 @@ func (m *Map) numberNodes(nodes []Node) error {
 	return m.validateNodes()
 }
 
-// buildShards adds the meta shard and the data shards with their replicas and leaders.
+// buildShards adds the meta shard and that many data shards to the first map of a cluster. It divides the slots
+// equally, and spreads replicas and leaders over the nodes. Nodes are identified by their index in m.Nodes; a leader of
+// -1 is not chosen yet.
 func (m *Map) buildShards(shards int) {
 	members := m.spreadAll(shards)
 	leaders := slices.Repeat([]int{-1}, len(members))
@@ -80,7 +82,8 @@ func (m *Map) buildShards(shards int) {
 	}
 }
 
-// spreadAll returns the nodes (by position) of the replicas of each shard, the meta shard first.
+// spreadAll returns, for each shard of a new cluster, the indexes in m.Nodes of the nodes that get its replicas. The
+// meta shard comes first. It is placed separately if it has more voters than the data shards.
 func (m *Map) spreadAll(shards int) [][]int {
 	replicas := m.Settings.Replicas
 	if meta := m.WantedVoters(katakv.MetaShard); meta != replicas {

@@ -112,7 +112,8 @@ func (c Change) String() string {
 	return s.String()
 }
 
-// step returns the only field that is set.
+// step returns the one operation that the change holds, or an error unless exactly one pointer field is set. It uses
+// reflection, so that a new kind of change needs only a new field.
 func (c Change) step() (step, error) {
 	var steps []step
 	fields := reflect.ValueOf(c)

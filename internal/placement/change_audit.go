@@ -30,8 +30,8 @@ func (a *RecordAudit) String() string {
 	}
 }
 
-// apply quarantines the voters that differ, and gives the shard another leader if its leader is one of them. It refuses
-// if no majority would be left.
+// apply returns the map with the voters quarantined whose checksums differed in an audit. A quarantined replica must
+// not lead, so the shard gets another leader if necessary. apply refuses if the healthy voters would be no majority.
 func (a *RecordAudit) apply(m *Map) (*Map, error) {
 	old := m.Shard(a.Shard)
 	if old == nil {

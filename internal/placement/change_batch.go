@@ -46,6 +46,8 @@ func (b *Batch) String() string {
 	return cmp.Or(strings.Join(parts, "; "), "change nothing")
 }
 
+// apply applies the steps of a batch in order, all or none. It skips steps that change nothing, and returns
+// [ErrNoChange] if that is true of all. Maps are immutable, so a failed step needs no rollback.
 func (b *Batch) apply(m *Map) (*Map, error) {
 	next := m
 	for i := range b.Steps {
@@ -70,7 +72,8 @@ func (b *Batch) apply(m *Map) (*Map, error) {
 	return next, nil
 }
 
-// combinable reports whether a step may be part of a batch. The others start protocols of several phases.
+// combinable reports whether a step may be part of an atomic batch of cluster map changes. Most settings and users may.
+// The other steps, such as moves, splits and read-only mode, start protocols of several phases.
 func combinable(s step) bool {
 	switch s.(type) {
 	case *SetReplicas, *SetLeaderPlacement, *SetHold, *SetDeadAfter, *SetAuditEvery, *SetAutoSplit, *SetSplitBytes,
@@ -83,9 +86,9 @@ func combinable(s step) bool {
 	return false
 }
 
-// Proposals returns what to propose, in order, for a change, or the error of [Map.Apply].
-//
-// That is the change itself, except for a batch below feature level 12, which is divided.
+// Proposals checks a change against the map, and returns the changes to propose to the meta shard, in order, or the
+// error of [Map.Apply]. That is the change itself, except for a batch below feature level 12: older nodes cannot decode
+// a batch, so its steps are proposed one by one.
 func (m *Map) Proposals(c Change) ([]Change, error) {
 	next, err := m.Apply(c)
 	if err != nil {

@@ -13,14 +13,15 @@ import (
 // maxFollowBytes bounds the setting that names another cluster: every node holds it in memory.
 const maxFollowBytes = 1 << 10
 
-// Followed is another cluster, which this one follows.
+// Followed is the primary cluster that a standby replicates, as the setting follow names it.
 type Followed struct {
 	Addrs []string // plain ports of some nodes
 	User  string
 	TLS   bool
 }
 
-// ParseFollowed reads katakv://[USER@]HOST:PORT,HOST:PORT, or katakvs:// with TLS.
+// ParseFollowed parses the setting follow, the URL of a standby's primary: katakv://[USER@]HOST:PORT,HOST:PORT, or
+// katakvs:// with TLS. It refuses a password in the URL, because all users can read the settings.
 func ParseFollowed(text string) (f Followed, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	if f.TLS = scheme == "katakvs"; !f.TLS && scheme != "katakv" {
@@ -43,8 +44,9 @@ func ParseFollowed(text string) (f Followed, err error) {
 	return f, nil
 }
 
-// SetFollow lets the cluster follow another one, and take no writes; empty: it follows none. Then it stays closed until
-// [SetReadOnly] opens it, since changes of the other one may still be on their way.
+// SetFollow makes the cluster a standby of the primary at a URL, which rejects clients' writes. An empty URL begins a
+// promotion. The cluster then stays read-only until a [SetReadOnly] enables writes, because replicated changes may
+// still be in flight.
 type SetFollow struct {
 	Follow string `json:"follow"`
 	// Resync lets a standby that has stopped, because the identity of its primary changed, copy the cluster that now
@@ -63,6 +65,9 @@ func (f *SetFollow) String() string {
 	return "follow " + f.Follow + ", and refuse writes"
 }
 
+// apply returns the map with a new primary to replicate, or none. FollowSince keeps the epoch at which the cluster
+// became a standby. Clearing the primary sets ReadOnly, so that clients cannot write until the promotion has stopped
+// all replicated writes.
 func (f *SetFollow) apply(m *Map) (*Map, error) {
 	if f.Resync {
 		return f.resync(m)
@@ -84,6 +89,8 @@ func (f *SetFollow) apply(m *Map) (*Map, error) {
 	})
 }
 
+// resync returns the map in which an operator has accepted that the standby's primary was replaced or rolled back. The
+// standby notices the higher FollowResync, and replaces its data with a new base copy.
 func (f *SetFollow) resync(m *Map) (*Map, error) {
 	if m.Settings.Follow == "" || m.Settings.Follow != f.Follow {
 		return nil, errors.New("this cluster is not a standby of that primary: use 'katakv set follow=URL'")
@@ -94,5 +101,5 @@ func (f *SetFollow) resync(m *Map) (*Map, error) {
 	return m.withSettings(func(s *Settings) { s.FollowResync = m.Epoch })
 }
 
-// Closed reports whether the cluster refuses writes of clients.
+// Closed reports whether the cluster rejects clients' writes, because it is read-only or a standby.
 func (s *Settings) Closed() bool { return s.ReadOnly || s.Follow != "" }

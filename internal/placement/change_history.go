@@ -16,7 +16,7 @@ const (
 	// DefaultHistoryBytes is enough for a reader that pauses for some seconds while a shard takes as many writes as it
 	// can. A new replica gets that much more.
 	DefaultHistoryBytes = 256 << 20
-	// MinHistoryBytes keeps readers from losing their place all the time.
+	// MinHistoryBytes keeps the change log from being trimmed ahead of its readers all the time.
 	MinHistoryBytes = 1 << 20
 
 	maxArchiveBytes = 1 << 10 // for a URL
@@ -58,6 +58,8 @@ func (a *SetArchive) String() string {
 	return "archive all changes"
 }
 
+// apply returns the map with a new archive URL, which must hold no secret. Setting the current value again needs no
+// feature level.
 func (a *SetArchive) apply(m *Map) (*Map, error) {
 	if err := m.RequireLevel("archives", feature.RestorePoints); err != nil && a.Archive != m.Settings.Archive {
 		return nil, err
@@ -68,7 +70,7 @@ func (a *SetArchive) apply(m *Map) (*Map, error) {
 	return m.withSettings(func(s *Settings) { s.Archive = a.Archive })
 }
 
-// SetArchiveKeep sets for how long any moment can be restored from the archive; zero: for ever.
+// SetArchiveKeep sets the archive's retention for point-in-time recovery; zero: unlimited.
 type SetArchiveKeep struct {
 	ArchiveKeep time.Duration `json:"archiveKeep"`
 }
@@ -102,7 +104,7 @@ func (b *SetHistoryBytes) apply(m *Map) (*Map, error) {
 	return m.withFeature("change histories", feature.ChangeLog, func(s *Settings) { s.HistoryBytes = b.HistoryBytes })
 }
 
-// SetFeed lets applications follow the changes of keys, or ends that.
+// SetFeed enables or disables the change feed (CDC), which applications and standbys read.
 type SetFeed struct {
 	Feed bool `json:"feed"`
 }
@@ -119,7 +121,7 @@ func (f *SetFeed) apply(m *Map) (*Map, error) {
 	return m.withFeature("change feeds", feature.ChangeLog, func(s *Settings) { s.Feed = f.Feed })
 }
 
-// HasFeeds reports whether somebody reads the history besides the archive.
+// HasFeeds reports whether the change log is needed for CDC: by the change feed, or by feed streams.
 func (s *Settings) HasFeeds() bool { return s.Feed || s.FeedStreams != "" }
 
 // SetFeedStreams chooses the Redis streams to which the cluster writes changes of keys; empty: none. The proposer
@@ -143,8 +145,9 @@ func (f *SetFeedStreams) apply(m *Map) (*Map, error) {
 // secretWords are in the names of parameters that hold secrets.
 var secretWords = []string{"key", "secret", "token", "pass", "credential", "sig"}
 
-// checkArchive refuses what is no URL or path, or has a secret in it: everybody can see the settings. Maps that are
-// stored already are not held to it, since later releases of Go may read URLs more strictly.
+// checkArchive refuses an archive location that is no valid URL or path, or that seems to contain credentials, because
+// all users can read the settings. It runs only when the setting changes, not in [Map.Validate]: a later release of Go
+// may parse URLs more strictly, and must not reject a stored map.
 func checkArchive(archive string) error {
 	u, err := url.Parse(archive)
 	if err != nil {

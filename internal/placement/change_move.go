@@ -67,6 +67,9 @@ func (c *CancelMove) String() string { return fmt.Sprintf("cancel the move of %v
 // String says what the step does.
 func (f *FinishMove) String() string { return fmt.Sprintf("finish the move of %v", f.Shard) }
 
+// apply returns the map in which a replica move has begun. Each target gets a learner, which copies the data before
+// [PromoteMove] gives it a vote. Without a target there is nothing to copy, so the source is marked as leaving at once.
+// A shard has only one move or split at a time.
 func (b *BeginMove) apply(m *Map) (*Map, error) {
 	if b.Source == 0 && b.Target == 0 {
 		return nil, errors.New("it has neither source nor target")
@@ -104,7 +107,8 @@ func (m *Map) addLearner(s *Shard, node katakv.NodeID) katakv.ReplicaID {
 	return id
 }
 
-// checkSecondTarget returns the reason why the move cannot have its second target, if it has one.
+// checkSecondTarget validates the second target of a move, if there is one. Such a move exists only to take a shard
+// from one voter to three in one step, because a shard with two voters would need both nodes.
 func (m *Map) checkSecondTarget(s *Shard, b *BeginMove) error {
 	switch {
 	case b.SecondTarget == 0:
@@ -115,7 +119,8 @@ func (m *Map) checkSecondTarget(s *Shard, b *BeginMove) error {
 	return cmp.Or(m.RequireLevel("moves with two targets", feature.PairedLearners), m.checkMove(s, 0, b.SecondTarget))
 }
 
-// checkMove returns the reason why the shard, which has no move, cannot begin this one.
+// checkMove returns why a replica of the shard cannot move from the node source to the node target, or nil. A zero
+// source adds a replica, and a zero target removes one. The shard must have no move in progress.
 func (m *Map) checkMove(s *Shard, source, target katakv.NodeID) error {
 	if _, ok := s.ReplicaOn(source); source != 0 && !ok {
 		return fmt.Errorf("there is no replica on %v", source)
@@ -141,7 +146,8 @@ func (m *Map) checkMove(s *Shard, source, target katakv.NodeID) error {
 	return nil
 }
 
-// apply makes the targets voters and lets the source leave, in one change of members.
+// apply returns the map in which the learners of a replica move are voters, and its source is marked as leaving. Both
+// happen in one Raft membership change. The targets must have caught up, which the proposer checks.
 func (p *PromoteMove) apply(m *Map) (*Map, error) {
 	return m.withShard(p.Shard, p.Configured, func(next *Map, s *Shard) error {
 		if err := s.expectStage(MoveCopying); err != nil {
@@ -158,6 +164,8 @@ func (p *PromoteMove) apply(m *Map) (*Map, error) {
 	})
 }
 
+// apply returns the map in which the learners of a replica move are marked as leaving. They stay in the map until the
+// shard's leader has removed them from the Raft group; [FinishMove] then deletes them.
 func (c *CancelMove) apply(m *Map) (*Map, error) {
 	return m.withShard(c.Shard, c.Configured, func(next *Map, s *Shard) error {
 		if err := s.expectStage(MoveCopying); err != nil {
@@ -171,6 +179,9 @@ func (c *CancelMove) apply(m *Map) (*Map, error) {
 	})
 }
 
+// apply returns the map without the shard's move and its leaving replicas: the source of a promoted move, or the
+// targets of a cancelled one. Voters and learners stay the same, so [Shard.Configured] does too. A repeated request
+// changes nothing.
 func (f *FinishMove) apply(m *Map) (*Map, error) {
 	return m.withShard(f.Shard, f.Configured, func(_ *Map, s *Shard) error {
 		if s.Move == nil {
@@ -215,7 +226,8 @@ func (m *Map) withShard(id katakv.ShardID, configured katakv.Epoch, change func(
 // reconfigure records that the shard's replicas change with the next epoch.
 func (m *Map) reconfigure(s *Shard) { s.Configured = m.Epoch + 1 }
 
-// retireSource ends the vote of the move's source. If its node should lead the shard, another node is chosen.
+// retireSource marks the source replica of a shard's move as leaving, so that it no longer counts as a voter. If the
+// map names its node as the shard's leader, another voter's node is chosen.
 func (m *Map) retireSource(s *Shard) {
 	source := s.replicaRef(s.Move.Source)
 	source.Leaving = true
@@ -224,8 +236,8 @@ func (m *Map) retireSource(s *Shard) {
 	}
 }
 
-// nodeLeadingFewest returns the node among those of the voters that should lead the fewest shards. Replicas that are
-// quarantined or on nodes that are not active come last.
+// nodeLeadingFewest chooses a new leader for a shard: among the nodes of voters, the one to which the map assigns the
+// fewest leaderships. Replicas that are quarantined or on nodes that are not active come last.
 func (m *Map) nodeLeadingFewest(voters []Replica) katakv.NodeID {
 	leads := make(map[katakv.NodeID]int)
 	for i := range m.Shards {

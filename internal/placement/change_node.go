@@ -28,7 +28,8 @@ type AddNode struct {
 // String says what the step does.
 func (a *AddNode) String() string { return "add node at " + a.Addresses.Peer }
 
-// apply adds the node, unless one with its token is there: then the request was repeated.
+// apply returns the map with a joining node added under the next free id. If a node has the same token, the request is
+// a retry and changes nothing.
 func (a *AddNode) apply(m *Map) (*Map, error) {
 	if a.Token == "" {
 		return nil, errors.New("the join request has no token")
@@ -58,8 +59,9 @@ func (a *AddNode) apply(m *Map) (*Map, error) {
 	return &next, nil
 }
 
-// checkPeerAddress refuses a peer address that another node has, unless that one is dead. Either the operator has made
-// a mistake, or the node has lost its disk: then its old entry has to be declared dead before it joins under a new id.
+// checkPeerAddress refuses a joining node's peer address if another node has it, unless that node is dead. Either the
+// operator has made a mistake, or the node has lost its disk: then its old entry has to be declared dead before it
+// joins under a new id.
 func (m *Map) checkPeerAddress(address string) error {
 	for i := range m.Nodes {
 		if n := &m.Nodes[i]; n.Addresses.Peer == address && address != "" && n.State != NodeDead {
@@ -82,6 +84,8 @@ type UpdateNode struct {
 // String says what the step does.
 func (u *UpdateNode) String() string { return fmt.Sprintf("update node %v", u.ID) }
 
+// apply returns the map with the zone, addresses and feature level that a restarted node reports. It refuses a program
+// that is too old for the cluster, and a Sentinel address while older nodes could not decode that field.
 func (u *UpdateNode) apply(m *Map) (*Map, error) {
 	if err := m.checkSupport(u.FeatureLevel); err != nil {
 		return nil, err
@@ -112,12 +116,14 @@ type SetNodeState struct {
 // String says what the step does.
 func (s *SetNodeState) String() string { return fmt.Sprintf("make node %v %v", s.ID, s.State) }
 
+// apply returns the map with a node marked as active, draining or dead.
 func (s *SetNodeState) apply(m *Map) (*Map, error) {
 	next, err := m.withNode(s.ID, func(n *Node) { n.State = s.State })
 	if err != nil {
 		return nil, err
 	}
-	// Only draining is refused where nodes would be too few: that a node is dead is a fact, not a choice.
+	// Draining is refused if too few active nodes would remain for the replication factor. Marking a node as dead is
+	// not, because that only records a failure.
 	if s.State == NodeDraining && m.Node(s.ID).State == NodeActive {
 		return next, next.checkEnoughNodes()
 	}
@@ -132,6 +138,8 @@ type RemoveNode struct {
 // String says what the step does.
 func (r *RemoveNode) String() string { return fmt.Sprintf("remove node %v", r.ID) }
 
+// apply returns the map without a node, which must have no replicas. Ids are never reused, so a missing node with an id
+// below NextNode was removed before, and the request is a retry.
 func (r *RemoveNode) apply(m *Map) (*Map, error) {
 	n := m.Node(r.ID)
 	switch {

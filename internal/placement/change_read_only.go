@@ -2,7 +2,7 @@ package placement
 
 import "github.com/katakv/katakv/internal/base/feature"
 
-// SetReadOnly closes the cluster for writes of clients, or opens it again.
+// SetReadOnly makes the cluster reject clients' writes, or accept them again.
 type SetReadOnly struct {
 	ReadOnly bool `json:"readOnly"`
 }
@@ -15,6 +15,8 @@ func (r *SetReadOnly) String() string {
 	return "take writes"
 }
 
+// apply returns the map with read-only mode set or cleared. Once the cluster accepts writes, its data can differ from a
+// former primary's. So FollowSince is cleared, and any later replication cannot continue from the old progress.
 func (r *SetReadOnly) apply(m *Map) (*Map, error) {
 	if err := m.RequireLevel("read-only clusters", feature.Standby); err != nil && r.ReadOnly != m.Settings.ReadOnly {
 		return nil, err

@@ -19,7 +19,9 @@ func (m *Map) withSettings(change func(*Settings)) (*Map, error) {
 	return &next, next.Settings.validate()
 }
 
-// withFeature is withSettings for settings that can only be changed from a feature level on.
+// withFeature returns the map with changed settings, like withSettings, but fails if the cluster is below the feature
+// level that the setting needs. name is the feature's name for that error. A change without effect returns
+// [ErrNoChange] at any level.
 func (m *Map) withFeature(name string, level katakv.FeatureLevel, change func(*Settings)) (*Map, error) {
 	next, err := m.withSettings(change)
 	if errors.Is(err, ErrNoChange) {
@@ -37,6 +39,8 @@ type SetLeader struct {
 // String says what the step does.
 func (l *SetLeader) String() string { return fmt.Sprintf("let %v lead %v", l.Node, l.Shard) }
 
+// apply returns the map with another node as a shard's intended leader. The node must have a voter that is not
+// quarantined. The actual Raft leadership follows the map later.
 func (l *SetLeader) apply(m *Map) (*Map, error) {
 	old := m.Shard(l.Shard)
 	if old == nil {
@@ -64,12 +68,14 @@ func (r *SetReplicas) String() string {
 	return fmt.Sprintf("set the replication factor to %d", r.Replicas)
 }
 
+// apply returns the map with a new replication factor. Raising it needs enough active nodes. An explicit factor also
+// cancels [Growth.Replicas], the automatic increase of a cluster that was created with one node.
 func (r *SetReplicas) apply(m *Map) (*Map, error) {
 	next, err := m.withSettings(func(s *Settings) { s.Replicas = r.Replicas })
 	if err == nil && r.Replicas > m.Settings.Replicas {
 		err = next.checkEnoughNodes()
 	}
-	if errors.Is(err, ErrNoChange) && m.Growth.Replicas != 0 { // choosing the current factor also overrides the default
+	if errors.Is(err, ErrNoChange) && m.Growth.Replicas != 0 { // the same factor still cancels the increase
 		next, err = new(*m), nil
 	}
 	if err == nil {

@@ -54,6 +54,8 @@ func (l DatabaseLimit) Changes(database uint8) []Change {
 	}
 }
 
+// withLimit returns the map with the size limit or eviction policy of one database, or of [AllDatabases], changed. It
+// fails if the cluster's feature level does not support that limit.
 func (m *Map) withLimit(database uint8, change func(*DatabaseLimit)) (*Map, error) {
 	if int(database) >= len(m.Settings.Limits) {
 		return nil, fmt.Errorf("there is no database %d", database)

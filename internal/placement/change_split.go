@@ -10,9 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// SplitShard gives the slots from At on to a new shard, which has its replicas on the same nodes. From the next map on
-// requests for these slots go to the new shard. It answers them once the leader of the old shard, its parent, has had
-// the state divided.
+// SplitShard gives the slots from At on to a new shard, which has its replicas on the same nodes. From the next map on,
+// requests for these slots go to the new shard. It answers them once the old shard, its parent, has applied the split.
 type SplitShard struct {
 	Shard      katakv.ShardID `json:"shard"`
 	Configured katakv.Epoch   `json:"configured,omitempty"`
@@ -42,7 +41,8 @@ func (s *SplitShard) String() string {
 // String says what the step does.
 func (f *FinishSplit) String() string { return fmt.Sprintf("finish the split that made %v", f.Shard) }
 
-// apply adds a shard for the upper slots, with new replicas on the same nodes. No data moves.
+// apply returns the map in which a new shard owns the parent's slots from At on. Its replicas are on the same nodes, so
+// no data moves. If the parent already has a child that starts at At, the request is a retry and changes nothing.
 func (s *SplitShard) apply(m *Map) (*Map, error) {
 	if slices.ContainsFunc(m.Shards, func(c Shard) bool {
 		return c.Parent == s.Shard && c.Slots != nil && c.Slots.First == s.At
@@ -104,6 +104,8 @@ func (m *Map) IsSplitting(s *Shard) bool {
 	return s.Splitting || slices.ContainsFunc(m.Shards, func(c Shard) bool { return c.Splitting && c.Parent == s.ID })
 }
 
+// apply returns the map in which the new shard of a split is no longer marked as splitting, so that it and its parent
+// may be moved and split again. A repeated request changes nothing.
 func (f *FinishSplit) apply(m *Map) (*Map, error) {
 	s := m.Shard(f.Shard)
 	switch {

@@ -29,6 +29,7 @@ func (s *SplitShards) String() string {
 	return "split " + strings.Join(parts, ", ")
 }
 
+// apply returns the map with all splits applied, or an error if any of them fails.
 func (s *SplitShards) apply(m *Map) (*Map, error) {
 	next := m
 	for i := range s.Splits {

@@ -48,6 +48,8 @@ func (c *ChangeUsers) String() string {
 	return strings.Join(parts, ", ")
 }
 
+// apply returns the map with all changes of users applied, or an error if any of them conflicts. The random key that
+// signs authentication tokens comes with the change, because apply must be deterministic. Only the first key is kept.
 func (c *ChangeUsers) apply(m *Map) (*Map, error) {
 	if err := m.RequireLevel("users", feature.Users); err != nil {
 		return nil, err
@@ -70,7 +72,10 @@ func (c *ChangeUsers) apply(m *Map) (*Map, error) {
 	return &next, next.validateUsers()
 }
 
-// changeUser changes one user in place. It reports false if the user already is as wanted.
+// changeUser adds, replaces or removes one user in m.Users, in place. It is a compare-and-swap: it returns
+// [ErrUserChanged] if the user's last change is not the one that the proposer has seen. If the user already is as
+// wanted it reports false before that check, so that a retry succeeds. A repeated removal is the exception, and
+// conflicts.
 func (m *Map) changeUser(c *UserChange) (changed bool, err error) {
 	at, found := m.findUser(c.Name)
 	seen, wanted := katakv.Epoch(0), User{}
@@ -81,6 +86,7 @@ func (m *Map) changeUser(c *UserChange) (changed bool, err error) {
 	if found {
 		old := &m.Users[at]
 		seen, wanted.Since = old.Changed, old.Since
+		// Compare the users without the epoch of their last change.
 		if unchanged := wanted; c.User != nil {
 			if unchanged.Changed = old.Changed; reflect.DeepEqual(unchanged, *old) {
 				return false, nil

@@ -30,7 +30,7 @@ type Difference struct {
 // errOtherMap is the error of applying a difference to a map that lacks other changes as well.
 var errOtherMap = errors.New("the difference does not apply to this cluster map")
 
-// NewDifference compares a map with a later one.
+// NewDifference returns the delta from a cluster map to a later one, which nodes send instead of the whole map.
 func NewDifference(before, after *Map) *Difference {
 	d := &Difference{From: before.Epoch, Map: *after, Checksum: after.checksum()}
 	d.Map.Nodes = changed(before.Nodes, after.Nodes, func(n *Node) katakv.NodeID { return n.ID })
@@ -45,7 +45,8 @@ func NewDifference(before, after *Map) *Difference {
 
 func (m *Map) checksum() uint32 { return crc32.Checksum(m.Encode(), crc32.MakeTable(crc32.Castagnoli)) }
 
-// changed returns the elements of after that before does not have like that. Both are sorted by id.
+// changed returns the elements of after that are new or differ from the element with the same id in before. Both lists
+// are sorted by id.
 func changed[T any, ID cmp.Ordered](before, after []T, id func(*T) ID) []T {
 	found := []T{}
 	for i, j := 0, 0; i < len(after); i++ {
@@ -59,7 +60,7 @@ func changed[T any, ID cmp.Ordered](before, after []T, id func(*T) ID) []T {
 	return found
 }
 
-// merged returns the elements of before with those of newer in place of their predecessors. All are sorted by id.
+// merged merges two lists that are sorted by id. An element of newer replaces the element of before with the same id.
 func merged[T any, ID cmp.Ordered](before, newer []T, id func(*T) ID) []T {
 	all := make([]T, 0, len(before)+len(newer))
 	for i := range before {
@@ -82,8 +83,9 @@ func (d *Difference) Encode() []byte {
 	return data
 }
 
-// ApplyDifferences returns the map to which encoded differences lead, one after the other. The first may begin at an
-// earlier epoch than m. An error says that the whole map is needed.
+// ApplyDifferences applies a peer's encoded deltas to m, in order, and returns the resulting cluster map. The first may
+// begin at an earlier epoch than m, since a delta holds whole nodes and shards. Only the final map is verified against
+// its checksum. After an error the caller must fetch the whole map.
 func (m *Map) ApplyDifferences(encoded [][]byte) (*Map, error) {
 	next, checksum := m, uint32(0)
 	for _, data := range encoded {

@@ -39,7 +39,8 @@ func Decode(data []byte) (*Map, error) {
 	return m, nil
 }
 
-// DecodeEpoch returns the epoch of an encoded map. It parses only the few fields that precede it.
+// DecodeEpoch returns the epoch of an encoded map without decoding the whole map, which may have megabytes. It skips
+// the few JSON fields that precede the epoch.
 func DecodeEpoch(data []byte) (epoch katakv.Epoch, err error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	for _, err = d.Token(); err == nil; err = d.Decode(new(json.RawMessage)) {
@@ -51,7 +52,8 @@ func DecodeEpoch(data []byte) (epoch katakv.Epoch, err error) {
 	return 0, fmt.Errorf("decode the epoch of the cluster map: %w", err)
 }
 
-// explain adds to a decoding error what to do about it. If data is JSON at all, a newer program has written it.
+// explain adds advice to the error of strictly decoding a cluster map. If data is valid JSON, a newer release has
+// written it, so the advice is to upgrade. If the map's feature level proves that, the result is a [*LevelError].
 func explain(data []byte, err error) error {
 	var head struct {
 		Cluster      katakv.ClusterID    `json:"cluster,string"`

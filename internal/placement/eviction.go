@@ -17,14 +17,14 @@ type Eviction uint8
 // The policies, in the order of evictionNames. Numbers are not stored.
 const (
 	NoEviction Eviction = iota // writes are refused
-	AllKeysLRU                 // keys go that were not used for the longest time
-	AllKeysLFU                 // keys go that are used least often
+	AllKeysLRU                 // evicts the least recently used keys
+	AllKeysLFU                 // evicts the least frequently used keys
 	AllKeysRandom
 	// The others only evict keys that expire.
 	VolatileLRU
 	VolatileLFU
 	VolatileRandom
-	VolatileTTL // keys go that expire soonest
+	VolatileTTL // evicts the keys that expire soonest
 )
 
 var evictionNames = [...]string{
@@ -102,7 +102,8 @@ func (l DatabaseLimit) Setting(database uint8) string {
 	return fmt.Sprintf("max-bytes=%s:%d maxmemory-policy=%s:%v", name, l.MaxBytes, name, l.Eviction)
 }
 
-// Governing returns whose limit applies to a database: its own number, or [AllDatabases].
+// Governing returns the index of the limit that applies to a database: its own number, or [AllDatabases]. The shared
+// limit applies if it has a size, or if it has an eviction policy and the database has no setting of its own.
 func (l *DatabaseLimits) Governing(database uint8) uint8 {
 	if shared := l[AllDatabases]; shared.MaxBytes > 0 || l[database] == (DatabaseLimit{}) && shared != l[database] {
 		return AllDatabases
@@ -160,8 +161,8 @@ func (l *DatabaseLimits) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// DatabaseLimits returns the limits that leaders keep; nil: there are none. While the cluster takes no writes of
-// clients it keeps none: the cluster that it follows decides which keys there are.
+// DatabaseLimits returns the size limits that shard leaders enforce, or nil if there are none. A read-only cluster or a
+// standby enforces none: on a standby, the primary decides which keys are evicted.
 func (m *Map) DatabaseLimits() *DatabaseLimits {
 	if m.Settings.Closed() || m.Settings.Limits == (DatabaseLimits{}) {
 		return nil
@@ -169,7 +170,8 @@ func (m *Map) DatabaseLimits() *DatabaseLimits {
 	limits := m.Settings.Limits.perDatabase()
 	if shared := m.Settings.Limits[AllDatabases]; shared.MaxBytes > 0 {
 		for database := range AllDatabases {
-			limits[database].MaxBytes = unreachableBytes // so that leaders count each one
+			// Leaders track the size only of databases that have a limit, and the shared limit needs all sizes.
+			limits[database].MaxBytes = unreachableBytes
 		}
 		limits[AllDatabases] = shared
 	}
@@ -194,9 +196,9 @@ func (m *Map) EvictableDatabases() *DatabaseLimits {
 	return limits
 }
 
-// In returns the limits for a shard with these slots. Database 0 is spread over all slots, so its shards share the
-// limit by how many slots they have. Every other database is in one slot, and has no limit elsewhere. The limit
-// of [AllDatabases] stays whole, because leaders compare it with the size of all shards.
+// In returns the size limits that apply to a shard with these slots. Database 0 is sharded over all slots, so each
+// shard gets a part of its limit in proportion to its slots. Every other database is in one slot, and has no limit in
+// other shards. The limit of [AllDatabases] is not divided, because leaders compare it with the size of all shards.
 func (l *DatabaseLimits) In(slots slot.Range) DatabaseLimits {
 	limits := *l
 	limits[0].MaxBytes = limits[0].MaxBytes / katakv.SlotCount * int64(slots.Len())

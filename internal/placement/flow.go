@@ -37,8 +37,12 @@ type flow struct {
 	search    search
 }
 
-// solve returns the members of each shard. The caller makes sure that the shares have capacity for all of them.
+// solve returns the nodes (members) that should hold each shard's replicas, so that every node gets its share and as
+// few replicas as possible move. It keeps the current replicas, and then resolves each node's surplus or deficit as a
+// minimum-cost flow. The caller makes sure that the shares have capacity for all replicas.
 func (f *flow) solve() [][]int {
+	// Besides the nodes there are two vertices: unplaced supplies the missing replicas, and pool shifts quota between
+	// nodes.
 	vertices := len(f.share) + 2
 	f.held = make([][]int, vertices)
 	f.quota = make([]int, len(f.share))
@@ -47,6 +51,7 @@ func (f *flow) solve() [][]int {
 	f.search = newSearch(vertices)
 	f.keepMembers()
 	f.excess[f.unplaced()] = len(f.held[f.unplaced()])
+	// The quotas must add up to the number of replicas. The pool's excess is the difference that is left to correct.
 	f.excess[f.pool()] = -f.want * len(f.members)
 	for n, s := range f.share {
 		f.quota[n] = min(max(len(f.held[n]), s.least), s.most)
@@ -57,7 +62,9 @@ func (f *flow) solve() [][]int {
 	return f.members
 }
 
-// keepMembers lets each shard keep as many of its members as it may have, and records how many it lacks.
+// keepMembers sets the starting point of the replica placement, in which nothing moves. Each shard keeps its current
+// nodes (members), except those above the replication factor or the limit per zone. The shard is listed at the vertex
+// unplaced once for each replica that it then lacks.
 func (f *flow) keepMembers() {
 	load := make([]int, len(f.share))
 	for _, before := range f.before {
@@ -81,8 +88,9 @@ func (f *flow) keepMembers() {
 	}
 }
 
-// excessMember returns the position of a member that has to leave, because the shard or one of the zones has too many
-// of its members, or -1. It prefers the member whose node is furthest above its share.
+// excessMember returns the index in members, the nodes of one shard's replicas, of a node that must give up its
+// replica, or -1. That is necessary if the shard has too many replicas in all, or in that node's zone. It prefers the
+// node that is furthest above its share. load has the number of replicas of each node.
 func (f *flow) excessMember(members, load []int) int {
 	worst, most := -1, 0
 	for i, n := range members {
@@ -103,7 +111,8 @@ func (f *flow) excessMember(members, load []int) int {
 func (f *flow) unplaced() int { return len(f.share) }
 func (f *flow) pool() int     { return len(f.share) + 1 }
 
-// balance moves members along shortest paths until no vertex has any excess.
+// balance reassigns replicas, one at a time along the cheapest path, until every node holds its quota and no replica is
+// unplaced. This is the successive shortest path algorithm, so the total cost of the moves is minimal.
 func (f *flow) balance() {
 	for source := range f.excess {
 		for f.excess[source] > 0 {
@@ -115,7 +124,9 @@ func (f *flow) balance() {
 	}
 }
 
-// applyPath moves one member along the path that findPath has left in f.search. It starts at the target.
+// applyPath pushes one unit of flow from source to target, along the path that findPath has left in f.search. It
+// follows the predecessors back from the target. An edge between nodes reassigns a shard's replica. An edge into or out
+// of the pool vertex moves no replica, but raises or lowers a node's quota of replicas.
 func (f *flow) applyPath(source, target int) {
 	f.excess[source]--
 	f.excess[target]++
@@ -133,6 +144,8 @@ func (f *flow) applyPath(source, target int) {
 	}
 }
 
+// handOver reassigns a replica of the shard from one node to another. If from is the vertex unplaced, the shard gains a
+// replica.
 func (f *flow) handOver(shard, from, to int) {
 	f.held[from] = remove(f.held[from], shard)
 	f.held[to] = append(f.held[to], shard)
@@ -150,7 +163,8 @@ func remove(list []int, value int) []int {
 	return list[:len(list)-1]
 }
 
-// allows reports whether node to may replace node from as a member of the shard.
+// allows reports whether a shard's replica may move from node from to node to. The target must have no replica of the
+// shard yet, and its zone must stay within the limit per zone, not counting the replica that moves.
 func (f *flow) allows(shard, from, to int) bool {
 	inZone := 0
 	for _, n := range f.members[shard] {
@@ -168,7 +182,8 @@ func (f *flow) allows(shard, from, to int) bool {
 // are better than that one.
 const fullCost = 16
 
-// cost is 0 for a node that was a member of the shard before, and else 1 or fullCost.
+// cost returns the cost of placing a shard's replica on a node, which the placement minimizes. It is 0 if the node has
+// the data already, fullCost for a copy to a nearly full disk, and 1 for any other copy.
 func (f *flow) cost(shard, node int) int {
 	switch {
 	case node == f.unplaced() || slices.Contains(f.before[shard], node):

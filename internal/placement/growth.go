@@ -40,7 +40,8 @@ func (m *Map) SplitsOnDemand() bool {
 	return m.Growth.Shards && m.ActiveNodes() <= max(m.Settings.Replicas, m.Growth.Replicas)
 }
 
-// sharesOf returns for how many shards of a new three-node cluster a shard stands, in budgets that are per shard.
+// sharesOf returns the factor for a shard's budgets, such as the size of its change log. Those budgets are sized for
+// the twelve shards of a new cluster, so with shards on demand a shard gets one share for each twelfth of the slots.
 func (m *Map) sharesOf(s *Shard) int {
 	if !m.Growth.Shards || s.Slots == nil {
 		return 1
@@ -57,7 +58,8 @@ func (m *Map) RequestShares(s *Shard) (own, inherited int) {
 	return m.sharesOf(s), smallClusterShards
 }
 
-// explained returns a split with its reason, if the cluster may record that.
+// explained returns the change that splits s at a slot. It includes the reason only in a cluster with shards on demand
+// whose nodes can all decode that field.
 func (m *Map) explained(s *Shard, at katakv.Slot, reason string) SplitShard {
 	split := SplitShard{Shard: s.ID, Configured: s.Configured, At: at}
 	if m.Growth.Shards && m.FeatureLevel >= feature.ShardsOnDemand {
@@ -66,8 +68,9 @@ func (m *Map) explained(s *Shard, at katakv.Slot, reason string) SplitShard {
 	return split
 }
 
-// planGrowth returns the next round of splits that divide each shard into equal parts, none larger than a shard of a
-// new three-node cluster. pending is also true if such a split has to wait for the previous round.
+// planGrowth returns the next splits for a cluster that began with one shard and now has more nodes than replicas. Over
+// several rounds they divide each shard into equal parts, none larger than one of the twelve shards of a new cluster.
+// pending is true while any shard is still too large, even if it cannot be split right now.
 func planGrowth(m *Map) (splits []SplitShard, pending bool) {
 	const partSlots = (katakv.SlotCount + smallClusterShards - 1) / smallClusterShards
 	for i := range m.Shards {
@@ -77,6 +80,8 @@ func planGrowth(m *Map) (splits []SplitShard, pending bool) {
 		}
 		pending = true
 		parts := (s.Slots.Len() + partSlots - 1) / partSlots
+		// Split at a boundary between the final parts, not in the middle, so that an odd number of parts ends up equal
+		// too.
 		if at := s.Slots.First + katakv.Slot(s.Slots.Len()*(parts/2)/parts); m.checkSplit(s, at) == nil {
 			splits = append(splits, m.explained(s, at, "there are more nodes than replicas"))
 		}

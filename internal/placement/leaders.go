@@ -6,10 +6,10 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// PlanLeaders returns the shards that should get another leader, and nothing when leaders are balanced. Nodes that are
-// not active lead nothing if an active one can. Each active node leads its fair share by weight, give or take one
-// shard, as far as its replicas allow; they do once [Plan] finds no more moves, unless zones are uneven. The meta shard
-// causes little work, so it does not count beside the others.
+// PlanLeaders returns the changes that balance shard leaders over the nodes, and nothing if they are balanced. Nodes
+// that are not active lead nothing if an active one can. Each active node leads its fair share by weight, give or take
+// one shard, as far as its replicas allow; they do once [Plan] finds no more moves, unless zones are uneven. The meta
+// shard causes little work, so it is balanced separately and does not count toward a node's share.
 //
 // Changing a leader moves no data, so these changes may be applied at any time.
 func PlanLeaders(m *Map) []SetLeader {
@@ -100,8 +100,10 @@ func (b *leaderBalancer) leadsLess(node, than int) bool {
 	return b.surplus(node)+b.total < b.surplus(than)
 }
 
-// handOffOne takes one leadership from node, along the shortest chain to a node that leads less. It reports false if
-// there is none.
+// handOffOne moves one shard leadership away from node, toward a node that leads fewer shards for its weight. Only a
+// node with a replica can lead a shard, so a direct transfer may be impossible. A breadth-first search therefore finds
+// the shortest chain of transfers, in which each node in between gains one shard and loses another. It reports false if
+// there is no such chain.
 func (b *leaderBalancer) handOffOne(node int) bool {
 	if !slices.ContainsFunc(b.nodes, func(n int) bool { return b.leadsLess(n, node) }) {
 		return false
@@ -130,7 +132,8 @@ func (b *leaderBalancer) handOffOne(node int) bool {
 	return false
 }
 
-// handOver follows the chain back from its end, and gives each shard on it to the node that it leads to.
+// handOver carries out the chain of leadership transfers that handOffOne has found, backward from the node end to the
+// node start. viaShard has, for each node on the chain, the index plus one of the shard that it takes over.
 func (b *leaderBalancer) handOver(start, end int, viaShard []int) {
 	for end != start {
 		shard := viaShard[end] - 1

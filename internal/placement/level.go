@@ -68,6 +68,8 @@ func (r *RaiseFeatureLevel) String() string {
 	return fmt.Sprintf("raise the feature level to %d", r.Level)
 }
 
+// apply returns the map with a higher feature level. It checks the nodes again, because an older one may have joined
+// since the change was planned.
 func (r *RaiseFeatureLevel) apply(m *Map) (*Map, error) {
 	if r.Level <= m.FeatureLevel {
 		return nil, ErrNoChange

@@ -56,7 +56,7 @@ const metaReplicas = 3
 
 // shardsPerNode lets the shards of a lost node be spread over several others. More shards cost more, because each log
 // entry and message carries less: with 48 shards instead of 12, a write in a cluster of three nodes takes a seventh
-// more processor time, in a pipeline a third more.
+// more CPU time, in a pipeline a third more.
 const shardsPerNode = 4
 
 // smallClusterShards is the number of shards of a new small cluster. Three, four or six nodes can lead equally many of

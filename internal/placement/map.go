@@ -17,7 +17,7 @@ type Map struct {
 	Version int              `json:"version"`
 	Cluster katakv.ClusterID `json:"cluster,string"`
 	// Continues is the cluster from whose surviving nodes this one was recovered, if any. Other nodes of that cluster
-	// must not run on.
+	// must stop.
 	Continues katakv.ClusterID `json:"continues,string,omitempty"`
 	Epoch     katakv.Epoch     `json:"epoch"`
 	// FeatureLevel is a level that all nodes support. Check it before writing anything that older programs cannot read.
@@ -30,11 +30,11 @@ type Map struct {
 	Affinity Affinity `json:"affinity,omitzero"`
 	// Growth is set if the cluster was created with one node.
 	Growth Growth `json:"growth,omitzero"`
-	// Users are sorted by name. Unless one is called [katakv.DefaultUser], everybody may do everything without signing
-	// in.
+	// Users are sorted by name. Unless one is called [katakv.DefaultUser], clients have all permissions without
+	// authentication.
 	Users []User `json:"users,omitempty"`
-	// TokenKey signs the tokens that tell one node which user has signed in at another. It is secret, and set with the
-	// first user.
+	// TokenKey signs the tokens that prove to one node which user has authenticated at another. It is secret, and set
+	// with the first user.
 	TokenKey []byte `json:"tokenKey,omitempty"`
 
 	// The next ids to assign. Ids are never reused, so these only grow.
@@ -136,17 +136,17 @@ type Settings struct {
 	// Archive is the URL of the archive of all changes; empty: there is none.
 	Archive string `json:"archive,omitempty"`
 
-	// ArchiveKeep is for how long any moment can be restored from the archive; zero means for ever.
+	// ArchiveKeep is the archive's retention for point-in-time recovery; zero means unlimited.
 	ArchiveKeep time.Duration `json:"archiveKeep,omitempty"`
 
 	// HistoryBytes is how much of its history of changes a shard keeps for readers that fall behind; zero means
 	// DefaultHistoryBytes.
 	HistoryBytes int64 `json:"historyBytes,omitempty"`
 
-	// Feed lets applications follow the changes of keys.
+	// Feed enables the change feed (CDC), which applications and standbys read.
 	Feed bool `json:"feed,omitempty"`
 
-	// ReadOnly lets the cluster refuse writes of clients.
+	// ReadOnly makes the cluster reject clients' writes.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
 	// FeedStreams describes the Redis streams to which the cluster writes changes of keys. The function
@@ -156,11 +156,11 @@ type Settings struct {
 	// Limits are the limits on the size of databases.
 	Limits DatabaseLimits `json:"limits,omitzero"`
 
-	// Follow names another cluster, which this one follows; see [ParseFollowed]. Empty: it follows none.
+	// Follow is the URL of the primary that this cluster replicates as a standby; see [ParseFollowed]. Empty: none.
 	Follow string `json:"follow,omitempty"`
-	// FollowSince is the epoch at which the cluster began to follow another one and to take no writes. It stays until
-	// the cluster takes writes again: whatever it follows afterwards, it must begin anew. Zero: it takes writes, or has
-	// followed none since it last did.
+	// FollowSince is the epoch at which the cluster became a standby. It identifies that period without clients'
+	// writes, and is cleared only when the cluster accepts writes again: any later replication must then begin anew.
+	// Zero: the cluster accepts writes, or has not been a standby since it last did.
 	FollowSince katakv.Epoch `json:"followSince,omitempty"`
 	// FollowResync is the epoch at which an operator last told the standby to accept a source that has changed, and to
 	// copy it again; see [SetFollow]. Zero: never.

@@ -65,7 +65,9 @@ type planner struct {
 	keepsSoleVoters bool
 }
 
-// newPlanner numbers the active nodes of the map. It plans for the replication factor that is due.
+// newPlanner prepares the planning of replicas and leaders. It numbers the active nodes from 0, those with a replica of
+// the meta shard first: earlier nodes get the extra replicas of an uneven division, and the meta shard holds almost no
+// data. If the cluster is due to raise its replication factor, the planner uses the new one.
 func newPlanner(m *Map) *planner {
 	m = m.withReplicasDue()
 	p := &planner{m: m, position: map[katakv.NodeID]int{}}
@@ -138,8 +140,10 @@ func (p *planner) placeGroup(g *group) [][]int {
 	return members
 }
 
-// solve returns the nodes that each shard of before should be on. limits has the most replicas for each full node.
-// lowered reports whether they applied, which needs capacity on the other nodes.
+// solve returns the nodes that should hold each shard of a group, given the nodes that hold them now, before. It
+// computes each node's fair share of replicas, and then the fewest moves that reach it. limits has the maximum number
+// of replicas for each node whose disk is nearly full. lowered reports whether those limits were applied, which needs
+// capacity on the other nodes.
 func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][]int, lowered bool) {
 	shards := len(g.shards)
 	s := newSharing(p.nodes, shards, g.replicas)
@@ -149,7 +153,9 @@ func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][
 	}
 	lowered = s.lower(limits, shards*g.replicas)
 	f.share = s.divide(shards * g.replicas)
-	for at := range f.share { // then full nodes may have less, which the others take
+	// Widen the shares, so that a nearly full node is not forced to take replicas: it may stay below its share, and
+	// each other node may take one more.
+	for at := range f.share {
 		switch {
 		case lowered && f.full[at]:
 			f.share[at].least = 0
@@ -160,7 +166,8 @@ func (p *planner) solve(g *group, before [][]int, limits map[int]int) (after [][
 	return f.solve(), lowered
 }
 
-// deductNewReplicas lowers each limit by the replicas that are new to its node, and reports whether there are any.
+// deductNewReplicas lowers the replica limit of each nearly full node by the replicas that a placement, after, would
+// copy to it. It reports whether there are any. The caller then plans again, so that those copies go to other nodes.
 func deductNewReplicas(limits map[int]int, before, after [][]int) (found bool) {
 	for shard, nodes := range after {
 		for _, at := range nodes {
@@ -173,7 +180,8 @@ func deductNewReplicas(limits map[int]int, before, after [][]int) (found bool) {
 	return found
 }
 
-// heldByFull returns how many replicas each node in full has, by position. before has the nodes of each shard.
+// heldByFull returns how many replicas each active node with a nearly full disk holds, by the node's position in
+// p.nodes. The planner uses that as the node's limit, so that it gets no more. before has the nodes of each shard.
 func (p *planner) heldByFull(before [][]int) map[int]int {
 	held := make(map[int]int, len(p.full))
 	for _, id := range p.full {
@@ -213,8 +221,9 @@ func (p *planner) positions(nodes []katakv.NodeID) []int {
 	return positions
 }
 
-// appendMoves adds the moves that take one shard to its new members: from nodes that it should leave to nodes that it
-// lacks.
+// appendMoves appends the moves that take a shard from its current nodes to members, the positions of the nodes that
+// should hold it. It pairs each node to leave with a node to join, replicas on dead nodes first. A move without a
+// partner only adds or removes a replica. Each move carries the shard's number of live replicas, by which [Plan] sorts.
 func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urgentMove {
 	before := p.m.nodesAfterMove(s)
 	var sources, targets []katakv.NodeID
@@ -237,6 +246,7 @@ func (p *planner) appendMoves(plan []urgentMove, s *Shard, members []int) []urge
 	})
 	// Too few active nodes: some replicas stay on draining or dead nodes, which is better than no replica.
 	sources = sources[:max(0, len(sources)-(p.m.WantedVoters(s.ID)-len(members)))]
+	// A second voter without a third would make the shard depend on two nodes instead of one.
 	if len(before) == 1 && len(targets) == 1 && p.keepsSoleVoters {
 		return plan
 	}

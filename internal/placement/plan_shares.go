@@ -32,8 +32,7 @@ func PlanShares(m *Map, limits SplitLimits) []SplitShard {
 		return nil
 	}
 	mean := float64(katakv.SlotCount) / float64(nodes)
-	// shards is how many the node that leads most has. A shard may be one slot larger than largest until it is split,
-	// too.
+	// shards is how many shards the busiest node must lead. Equal shards can differ by one slot, hence largest+1.
 	shards := math.Ceil(mean / float64(largest+1))
 	if shards*float64(largest) <= coarseLimit*mean {
 		return nil

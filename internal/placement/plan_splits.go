@@ -24,7 +24,7 @@ const (
 	// far the disks of nodes can differ.
 	DefaultSplitBytes = 4 << 30
 
-	// DefaultSplitOperations keeps a good part of one processor busy. With less, one shard does not overload a node.
+	// DefaultSplitOperations keeps a good part of one CPU busy. With less, one shard does not overload a node.
 	DefaultSplitOperations = 10_000
 
 	// DefaultSplitShards is where more shards cost more than better balance gains: each has its own log, leader and
@@ -45,9 +45,9 @@ func (l *SplitLimits) setDefaults(s *Settings) {
 	l.Shards = cmp.Or(l.Shards, DefaultSplitShards)
 }
 
-// Halfway returns the slot at which a split divides the weights most evenly: the first slot of the upper part. weights
-// are those of the slots from first on. It returns zero if every split would leave nearly all weight in one part, as
-// with one hot key.
+// Halfway returns the slot at which to split a shard so that its size or load is divided most evenly: the first slot of
+// the upper part. weights has the size or load of each slot, starting at first. It returns zero if every split would
+// leave nearly all weight in one part, as with one hot key.
 func Halfway(first katakv.Slot, weights []int64) katakv.Slot {
 	total := int64(0)
 	for _, w := range weights {

@@ -31,7 +31,8 @@ func newSearch(vertices int) search {
 	}
 }
 
-// findPath returns the vertex nearest to source with a negative excess, or -1. The path is left in f.search.
+// findPath runs Dijkstra's algorithm on the flow network of the replica placement, from a vertex that has a replica too
+// many. It returns the nearest vertex that lacks one (negative excess), or -1. The path is left in f.search.
 func (f *flow) findPath(source int) int {
 	x := &f.search
 	for v := range x.distance {
@@ -53,15 +54,18 @@ func (f *flow) findPath(source int) int {
 			target = f.relaxEdges(v)
 		}
 	}
+	// Handing a replica back to its old node has a negative cost, which Dijkstra's algorithm cannot handle. Adding the
+	// distances to the potentials keeps all adjusted costs non-negative for the next search.
 	for v, d := range x.distance {
 		f.potential[v] += min(d.cost, x.settledCost)
 	}
 	return target
 }
 
-// nearest returns the vertex to settle next, or -1. Among equally near ones it prefers a vertex with negative excess,
-// since the search ends there, and otherwise the last: so the nodes that come first are the last to have less than
-// others.
+// nearest returns the unsettled vertex with the least distance, which Dijkstra's algorithm settles next, or -1. Among
+// equally near ones it prefers a vertex that lacks replicas (negative excess), since the search ends there. Otherwise
+// it takes the last, so that the first nodes, which hold the nearly empty meta shard, are the last to get fewer
+// replicas than others.
 func (f *flow) nearest() int {
 	x := &f.search
 	best := -1
@@ -80,8 +84,10 @@ func (f *flow) nearest() int {
 	return best
 }
 
-// relaxEdges relaxes the edges from a vertex to nodes; relaxPool has already relaxed the one to the pool. It returns a
-// vertex with negative excess if none can be nearer, or -1.
+// relaxEdges relaxes, for Dijkstra's algorithm, the edges from vertex v to nodes; relaxPool has already relaxed the
+// edge to the pool. An edge from a node hands over a replica. An edge from the pool vertex lowers a node's quota at no
+// cost, if its share allows that. The result is a vertex that lacks replicas and ends the search, since none can be
+// nearer, or -1.
 func (f *flow) relaxEdges(v int) int {
 	if v != f.pool() {
 		return f.relaxHandOvers(v)
@@ -96,8 +102,12 @@ func (f *flow) relaxEdges(v int) int {
 	return -1
 }
 
-// relaxHandOvers relaxes the edges from v over which a shard can be handed to another node. For a node that is new to
-// the shard all shards of v with the same cost are equally good, so each node is tried only until one shard fits.
+// relaxHandOvers relaxes, for Dijkstra's algorithm, the edges over which vertex v can hand one of its replicas to
+// another node. An edge costs the copy to the new node, minus the copy to v that it saves. The result is a vertex that
+// ends the search, or -1.
+//
+// Trying every shard with every node would be too slow. For a node that is new to the shard, all shards of v with the
+// same cost are equally good, so each node is tried only until one shard fits.
 func (f *flow) relaxHandOvers(v int) int {
 	untried := &f.search.untried // by the cost that is saved when v loses the shard: 0, 1 or fullCost
 	for saved := range untried {
@@ -108,6 +118,7 @@ func (f *flow) relaxHandOvers(v int) int {
 	}
 	for _, shard := range f.held[v] {
 		saved := f.cost(shard, v)
+		// A node that holds the shard today needs no copy, so these edges are tried for every shard.
 		for _, n := range f.before[shard] {
 			if f.allows(shard, v, n) {
 				if target := f.relax(v, n, shard, -saved); target >= 0 {
@@ -129,8 +140,10 @@ func (f *flow) relaxHandOvers(v int) int {
 	return -1
 }
 
-// relax records the step from v to node n if it makes the shortest path to n so far. It returns a vertex with negative
-// excess that is as near as v, or -1.
+// relax is the edge relaxation of Dijkstra's algorithm: it records the step from v to node n, which hands over a
+// replica of shard, if that gives the shortest path to n so far. The potentials keep the edge's cost from being
+// negative. If a vertex that lacks replicas is reached at the cost of the vertex settled last, nothing can be cheaper,
+// and relax returns it to end the search early. Otherwise it returns -1.
 func (f *flow) relax(v, n, shard, cost int) int {
 	x := &f.search
 	d := distance{x.distance[v].cost + cost + f.potential[v] - f.potential[n], x.distance[v].steps + 1}
@@ -144,8 +157,9 @@ func (f *flow) relax(v, n, shard, cost int) int {
 	return f.relaxPool(n)
 }
 
-// relaxPool records the step from a node to the pool in the same way. That step raises the node's quota and moves no
-// shard. It must be called whenever the path to the node gets shorter, since relaxEdges leaves this edge out.
+// relaxPool relaxes, for Dijkstra's algorithm, the edge from node v to the pool vertex. That edge moves no replica: it
+// raises v's quota, if v's share allows one more. It must be called whenever the path to v gets shorter, since
+// relaxEdges leaves this edge out. It returns the pool if the search can end there, and otherwise -1.
 func (f *flow) relaxPool(v int) int {
 	x, pool := &f.search, f.pool()
 	if v >= len(f.share) || f.quota[v] == f.share[v].most || x.settled[pool] {

@@ -19,7 +19,8 @@ type sharing struct {
 	zoneCap int   // most replicas of one shard in one zone
 }
 
-// newSharing prepares the division of shards with that many replicas each among the nodes.
+// newSharing prepares the computation of each node's fair share of replicas, for that many shards with that many
+// replicas each. It numbers the zones, and finds how many replicas of one shard a zone must be allowed to hold.
 func newSharing(nodes []Node, shards, replicas int) *sharing {
 	d := &sharing{shards: shards}
 	numbers := map[string]int{}
@@ -39,8 +40,9 @@ func newSharing(nodes []Node, shards, replicas int) *sharing {
 	return d
 }
 
-// smallestZoneCap returns the smallest c with which all replicas of a shard fit, if each zone takes at most c of
-// them and at most one for each of its nodes.
+// smallestZoneCap returns the lowest limit on a shard's replicas per zone with which all replicas still fit, so that
+// the loss of a zone costs as few as possible. sizes has the number of nodes in each zone; a node holds at most one
+// replica.
 func smallestZoneCap(sizes []int, replicas int) int {
 	for c := 1; ; c++ {
 		capacity := 0
@@ -54,8 +56,9 @@ func smallestZoneCap(sizes []int, replicas int) int {
 	}
 }
 
-// lower lowers the limits of some nodes, unless the others lack the capacity for the replicas that these give up. It
-// reports whether it did.
+// lower caps the number of replicas on the nodes in limits, whose disks are nearly full. If the cluster could then no
+// longer hold all replicas (places) within the limit per zone, it changes nothing: full replication matters more. It
+// reports whether it applied any limit.
 func (d *sharing) lower(limits map[int]int, places int) bool {
 	before, zones, capacity := slices.Clone(d.limit), make([]int, 1+slices.Max(d.zone)), 0
 	for i, limit := range limits {
@@ -77,8 +80,9 @@ func (d *sharing) lower(limits map[int]int, places int) bool {
 // ratio is how many places one unit of weight gets. It is a fraction, so that no place is lost by rounding.
 type ratio struct{ places, weight int }
 
-// divide returns each node's share of the places. What a node or a zone cannot take is divided among all others, again
-// by weight. The caller makes sure that there is capacity for all places.
+// divide returns each node's fair share of a total number of replicas (places), in proportion to its weight. What
+// exceeds the limit of a node or a zone is divided among all others, again by weight. The caller makes sure that there
+// is capacity for all places.
 func (d *sharing) divide(places int) []share {
 	zones := make([][]int, 1+slices.Max(d.zone))
 	for i, z := range d.zone {
@@ -109,7 +113,8 @@ func (d *sharing) divide(places int) []share {
 	return shares
 }
 
-// ratioOf returns the common ratio of all zones that are not full.
+// ratioOf returns the replicas (places) per unit of weight for the nodes of all zones that are below their limit. Each
+// full zone takes exactly its limit, which is subtracted first.
 func (d *sharing) ratioOf(zones [][]int, full []bool, places int) ratio {
 	var rest []int
 	for z, nodes := range zones {
@@ -122,8 +127,9 @@ func (d *sharing) ratioOf(zones [][]int, full []bool, places int) ratio {
 	return d.ratioFor(rest, places)
 }
 
-// ratioFor returns the ratio with which the nodes together have that many places. It sorts the nodes: those that reach
-// their limit at a lower ratio come first.
+// ratioFor returns the replicas (places) per unit of weight at which the nodes together hold that many places. A node
+// that would exceed its limit gets exactly the limit and drops out, which raises the ratio of the others. So it sorts
+// nodes, in place: those that reach their limit at a lower ratio come first.
 func (d *sharing) ratioFor(nodes []int, places int) ratio {
 	slices.SortFunc(nodes, func(a, b int) int { return cmp.Compare(d.weight[b]*d.limit[a], d.weight[a]*d.limit[b]) })
 	r := ratio{places: places}
@@ -140,7 +146,7 @@ func (d *sharing) ratioFor(nodes []int, places int) ratio {
 	return r
 }
 
-// shareAt returns the share of a node at a ratio.
+// shareAt returns a node's share of replicas: its weight times the ratio, rounded down and up, and at most its limit.
 func (d *sharing) shareAt(r ratio, node int) share {
 	scaled := d.weight[node] * r.places
 	if scaled >= d.limit[node]*r.weight {
@@ -149,9 +155,9 @@ func (d *sharing) shareAt(r ratio, node int) share {
 	return share{scaled / r.weight, (scaled + r.weight - 1) / r.weight}
 }
 
-// exceeds reports whether the nodes of a zone would have more places at this ratio than a zone may have.
+// exceeds reports whether the nodes of a zone would get more replicas at this ratio per weight than a zone may hold.
 func (d *sharing) exceeds(nodes []int, r ratio) bool {
-	sum := 0 // in places times l.weight
+	sum := 0 // in places times r.weight, to avoid rounding
 	for _, i := range nodes {
 		sum += min(d.weight[i]*r.places, d.limit[i]*r.weight)
 	}

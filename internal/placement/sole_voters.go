@@ -14,8 +14,9 @@ import (
 // tolerantVoters is the least number of voters that keep a quorum when one of them is lost.
 const tolerantVoters = 3
 
-// placeUnreplicated is [planner.place] for a cluster that waits for the nodes of [Growth.Replicas]. Replicas stay where
-// they are. Those on draining and dead nodes go to one node, the one that has the most already.
+// placeUnreplicated returns the node for each shard's only replica, in a cluster that was created with one node and
+// does not have the nodes for [Growth.Replicas] yet. Rebalancing would make the cluster depend on two nodes, so
+// replicas stay where they are. Those on draining and dead nodes all go to the node that has the most already.
 func (p *planner) placeUnreplicated() [][]int {
 	members, held := make([][]int, len(p.m.Shards)), make([]int, len(p.nodes))
 	for i := range members {
@@ -26,7 +27,7 @@ func (p *planner) placeUnreplicated() [][]int {
 	}
 	for _, id := range p.full {
 		if at := p.positionOf(id); at >= 0 {
-			held[at] = -1
+			held[at] = -1 // a node with a nearly full disk is the last choice
 		}
 	}
 	home := slices.Index(held, slices.Max(held))
@@ -54,9 +55,10 @@ func (m *Map) dependsOnOneNode() bool {
 	return true
 }
 
-// PairAdditions rewrites a result of [Plan] for its execution. If a shard with one voter is to get at least two more,
-// its first two moves become one with a [BeginMove.SecondTarget]. Its other moves are left to a later plan, so that
-// none of them can begin first.
+// PairAdditions rewrites a result of [Plan] so that a shard goes from one voter to three in one move: with two voters,
+// the loss of either node would stop it. If such a shard is to get at least two more replicas, its first two moves
+// become one with a [BeginMove.SecondTarget]. Its other moves are left to a later plan, so that none of them can begin
+// first.
 func PairAdditions(m *Map, plan []BeginMove) []BeginMove {
 	paired := make([]BeginMove, 0, len(plan))
 	for len(plan) > 0 {

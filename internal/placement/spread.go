@@ -61,8 +61,9 @@ func newSpreader(d *sharing, replicas int) *spreader {
 	return s
 }
 
-// setQuotas rounds the shares of the nodes to quotas that add up, with no zone above its limit. Nodes with the least
-// quota for their weight are rounded up first.
+// setQuotas sets how many replicas each node of a new cluster gets. It rounds the fair shares down, and then rounds
+// some up until all replicas have a node, with no zone above its limit. Nodes with the least quota for their weight are
+// rounded up first.
 func (s *spreader) setQuotas() {
 	left := s.shards * s.replicas
 	shares := s.divide(left)
@@ -86,12 +87,14 @@ func (s *spreader) setQuotas() {
 	invariant.Check(left == 0, "%d replicas have no node", left)
 }
 
-// fill returns the nodes of the next shard in ascending order. left is the number of shards not yet filled, including
-// this one.
+// fill chooses the nodes for the replicas of the next shard of a new cluster, deducts them from the quotas, and returns
+// them in ascending order. left is the number of shards not yet filled, including this one.
 func (s *spreader) fill(left int) []int {
 	s.chosen = nil
 	clear(s.isChosen)
 	clear(s.zoneChosen)
+	// Forced choices come first. A later shard can take only one replica of a node's quota, and zoneCap of a zone's, so
+	// this shard must take whatever the later ones cannot.
 	for i, q := range s.quota {
 		if q == left {
 			s.choose(i)
@@ -124,8 +127,9 @@ func (s *spreader) choose(i int) {
 	s.zoneChosen[s.zone[i]]++
 }
 
-// best returns the allowed node with the largest quota left. Among equals it prefers the one that has the fewest shards
-// in common with the nodes already chosen, then the first.
+// best returns the node for the next replica of the shard that is being filled: the allowed node with the largest quota
+// left. Among equals it prefers the one that has the fewest shards in common with the nodes already chosen, so that the
+// work of a lost node is spread over many others, and then the first.
 func (s *spreader) best(allowed func(int) bool) int {
 	best, bestShared := -1, int32(0)
 	for i, q := range s.quota {

@@ -6,8 +6,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// nodesAfterMove returns the nodes of a shard's voters once its move has finished. A move whose target is not active
-// will be cancelled, so it changes nothing.
+// nodesAfterMove returns the nodes of a shard's voters once its current replica move, if any, has finished. Planning
+// uses these, so that it does not plan the same move again. A move whose target is not active will be cancelled, so it
+// changes nothing.
 func (m *Map) nodesAfterMove(s *Shard) []katakv.NodeID {
 	var nodes []katakv.NodeID
 	willFinish := s.MoveStage() == MoveCopying && !m.targetInactive(s)

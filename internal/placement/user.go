@@ -36,14 +36,14 @@ const (
 // User is an account with its permissions.
 type User struct {
 	Name string `json:"name"`
-	// Since is the epoch of the map in which the user appeared. It tells him from an earlier user of the same name.
-	// Changed is the epoch of his last change. [ChangeUsers] sets both.
+	// Since is the epoch of the map in which the user appeared. It distinguishes the user from an earlier one of the
+	// same name. Changed is the epoch of the user's last change. [ChangeUsers] sets both.
 	Since   katakv.Epoch `json:"since"`
 	Changed katakv.Epoch `json:"changed"`
 
-	// Off keeps the user from signing in.
+	// Off keeps the user from authenticating.
 	Off bool `json:"off,omitempty"`
-	// AnyPassword lets the user sign in with any password, or none.
+	// AnyPassword lets the user authenticate with any password, or none.
 	AnyPassword bool `json:"anyPassword,omitempty"`
 	// Passwords are SHA-256 hashes in lower-case hexadecimal digits. Any one of the passwords is enough.
 	Passwords []string `json:"passwords,omitempty"`

@@ -83,7 +83,9 @@ func (m *Map) validateReplicas(s *Shard) error {
 	return nil
 }
 
-// validateMove checks that all replicas are voters except those of the move, and that these are at one of its stages.
+// validateMove checks that only the replicas of the shard's move are learners or leaving, and that their flags match a
+// stage of a move. Copying: the target is a learner. Promoted: the target, if any, votes, and the source is leaving.
+// Cancelled: the target is a leaving learner. A second target must be at the same stage as the first.
 func (s *Shard) validateMove() error {
 	move := Move{}
 	if s.Move != nil {

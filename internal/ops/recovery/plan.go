@@ -84,9 +84,11 @@ type Copy struct {
 	Quarantined bool `json:"quarantined,omitempty"`
 }
 
-// Decide plans how the cluster continues with only the nodes that have a report. If the cluster has lost no majority,
-// it returns [ErrNothingLost].
+// Decide plans the recovery from permanent quorum loss, given a report of each surviving data directory. The plan makes
+// a new cluster of only those nodes, and says from which replica each shard continues and what it may lose. If every
+// shard still has a majority of its voters, Decide returns [ErrNothingLost].
 func Decide(reports []*Report) (*Plan, error) {
+	// The plan, and so the new cluster id, must not depend on the order in which the operator names the reports.
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *Report) int { return cmp.Compare(a.Node, b.Node) })
 	if err := checkReports(reports); err != nil {
 		return nil, err
@@ -130,8 +132,9 @@ func (p *Plan) Needs() []Loss {
 	return needs
 }
 
-// decideShards chooses the node on which each shard continues, and returns how many shards have kept a majority of
-// their voters. Shards without a survivor come last: each starts on the node with the fewest shards.
+// decideShards chooses for each shard of a recovery plan the node on which it continues and the index at which its new
+// log starts. It returns how many shards have kept a majority of their voters. Shards without a surviving replica come
+// last: each starts empty on the node with the fewest shards.
 func (p *Plan) decideShards(old *placement.Map, reports []*Report) (majorities int, err error) {
 	shardCount := map[katakv.NodeID]int{}
 	furthest := katakv.Index(0)
@@ -154,9 +157,11 @@ func (p *Plan) decideShards(old *placement.Map, reports []*Report) (majorities i
 		s := &p.Shards[i]
 		if s.Node == 0 {
 			s.Node = p.leastLoaded(shardCount)
+			// This shard's last index is unknown, so the highest one of any shard serves as an estimate.
 			s.Index, s.Term = furthest, 1
 			shardCount[s.Node]++
 		}
+		// Lost replicas may have had longer logs. The gap keeps their revisions from being used again for other values.
 		s.Index += indexGap
 		if s.Index > katakv.MaxRevision.Index() {
 			return 0, fmt.Errorf("shard %v: no index is left above %d", s.ID, s.Index-indexGap)
@@ -229,6 +234,8 @@ func decideShard(
 	}
 	s.Node, s.Term, s.Index = first.Node, first.Term, first.Index
 	s.Loss = LossWrites
+	// During a membership change there are several sets of voters. Only a majority of each is sure to include a replica
+	// with every committed entry. A suspect node may have lost entries that it acknowledged, so it does not count.
 	hasMajority = !slices.ContainsFunc(quorums,
 		func(voters []katakv.ReplicaID) bool { return !isMajority(voters, intact) })
 	if hasMajority && !first.Quarantined && compareLogEnds(furthest, first) == 0 {
@@ -242,7 +249,7 @@ func compareLogEnds(a, b Copy) int {
 	return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index))
 }
 
-// quarantined reports whether the map has the replica as quarantined.
+// quarantined reports whether the cluster map marks the replica as quarantined: an audit has found its state to differ.
 func quarantined(m *placement.Map, r *Replica) bool {
 	s := m.Shard(r.Shard)
 	if s == nil {
@@ -252,7 +259,7 @@ func quarantined(m *placement.Map, r *Replica) bool {
 	return known.Quarantined
 }
 
-// findReplica returns what the reports say of a copy, which was made from them.
+// findReplica returns the replica in the survivors' reports from which a [Copy] was made.
 func findReplica(reports []*Report, c Copy) *Replica {
 	for _, r := range reports {
 		for i := range r.Replicas {
@@ -274,7 +281,8 @@ func isMajority(voters []katakv.ReplicaID, have map[katakv.ReplicaID]bool) bool 
 	return count > len(voters)/2
 }
 
-// nextMap returns the first map of the new cluster. Each shard has one replica; the controller adds the others later.
+// nextMap returns the first cluster map of the recovered cluster, and stores it in the plan. It has only the surviving
+// nodes. Each shard has one replica, with an id that no survivor has used; the controller adds the others later.
 func (p *Plan) nextMap(old *placement.Map, reports []*Report) *placement.Map {
 	next := *old
 	next.Continues = old.Cluster
@@ -302,13 +310,15 @@ func (p *Plan) nextMap(old *placement.Map, reports []*Report) *placement.Map {
 		next.NextReplica++
 		next.NextShard = max(next.NextShard, s.ID+1)
 	}
+	// The new cluster id is a hash of the whole plan, including this map, so it is computed last.
 	next.Cluster = 0
 	p.Map = &next
 	next.Cluster = p.incarnation()
 	return p.Map
 }
 
-// incarnation derives the id of the new cluster from the rest of the plan.
+// incarnation derives the id of the recovered cluster by hashing the rest of the plan. The same reports thus give the
+// same id, while nodes that have applied different plans cannot talk to each other. The id is never zero.
 func (p *Plan) incarnation() katakv.ClusterID {
 	encoded, err := json.Marshal(p)
 	if err != nil {

@@ -48,7 +48,8 @@ var (
 	errNoReports = errors.New("there is no report")
 )
 
-// checkReports returns an error if the reports do not belong together. They must be sorted by node.
+// checkReports returns an error unless the survivors' reports can be combined into one recovery plan: they must be
+// complete, of this version, and from distinct nodes of one cluster. They must be sorted by node.
 func checkReports(reports []*Report) error {
 	if len(reports) == 0 {
 		return errNoReports

@@ -18,8 +18,9 @@ import (
 // of the split in the old log. If the split was committed, no log without it reaches that far. If it was not, the new
 // shard has never been used.
 
-// shardsOf returns the shards of the new cluster: those of the newest map, and those that survivors have split off but
-// that this map does not have yet.
+// shardsOf returns the shards of the recovered cluster: those of the newest surviving map m, and those that a survivor
+// has split off but that m does not have yet. It recomputes all slot ranges, because m still gives the slots of such a
+// shard to its parent.
 func shardsOf(m *placement.Map, reports []*Report) []placement.Shard {
 	shards := slices.Clone(m.Shards)
 	for _, r := range reports {
@@ -31,7 +32,7 @@ func shardsOf(m *placement.Map, reports []*Report) []placement.Shard {
 			}
 		}
 	}
-	data := shards[1:]
+	data := shards[1:] // without the meta shard
 	slices.SortFunc(data, func(a, b placement.Shard) int { return cmp.Compare(a.Slots.First, b.Slots.First) })
 	// The first slot of a shard never changes, and the shard ends where the next one begins.
 	for i := range data {
@@ -45,7 +46,9 @@ func shardsOf(m *placement.Map, reports []*Report) []placement.Shard {
 	return shards
 }
 
-// Holds reports whether a shard with these slots can continue from the replica.
+// Holds reports whether a recovery can continue a shard with these slots from the replica. State is stored by slot, so
+// any replica that covers the slots will do, also one of the parent shard that has not applied the split. The meta
+// shard has no slots, and is matched by id.
 func (r *Replica) Holds(shard katakv.ShardID, slots *slot.Range) bool {
 	if r.Slots == nil || slots == nil {
 		return r.Shard == shard

@@ -22,6 +22,7 @@ type File struct {
 	file    *os.File
 }
 
+// open opens a regular file, and records its current size, beyond which it is never read.
 func open(path string) (*File, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, fmt.Errorf("%s is not a regular file", path)
@@ -60,7 +61,9 @@ type Fingerprint struct {
 // hashStepBytes is how much is hashed between two checks of the context.
 const hashStepBytes = 4 << 20
 
-// Fingerprint hashes the file, unless a known one has the same name, size and modification time.
+// Fingerprint returns the file's SHA-256 hash with its name, size and modification time, by which a later start
+// recognizes Redis data that it has already loaded. If a fingerprint in known has the same name, size and time, it is
+// returned instead, so that a large file is not hashed at every start.
 func (f *File) Fingerprint(ctx context.Context, known []Fingerprint) (Fingerprint, error) {
 	p := Fingerprint{Name: filepath.Base(f.Path), Size: f.Size, ModTime: f.ModTime.UTC()}
 	same := func(k Fingerprint) bool { return k.Name == p.Name && k.Size == p.Size && k.ModTime.Equal(p.ModTime) }

@@ -35,7 +35,8 @@ var (
 	preambleMark = []byte("\xfa\x0caof-preamble\xc0\x01")
 )
 
-// FormatOf recognizes a file by its first bytes.
+// FormatOf recognizes an RDB file or an AOF by its first [HeadBytes] bytes. A file with an RDB header is an AOF if it
+// is marked as a preamble, because commands may follow the RDB data.
 func FormatOf(head []byte) Format {
 	switch isRDB := rdbHead.Match(head); {
 	case isRDB && !bytes.Contains(head, preambleMark):
@@ -46,7 +47,8 @@ func FormatOf(head []byte) Format {
 	return Unknown
 }
 
-// Identify recognizes a file or directory. What it cannot read is Unknown.
+// Identify returns which kind of Redis data a file or directory holds, so that commands can choose how to import it, or
+// refuse it. A path that cannot be read is Unknown.
 func Identify(path string) Format {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		if len(findAOFs(path)) > 0 {
@@ -62,6 +64,7 @@ func Identify(path string) Format {
 	defer f.close()
 	head := make([]byte, HeadBytes)
 	n, _ := f.Reader().ReadAt(head, 0)
+	// Only the name shows that a file is one part of an AOF, or that an empty file or one with an RDB header is an AOF.
 	switch format := FormatOf(head[:n]); {
 	case strings.HasSuffix(path, ".incr.aof"), strings.HasSuffix(path, ".base.aof"):
 		return AOFPart

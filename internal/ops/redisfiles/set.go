@@ -45,7 +45,9 @@ type Set struct {
 // Ignored is a file or directory that Redis would not load.
 type Ignored struct{ Path, Reason string }
 
-// Choose opens the files that a Redis with these settings would load. There may be none.
+// Choose opens the files that a Redis with these settings would load at its start: the AOF if appendonly is set, and
+// otherwise the RDB file. There may be none. Other Redis files in the directory are listed in Ignored, so that the
+// caller can point out data that would not be loaded.
 func Choose(s Settings) (*Set, error) {
 	set := &Set{AOF: s.AppendOnly}
 	snapshot, single := filepath.Join(s.Dir, s.DBFilename), filepath.Join(s.Dir, s.AppendFilename)
@@ -60,6 +62,7 @@ func Choose(s Settings) (*Set, error) {
 			err = nil
 		}
 	}
+	// Each pair is a configured name and Redis's default. A file with the default name may indicate a wrong setting.
 	for _, name := range [][2]string{
 		{s.DBFilename, defaultDBFilename},
 		{s.AppendFilename, defaultAppendFilename},
@@ -93,6 +96,8 @@ func (s *Set) addAOF(manifestPath, single string) error {
 	return s.addListed(dir, m)
 }
 
+// addListed opens the files that an AOF manifest lists, in loading order. Files that do not exist are recorded in
+// Missing instead of causing an error, so that the caller can report them all.
 func (s *Set) addListed(dir string, m aof.Manifest) error {
 	for _, name := range m.Names() {
 		path := filepath.Join(dir, name)
@@ -134,7 +139,8 @@ func OpenAOF(path string) (*Set, error) {
 	return set.unless(err)
 }
 
-// findAOFs returns the manifests in a directory, or else those in its subdirectories, or else its single file.
+// findAOFs returns the AOFs that a directory holds: its manifests, or else the manifests in its subdirectories, or else
+// the single appendonly.aof of a Redis before 7.0.
 func findAOFs(dir string) (found []string) {
 	for _, pattern := range []string{"*" + manifestSuffix, "*/*" + manifestSuffix, defaultAppendFilename} {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
@@ -180,7 +186,7 @@ func (s *Set) add(path string) error {
 	return err
 }
 
-// ignore lists the paths that exist, except for empty directories.
+// ignore adds paths to Ignored, the data that Redis would not load. It skips missing paths and empty directories.
 func (s *Set) ignore(reason string, paths ...string) {
 	for _, path := range paths {
 		if entries, err := os.ReadDir(path); exists(path) && (err != nil || len(entries) > 0) {

@@ -23,7 +23,8 @@ const (
 	chunkArgs, chunkBytes = 4000, 128 << 10
 )
 
-// ignored are the commands that change no data. Transactions are complete: see [replay.scan].
+// ignored are the commands that change no data. MULTI and EXEC can be dropped because [replay.scan] has cut off an
+// incomplete transaction, and a failed load is discarded.
 var ignored = map[string]bool{
 	"multi": true, "exec": true, "ping": true, "publish": true, "spublish": true, "replconf": true, "pfdebug": true,
 }
@@ -40,7 +41,8 @@ var perKey = map[string]struct {
 	args int
 }{"del": {"del", 1}, "unlink": {"unlink", 1}, "mset": {"set", 2}}
 
-// loadCommands executes the commands of a file.
+// loadCommands replays the commands of an AOF file on the node, up to the end of its last complete transaction. SELECT
+// and SWAPDB are not sent: they only determine the database to which later commands go.
 func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	in := aof.NewReader(io.NewSectionReader(p.file.Reader(), 0, p.commandsTo), p.commandsFrom)
 	r.out.at.logged = true
@@ -62,7 +64,8 @@ func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	}
 }
 
-// readName begins the next command, and returns its original name in lower case. That is also r.args[0].
+// readName advances to the next command of an AOF, and returns its name in lower case, with Redis's rename-command
+// undone. It resets r.args to that name. The arguments stay unread, so that a huge command can be sent in chunks.
 func (r *replay) readName(in *aof.Reader) (name []byte, err error) {
 	if _, err = in.Next(); err != nil {
 		return nil, err
@@ -77,7 +80,8 @@ func (r *replay) readName(in *aof.Reader) (name []byte, err error) {
 	return r.args[0], nil
 }
 
-// readArgs adds count arguments to r.args, and returns all.
+// readArgs reads the next count arguments of the current AOF command into r.args, and returns all of r.args. It fails
+// if a value or the command exceeds what the node accepts.
 func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) {
 	for range count {
 		start := len(r.argBytes)
@@ -108,7 +112,9 @@ func describe(args [][]byte) string {
 	return fmt.Sprintf("%s %.100q", name, args[1])
 }
 
-// switchDatabase executes SELECT or SWAPDB, and returns the selected database.
+// switchDatabase handles a SELECT or SWAPDB of an AOF, and returns the database number that is selected afterwards. The
+// node cannot swap its database 0, so SWAPDB moves no keys. It only changes the mapping from Redis's numbers to the
+// node's, which is set up so that each database is loaded under its final number.
 func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
 	args, err := r.readArgs(in, in.Left())
 	if err != nil {
@@ -126,7 +132,9 @@ func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
 	return 0, fmt.Errorf("the AOF is damaged: %s names no database", describe(args))
 }
 
-// loadCommand executes the command whose name was read.
+// loadCommand reads the arguments of the current AOF command, whose name was read, and sends the command to the node.
+// selected is Redis's current database. Multi-key and variadic commands are divided, because they may exceed the node's
+// limits; a load need not be atomic. Search commands, stream writes and RESTORE are rewritten where necessary.
 func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, selected int64) error {
 	database, err := r.findDatabase(selected)
 	switch string(name) {
@@ -164,7 +172,8 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	return r.out.send(database, args)
 }
 
-// sendVariadic sends a command whose key and options are followed by groups of arguments.
+// sendVariadic sends an AOF command such as RPUSH or HSET in chunks of bounded size. Every chunk repeats the key and
+// the options. group is the number of arguments that belong together, such as 2 for a field and its value.
 func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 	if _, err := r.readArgs(in, 1); err != nil {
 		return err
@@ -181,6 +190,7 @@ func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 			break
 		}
 	}
+	// The loop has also read the first score, which is not part of the repeated prefix.
 	return r.sendChunksAfter(in, database, len(r.args)-1, group, chunkArgs)
 }
 
@@ -211,7 +221,9 @@ func (r *replay) sendChunksAfter(in *aof.Reader, database int64, prefix, group, 
 
 var errNotLogged = errors.New("this is no command that Redis writes to an AOF, so it is not executed")
 
-// prepare refuses a command that does more than read or change data, and maps the database that it names.
+// prepare checks a command of an AOF before it is replayed. It refuses administrative, blocking and other commands that
+// Redis never logs, so that a file can do nothing but read and change data. In MOVE and COPY it replaces the target
+// database by the number under which the node loads that database.
 func (r *replay) prepare(args [][]byte) error {
 	spec, refusal := command.Resolve(args)
 	if refusal != nil {

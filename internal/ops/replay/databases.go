@@ -29,7 +29,8 @@ func (d databases) swapped(a, b int64) databases {
 	return next
 }
 
-// inverse returns the map that the swaps which have led to d turn into the identity.
+// inverse returns the inverse permutation. If d is the result of all SWAPDBs of an AOF, a replay that starts with the
+// inverse ends with the identity, so every database ends up under its final number.
 func (d databases) inverse() databases {
 	inverse := databases{}
 	for from, to := range d {
@@ -38,7 +39,8 @@ func (d databases) inverse() databases {
 	return inverse
 }
 
-// findDatabase is [databases.of], with an error for a database that clients could not select.
+// findDatabase returns the node's database for a database number in Redis's files, taking SWAPDB into account. It fails
+// if clients could not select that database, because its keys would be unreachable.
 func (r *replay) findDatabase(number int64) (int64, error) {
 	mapped := r.databases.of(number)
 	if !command.DatabaseExists(mapped) {

@@ -24,7 +24,9 @@ type indexProblem struct {
 	index, text string
 }
 
-// createIndexes creates the indexes of RDB data, which belong to database 0.
+// createIndexes creates the search indexes that an RDB file defines, which belong to Redis's database 0. Definitions
+// that the node does not support are recorded as problems. In an AOF they are reported only at the end, because a later
+// command may drop the index.
 func (r *replay) createIndexes(ctx context.Context, all []rdb.SearchIndex) error {
 	database, err := r.findDatabase(0)
 	if err != nil {
@@ -43,16 +45,19 @@ func (r *replay) createIndexes(ctx context.Context, all []rdb.SearchIndex) error
 	if r.aof || r.SkipIndexes {
 		return nil
 	}
-	return r.checkIndexes() // no command follows, so there is no reason to load the keys first
+	return r.checkIndexes() // no command can drop an index, so fail before the keys are loaded
 }
 
-// publicForms are the commands for the internal ones that RediSearch logs. Those do not fail if their work is done.
+// publicForms maps the internal commands that RediSearch writes to an AOF to public ones. The internal commands are
+// idempotent: they do not fail if the index or field exists already, or is gone.
 var publicForms = map[string]string{
 	"ft._createifnx": "ft.create", "ft._alterifnx": "ft.alter", "ft._dropindexifx": "ft.dropindex",
 	"ft._dropifx": "ft.drop", "ft._aliasaddifnx": "ft.aliasupdate", "ft._aliasdelifx": "ft.aliasdel",
 }
 
-// changeIndex executes a search command of an AOF.
+// changeIndex replays an FT.* command of an AOF, translating RediSearch's internal commands to public ones. Only a
+// failure of the node or the connection is returned. A rejected command is recorded as a problem of its index and
+// reported after the load, unless a later command drops that index.
 func (r *replay) changeIndex(ctx context.Context, database int64, args [][]byte) error {
 	name := string(args[0])
 	if public, internal := publicForms[name]; internal {
@@ -99,6 +104,8 @@ func (r *replay) forgetIndexProblems(database int64, all bool) {
 		func(p indexProblem) bool { return all || p.database == database })
 }
 
+// checkIndexes returns an [IndexError] if some search indexes could not be recreated. With SkipIndexes it reports them
+// as warnings instead.
 func (r *replay) checkIndexes() error {
 	var problems IndexError
 	for _, p := range r.indexProblems {
@@ -112,7 +119,7 @@ func (r *replay) checkIndexes() error {
 	return problems
 }
 
-// Indexes returns the search indexes of a node.
+// Indexes returns the search indexes in all databases of a node into which Redis's files were loaded.
 func Indexes(ctx context.Context, dial Dial) (all []searchindex.Index, err error) {
 	out := newSender(ctx, dial, nil, nil)
 	defer out.close()

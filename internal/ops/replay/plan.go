@@ -20,7 +20,8 @@ type filePlan struct {
 	commandsFrom, commandsTo int64
 }
 
-// plan checks the commands of all files, and sets the numbers under which databases are loaded.
+// plan is the first pass over Redis's files, before anything is loaded. It finds each file's RDB data and complete
+// commands, and fails on a damaged AOF. It also sets the numbers under which the databases are loaded.
 func (r *replay) plan(ctx context.Context, files *redisfiles.Set) ([]filePlan, error) {
 	var plans []filePlan
 	for i, file := range files.Files {
@@ -35,6 +36,8 @@ func (r *replay) plan(ctx context.Context, files *redisfiles.Set) ([]filePlan, e
 		}
 		plans = append(plans, p)
 	}
+	// The scans have applied all SWAPDBs to the mapping. The load applies them again, so starting from the inverse puts
+	// each database under its final number without moving a key.
 	r.databases = r.databases.inverse()
 	return plans, nil
 }
@@ -45,7 +48,9 @@ func beginsWithRDB(file *redisfiles.File) bool {
 	return bytes.HasPrefix(head[:n], []byte("REDIS")) || string(head) == "VALKEY"
 }
 
-// scan finds the commands of a file, and applies their SWAPDBs.
+// scan reads an AOF file without executing it, and sets the range of offsets in p that holds complete commands and
+// transactions. As in Redis, a MULTI without its EXEC is left out. scan applies the SWAPDBs in that range to
+// r.databases. A truncated end is no error here: checkEnd decides on it.
 func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
 	if p.hasRDB {
 		if p.commandsFrom, err = r.skipRDB(ctx, p.file); err != nil {
@@ -56,7 +61,7 @@ func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
 	swapped, inTransaction := r.databases, false
 	for {
 		name, err := r.readName(in)
-		if !inTransaction { // all before this command is complete
+		if !inTransaction { // no MULTI is open, so everything before this command will be loaded
 			p.commandsTo, r.databases = in.Start(), swapped
 		}
 		if string(name) == "swapdb" {
@@ -84,7 +89,9 @@ func (r *replay) scan(ctx context.Context, p *filePlan) (err error) {
 
 const repairAdvice = "copy it and run 'redis-check-aof --fix', which discards everything from there on"
 
-// checkEnd returns an error if Redis would not load a file because of an incomplete end.
+// checkEnd applies Redis's rule for an AOF file that ends within a command or transaction, as after a crash. That is
+// accepted, with a warning, only for the last file and with aof-load-truncated. In an earlier file it would leave a
+// gap.
 func (r *replay) checkEnd(p filePlan, last bool) error {
 	const truncated = "the file ends within a command or transaction"
 	switch {

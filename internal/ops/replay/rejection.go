@@ -26,14 +26,16 @@ var dataErrors = []string{
 // nodeErrors begin the replies that are about the node, such as its full disk, and not about the command.
 var nodeErrors = []string{"MISCONF", "OOM", "TRYAGAIN", "UNKNOWN", "CLUSTERDOWN"}
 
-// rejected handles the error reply to the i-th command of a batch.
+// rejected handles the node's error reply to the i-th command of a batch. Redis ignores an AOF command that fails
+// because of the data, so such an error only causes a warning. Any other error ends the load, because the node would
+// otherwise have other data than Redis.
 func (s *sender) rejected(b *batch, i int, reply string) {
 	args, origin := firstArgs(b.data[b.starts[i]:]), b.origins[i]
 	err := fmt.Errorf("%s failed: %s", describe(args), reply)
 	switch {
 	case strings.HasPrefix(reply, "MISCONF"): // its advice is for a running cluster
 		err = errors.New("the disk is nearly full: KataKV needs room for its own copy of the data")
-	case !origin.logged, hasPrefix(reply, nodeErrors):
+	case !origin.logged, hasPrefix(reply, nodeErrors): // fatal, and rewriting the AOF would not help
 	case isTolerated(args[0], reply):
 		if s.tolerated.Add(1) <= maxToleratedWarnings {
 			s.warn(origin.wrap(err).Error() + ". Redis skips such a command, too")
@@ -45,6 +47,7 @@ func (s *sender) rejected(b *batch, i int, reply string) {
 	s.fail(origin.wrap(err))
 }
 
+// isTolerated reports whether a command's error reply leaves the node with the same data as Redis, which ignores it.
 func isTolerated(name []byte, reply string) bool {
 	if isAny(name, "eval", "evalsha", "fcall") { // Redis keeps the writes of a script that fails, and KataKV does not
 		return strings.HasPrefix(reply, "NOSCRIPT")

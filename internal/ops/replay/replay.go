@@ -37,7 +37,9 @@ type Progress struct {
 	Keys, Commands int64
 }
 
-// Run loads the files. An error names the file, the offset and the cause.
+// Run loads Redis's RDB or AOF files into an empty node, by sending it commands over connections from dial. It checks a
+// whole AOF before it loads anything. An error names the file, the offset and the cause; the node must then be
+// discarded.
 func Run(ctx context.Context, files *redisfiles.Set, dial Dial, options Options) (Progress, error) {
 	if len(files.Missing) > 0 {
 		return Progress{}, fmt.Errorf("the AOF manifest lists files that do not exist: %s",
@@ -77,6 +79,7 @@ type replay struct {
 	finishedBytes int64
 }
 
+// load loads one of Redis's files into the node, first its RDB data and then its commands, and waits for all replies.
 func (r *replay) load(ctx context.Context, p filePlan) (err error) {
 	r.out.at = position{path: p.file.Path}
 	if p.hasRDB {
@@ -85,7 +88,9 @@ func (r *replay) load(ctx context.Context, p filePlan) (err error) {
 	if err == nil && p.commandsFrom < p.commandsTo {
 		err = r.loadCommands(ctx, p)
 	}
-	if failure := r.out.wait(); failure != nil { // it is about an earlier position
+	// Commands are pipelined, so an error reply concerns an earlier position in the file than err, and takes
+	// precedence.
+	if failure := r.out.wait(); failure != nil {
 		return failure
 	}
 	if err != nil {

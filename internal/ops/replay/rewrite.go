@@ -21,8 +21,9 @@ func (r *replay) sendStreamWrite(database int64, args [][]byte) error {
 	return nil
 }
 
-// withoutLimit removes LIMIT from XADD or XTRIM. Redis logs an approximate trim as an exact one with the threshold that
-// it has reached, and ignores the limit when it loads that.
+// withoutLimit removes the LIMIT option from an XADD or XTRIM of an AOF. Redis logs an approximate trim as an exact one
+// with the threshold that it has reached, and ignores the limit when it loads that. The loop skips each option with its
+// arguments and stops at the entry id, so that a field named "limit" is not removed.
 func withoutLimit(args [][]byte) [][]byte {
 	for i := 2; i+1 < len(args); i++ {
 		switch {
@@ -43,8 +44,9 @@ func withoutLimit(args [][]byte) [][]byte {
 	return args
 }
 
-// sendRestore sends RESTORE. It writes a large collection in chunks, as one of RDB data. Redis has logged the command
-// because it succeeded, so the key is absent or is replaced.
+// sendRestore replays a RESTORE of an AOF. A small payload or a module value is sent unchanged. A large value is
+// decoded and written like a key of an RDB file, a collection in chunks. Deleting the key first is safe: Redis has
+// logged the command because it succeeded, so the key was absent or was replaced.
 func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte) error {
 	key, payload := args[1], args[3]
 	ttl, ok := syntax.ParseInt(args[2])
@@ -58,7 +60,7 @@ func (r *replay) sendRestore(ctx context.Context, database int64, args [][]byte)
 	if refusal != nil {
 		return fmt.Errorf("%s: %w", describe(args), refusal)
 	}
-	r.argBytes = nil // key and value refer to it
+	r.argBytes = nil // key and value point into this buffer, which write would reuse
 	if err := r.sendAny(database, "DEL", key); err != nil {
 		return err
 	}

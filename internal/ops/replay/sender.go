@@ -60,6 +60,8 @@ type conn struct {
 	toWrite, toRead chan *batch
 }
 
+// newSender opens the connections to the node that is being loaded, and starts a writer and a reader for each. flushed,
+// unless nil, is called after each batch.
 func newSender(ctx context.Context, dial Dial, warn func(string), flushed func()) *sender {
 	s := &sender{warn: warn, flushed: flushed, open: &batch{}}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
@@ -80,7 +82,9 @@ func (s *sender) close() {
 	s.goroutines.Wait()
 }
 
-// send queues a command, of which it keeps nothing. The error may be about an earlier command.
+// send copies a command for a database into the open batch, after flushing that batch if it is full. Every batch starts
+// with a SELECT, because batches may use different connections. Replies are checked asynchronously, so the error may be
+// that of an earlier command.
 func (s *sender) send(database int64, args [][]byte) error {
 	if s.isFull() {
 		if s.flush(); s.ctx.Err() != nil {
@@ -105,7 +109,8 @@ func (s *sender) isFull() bool {
 	return len(s.open.starts) >= batchCommands || len(s.open.data) >= batchBytes
 }
 
-// mayReorder says that later commands may overtake those so far.
+// mayReorder marks a point at which later commands may overtake earlier ones, as between two keys of an RDB file. Only
+// here does the sender switch to the next connection, since commands stay in order only within one.
 func (s *sender) mayReorder() {
 	if s.isFull() {
 		s.flush()
@@ -113,6 +118,8 @@ func (s *sender) mayReorder() {
 	}
 }
 
+// flush passes the open batch of commands to the current connection, and starts a new batch of about the same capacity.
+// It normally does not wait for the replies.
 func (s *sender) flush() {
 	b := s.open
 	if len(b.starts) == 0 {
@@ -120,7 +127,7 @@ func (s *sender) flush() {
 	}
 	s.unanswered.Add(1)
 	s.conns[s.current].toWrite <- b
-	if len(b.data) > 4*batchBytes { // one large value at a time
+	if len(b.data) > 4*batchBytes { // to bound memory, only one large value is in flight
 		s.unanswered.Wait()
 	}
 	s.open = &batch{
@@ -139,7 +146,9 @@ func (s *sender) wait() error {
 	return context.Cause(s.ctx)
 }
 
-// executor executes single commands after all earlier ones. Their error replies do not end the sender.
+// executor returns a function that executes one command synchronously, after all queued ones, and returns its reply.
+// Search commands need that. Unlike those of pipelined commands, an error reply goes to the caller and does not end the
+// load.
 func (s *sender) executor(database int64) remote.Executor {
 	return func(_ context.Context, args ...any) (client.Value, error) {
 		var reply resp.Value
@@ -158,7 +167,7 @@ func (s *sender) executor(database int64) remote.Executor {
 	}
 }
 
-// clientValue converts a reply of RESP2.
+// clientValue converts a parsed RESP2 reply into the Go client's type, which a [remote.Executor] returns.
 func clientValue(from resp.Value) client.Value {
 	v := client.Value{Kind: client.KindBulk, Int: from.Int, Bytes: from.Bytes}
 	switch from.Kind {
@@ -175,7 +184,9 @@ func clientValue(from resp.Value) client.Value {
 	return v
 }
 
-// write and read take all batches, also after a failure. That closes the connection, so neither blocks.
+// write is the goroutine that writes batches of commands to one connection. It hands each batch to the reader first, so
+// that replies are consumed while a large batch is still being written. After a failure it keeps draining its channel,
+// so that flush never blocks; the connection is closed then, so writes fail at once.
 func (s *sender) write(c *conn) {
 	defer close(c.toRead)
 	for b := range c.toWrite {
@@ -186,6 +197,9 @@ func (s *sender) write(c *conn) {
 	}
 }
 
+// read is the goroutine that reads the replies of one connection, batch by batch, and handles error replies. A failure
+// of the sender closes the connection, which unblocks read and write. read then still counts every batch as answered,
+// so that wait returns.
 func (s *sender) read(c *conn) {
 	defer func() { _ = c.Close() }()
 	defer context.AfterFunc(s.ctx, func() { _ = c.Close() })()
@@ -209,6 +223,7 @@ func (s *sender) read(c *conn) {
 	}
 }
 
+// nextReply returns the next reply from the parser, reading from in until it is complete.
 func nextReply(in io.Reader, replies *resp.ReplyParser) (resp.Value, error) {
 	for {
 		reply, err := replies.Next()

@@ -31,7 +31,9 @@ type packedStrings struct {
 	database int64
 }
 
-// pack adds a string without a TTL. The keys of RDB data are distinct, so later ones may overtake it.
+// pack adds a small string without a TTL from an RDB file to a shared MSET, which costs the node much less than a SET
+// for each key. It first sends the MSET if that is full or for another database. Delaying the key is safe, because the
+// keys of RDB data are distinct.
 func (r *replay) pack(database int64, key, value []byte) error {
 	p := &r.packed
 	if p.database != database || len(p.data) >= chunkBytes || len(p.args) >= chunkArgs {
@@ -42,7 +44,8 @@ func (r *replay) pack(database int64, key, value []byte) error {
 	if len(p.args) == 0 {
 		p.args, p.database = append(p.args, wordMSet), database
 	}
-	// Key and value refer to blocks of the file. Copies keep those from staying in memory between large collections.
+	// key and value point into blocks that were read from the file. Copy them, or one small string would keep a whole
+	// block in memory until the MSET is sent.
 	start := len(p.data)
 	p.data = append(append(p.data, key...), value...)
 	p.args = append(p.args, p.data[start:start+len(key)], p.data[start+len(key):])
@@ -64,7 +67,8 @@ func (r *replay) openRDB(file *redisfiles.File) (*rdb.Reader, error) {
 	})
 }
 
-// skipRDB returns the offset at which the RDB data of a file ends, or is damaged.
+// skipRDB parses the RDB preamble of an AOF without loading it, and returns the offset at which the commands begin. RDB
+// data has no length field, so every record must be read. With an error, the offset is that of the damage.
 func (r *replay) skipRDB(ctx context.Context, file *redisfiles.File) (int64, error) {
 	in, err := r.openRDB(file)
 	if err != nil {
@@ -81,7 +85,8 @@ func (r *replay) skipRDB(ctx context.Context, file *redisfiles.File) (int64, err
 	return in.Offset(), err
 }
 
-// loadRDB loads the RDB data with which a file begins.
+// loadRDB loads the RDB data with which a file begins into the node, record by record. At its end it waits for all
+// replies: the keys were spread over several connections, and AOF commands that follow must find them all.
 func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 	in, err := r.openRDB(file)
 	if err != nil {
@@ -94,7 +99,7 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		case errors.Is(err, io.EOF) && file.OnlyRDB && in.Offset() < file.Size:
 			return errors.New("the RDB file is damaged: unexpected data after the EOF marker")
 		case errors.Is(err, io.EOF):
-			return cmp.Or(r.sendPacked(), r.out.wait()) // commands must find all keys
+			return cmp.Or(r.sendPacked(), r.out.wait())
 		case err != nil:
 			return err
 		case record.Key == nil:
@@ -107,13 +112,15 @@ func (r *replay) loadRDB(ctx context.Context, file *redisfiles.File) error {
 		if err != nil {
 			return err
 		}
+		// The chunks of one key must stay in order, so the connection may change only between keys.
 		if !record.More {
 			r.out.mayReorder()
 		}
 	}
 }
 
-// loadExtra loads a record that is no key.
+// loadExtra loads an RDB record that is not a key: a function library or search index definitions. For any other record
+// it warns that it was not loaded.
 func (r *replay) loadExtra(ctx context.Context, record *rdb.Record) error {
 	switch {
 	case record.Library != "":
@@ -125,8 +132,10 @@ func (r *replay) loadExtra(ctx context.Context, record *rdb.Record) error {
 	return nil
 }
 
-// loadKey writes a key, or a chunk of its elements.
+// loadKey writes a key of RDB data to the node, or one chunk of a large collection. It skips empty collections and
+// KataKV's hidden staging keys. Small strings without a TTL are collected into an MSET.
 func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
+	// Expired keys in the RDB data of an AOF are loaded, because the commands that follow may depend on them.
 	expired := record.ExpireAt < 0 || !r.aof && record.ExpireAt != 0 && record.ExpireAt < r.Now
 	switch {
 	case expired, record.Skipped == rdb.SkippedEmpty, command.IsStaging(record.Key):
@@ -149,7 +158,8 @@ func (r *replay) loadKey(ctx context.Context, record *rdb.Record) error {
 	return r.write(ctx, database, record)
 }
 
-// write writes the value and the expiry of a record.
+// write sends the commands that create the key of an RDB record, with its expiry time. A collection may come in several
+// records, and gets its expiry time after the last one.
 func (r *replay) write(ctx context.Context, database int64, record *rdb.Record) error {
 	if record.Value.Type == rdb.String {
 		r.args = append(r.args[:0], wordSet, record.Key, record.Value.Text)
@@ -165,7 +175,8 @@ func (r *replay) write(ctx context.Context, database int64, record *rdb.Record) 
 	return r.sendAny(database, "PEXPIREAT", record.Key, record.ExpireAt)
 }
 
-// loadValue writes a value that is no string.
+// loadValue writes an RDB value other than a string to the node. Module values and small streams are sent whole with
+// RESTORE. Everything else is sent as commands that add the elements in chunks, which bounds memory.
 func (r *replay) loadValue(ctx context.Context, database int64, record *rdb.Record) error {
 	v := &record.Value
 	switch {
@@ -179,9 +190,11 @@ func (r *replay) loadValue(ctx context.Context, database int64, record *rdb.Reco
 	return r.sendChunks(database, dump.Chunks(string(record.Key), v))
 }
 
-// loadLongStream writes a stream whose entries are still in the file.
+// loadLongStream writes a stream that is too large for memory, reading its entries from the RDB file as it sends them.
 func (r *replay) loadLongStream(ctx context.Context, database int64, record *rdb.Record) error {
 	s, long := record.Value.Stream, record.LongStream
+	// Pending entries and idempotency ids may refer to deleted entries. StreamChunks must know beforehand which of the
+	// referenced entries still exist, so a first pass collects their ids.
 	if referenced := dump.Referenced(s); len(referenced) > 0 {
 		err := long.Each(func(e rdb.Entry) bool {
 			if referenced[e.ID] {
@@ -216,6 +229,7 @@ func (r *replay) sendAny(database int64, args ...any) error {
 	return r.out.send(database, r.args)
 }
 
+// appendWords appends command arguments to words as bytes. Numbers are formatted in decimal.
 func appendWords(words [][]byte, args []any) [][]byte {
 	for _, arg := range args {
 		switch arg := arg.(type) {

@@ -64,8 +64,10 @@ type Detector struct {
 	distances map[katakv.NodeID]time.Duration
 }
 
-// Step returns what the node should gossip. If probeDisk is set, the caller should make a log write for the next
-// sample, because an outdated measurement could otherwise cause or prolong a verdict, here or on a peer.
+// Step compares this node's disk and network latency of the last [Interval] with those of its peers. It returns the
+// latencies and the verdicts (slow or not) to gossip, by which leaders are moved off a slow node. If probeDisk is set,
+// the caller should make a log write for the next sample, because an outdated measurement could otherwise cause or
+// prolong a verdict, here or on a peer.
 func (d *Detector) Step(s Sample) (latency wire.Latency, probeDisk bool) {
 	d.delays.add(s.SchedulingDelay)
 	if s.Writes.count > 0 {
@@ -78,14 +80,16 @@ func (d *Detector) Step(s Sample) (latency wire.Latency, probeDisk bool) {
 	for i, p := range s.Peers {
 		disks[i], networks[i] = p.Latency.Disk.Typical, p.Latency.Network.Typical
 	}
+	// Time spent waiting for a CPU does not count as slowness: that load would follow the leaders to the next node.
 	excused := wakeUps * d.delays.median()
 	d.disk.judge(disks, excused)
 	d.network.judge(networks, excused)
 	return wire.Latency{Disk: d.disk.Speed, Network: d.network.Speed}, slices.ContainsFunc(disks, d.disk.differsFrom)
 }
 
-// quorumRoundTrip returns the time to hear from the nearer half of the peers, as a leader must. A slow peer therefore
-// does not make this node look slow.
+// quorumRoundTrip returns this node's network latency: the lower median of its round trips to the peers, which is how
+// long a leader waits for a quorum. A single slow peer therefore does not make this node look slow. The normal latency
+// to other zones is subtracted. ok is false if no round trip was measured.
 func (d *Detector) quorumRoundTrip(peers []Peer) (trip time.Duration, ok bool) {
 	var trips []time.Duration
 	for _, p := range peers {
@@ -100,7 +104,8 @@ func (d *Detector) quorumRoundTrip(peers []Peer) (trip time.Duration, ok bool) {
 	return trips[(len(trips)-1)/2], true
 }
 
-// updateDistance returns the part of a peer's round trip that is due to the layout of the cluster.
+// updateDistance returns the baseline round trip to a peer, which is due to distance and is no sign of a slow node. For
+// a peer in another zone it is the shortest round trip so far, including this one. Within a zone it is zero.
 func (d *Detector) updateDistance(p Peer) time.Duration {
 	if !p.OtherZone {
 		return 0

@@ -57,6 +57,8 @@ type resource struct {
 	doublings, probation int
 }
 
+// measure adds a latency sample of a disk or network, and updates Typical, the median that is gossiped. To limit
+// gossip, Typical is zero up to the noise floor, and ignores small changes.
 func (r *resource) measure(sample time.Duration) {
 	r.recent.add(sample)
 	switch typical := r.recent.median(); {
@@ -67,7 +69,9 @@ func (r *resource) measure(sample time.Duration) {
 	}
 }
 
-// judge updates the verdict. It sorts peers. excused is the latency that a shortage of CPU explains.
+// judge updates, once per interval, the verdict on whether this node's disk or network is slow compared with the peers'
+// latencies. Recovery has a lower threshold than detection, so that the verdict does not flap. excused is the latency
+// that a shortage of CPU explains. judge sorts peers.
 func (r *resource) judge(peers []time.Duration, excused time.Duration) {
 	if len(peers) == 0 {
 		return
@@ -82,6 +86,9 @@ func (r *resource) judge(peers []time.Duration, excused time.Duration) {
 	}
 }
 
+// awaitSlowness handles one interval of a disk or network that counts as healthy. It marks it as slow once slow
+// intervals outnumber the others by slowSteps, so that a short burst has no effect. When the probation after the last
+// recovery ends, the backoff for relapses is reset.
 func (r *resource) awaitSlowness(slow bool) {
 	if r.probation = max(r.probation-1, 0); r.probation == 0 {
 		r.doublings = 0
@@ -93,6 +100,8 @@ func (r *resource) awaitSlowness(slow bool) {
 	}
 }
 
+// awaitRecovery handles one interval of a disk or network that is marked as slow. It clears the mark after enough good
+// intervals in a row. Each relapse doubles that number, because a node may be fast only while it leads nothing.
 func (r *resource) awaitRecovery(good bool) {
 	if !good {
 		r.evidence = 0

@@ -31,7 +31,7 @@ var (
 	// ErrPromoted is the error of an applier whose cluster was promoted.
 	ErrPromoted = errors.New("the standby was promoted")
 
-	// errAgain ends an answer of the primary, because the next step must ask for something else.
+	// errAgain aborts reading the primary's response, because the next step must send a different request.
 	errAgain = errors.New("the request is outdated")
 )
 
@@ -66,22 +66,26 @@ func NewApplier(cluster Cluster, link Link, origin Origin) *Applier {
 // State returns the state as the applier last knew it.
 func (a *Applier) State() State { return a.state }
 
-// Step applies the changes up to a new cut, or copies one shard of the primary. now is the standby's time. more is set
-// if the next step should follow at once. After an error, which is also stored as the state's Problem, a later step
-// continues from the stored state.
+// Step performs one round of replication on the standby: it applies the primary's changes up to a new cut (a consistent
+// position across all shards), or makes a base copy of one shard. now is the standby's time. more is set if the next
+// step should follow at once. After an error, which is also stored as the state's Problem, a later step continues from
+// the stored state.
 func (a *Applier) Step(primary Primary, now time.Time) (more bool, err error) {
 	if more, err = a.step(primary, now); err == nil {
 		return more, nil
 	}
 	a.loaded = false
-	// The error says nothing about a state that another applier has written since.
+	// The failed step may have changed the state in memory only, so reload it. If another applier has written the state
+	// meanwhile, the error does not apply to that state and must not be recorded in it.
 	if version := a.state.Version; errors.Is(err, ErrSuperseded) || a.Load() != nil || a.state.Version != version {
 		return false, err
 	}
 	return a.react(err)
 }
 
-// Load reads the stored state, and stores it for the applier's link if it belongs to another one. Step calls it.
+// Load reads the replication state that is stored in the standby. If the state was written under other replication
+// settings than the applier's link, as before a resync or for another primary, Load converts it and stores the result.
+// Step calls it at first and after each error.
 func (a *Applier) Load() (err error) {
 	if a.state, err = ReadState(a.cluster); err != nil {
 		return err
@@ -95,6 +99,8 @@ func (a *Applier) Load() (err error) {
 	return err
 }
 
+// step is [Applier.Step] without the handling of errors. It fetches and applies the changes of all slots that have a
+// cursor, and then makes a base copy of the first shard of the primary that has none.
 func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	if !a.loaded {
 		if err := a.Load(); err != nil {
@@ -137,7 +143,10 @@ func (a *Applier) step(primary Primary, now time.Time) (more bool, err error) {
 	return false, nil
 }
 
-// react stores what follows from the error of a step, and returns the step's result.
+// react records the error of a replication step in the stored state, and returns the results of [Applier.Step]. Data
+// that has diverged needs a base copy of all shards, and a trimmed change log one of the affected shards. A primary
+// with another identity stops replication until an operator decides. Any other error is only stored for status reports,
+// unless it is stored already.
 func (a *Applier) react(cause error) (more bool, err error) {
 	s := &a.state
 	failure, _ := errors.AsType[*Failure](cause)
@@ -166,7 +175,7 @@ func (a *Applier) request() *Request {
 	}
 }
 
-// hold makes every shard keep its expired data.
+// hold disables the deletion of expired keys on every shard of the standby, and records that in the state.
 func (a *Applier) hold() error {
 	if err := a.markShards(false); err != nil {
 		return err
@@ -175,6 +184,9 @@ func (a *Applier) hold() error {
 	return a.state.store(a.cluster)
 }
 
+// markShards sends every shard an empty batch with a new, highest number, so that the shard ignores earlier batches
+// that are still in flight. The batch enables the deletion of expired keys if promote is set, and disables it
+// otherwise. markShards also stores the state, and drops the staged batches.
 func (a *Applier) markShards(promote bool) error {
 	number, err := a.state.reserve(a.cluster, &a.shards, 1)
 	if err != nil {
@@ -183,7 +195,9 @@ func (a *Applier) markShards(promote bool) error {
 	return a.shards.mark(number, promote)
 }
 
-// stage stores a message with changes. The last one of a cut commits the staged batches.
+// stage durably stores one message of the primary's changes in the standby, without applying it to the keys yet. The
+// last message of a cut (a consistent position across all shards) commits all staged batches, which finish then
+// applies. asked is the standby's time of the request.
 func (a *Applier) stage(m *Message, asked time.Time) error {
 	s := &a.state
 	if s.CodeMissing && !m.Denied.Code { // the permission was granted: copy the shard with scripts and functions again
@@ -227,7 +241,8 @@ func (a *Applier) stage(m *Message, asked time.Time) error {
 	return err
 }
 
-// commit decides that the staged batches are applied. They end at a cut, unless the point is zero.
+// commit marks the staged batches of changes as due to be applied. at is the primary's cut at which they end, or zero
+// if they end at no consistent position. The caller stores the state.
 func (s *State) commit(at Point) {
 	if !s.Staging.empty() {
 		s.Commit = &at
@@ -240,7 +255,9 @@ func (s *State) commit(at Point) {
 	}
 }
 
-// finish applies the committed batches, if there are any.
+// finish applies the staged batches of a committed cut to the standby's shards, in order, and then deletes the batches.
+// It does nothing if no cut is committed. It needs no primary, so any node can complete a cut after a crash or for a
+// promotion.
 func (a *Applier) finish() error {
 	s := &a.state
 	if s.Commit == nil {
@@ -293,7 +310,8 @@ func (a *Applier) copy(primary Primary, first katakv.Slot) error {
 	})
 }
 
-// beginCopy applies the staged batches, and returns the number for the copy's first batch.
+// beginCopy prepares the standby for the base copy of a shard, given the copy's first message. It applies the staged
+// batches of other shards, reserves a range of batch numbers for the copy, and returns the first of them.
 func (a *Applier) beginCopy(m *Message) (number uint64, err error) {
 	s := &a.state
 	s.Primary, s.Problem, s.CodeMissing = m.Cluster, "", s.CodeMissing || m.Denied.Code

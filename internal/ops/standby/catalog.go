@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// Catalog is what a standby takes from the cluster map of its primary.
+// Catalog is the users and settings that a standby replicates from the cluster map of its primary.
 type Catalog struct {
 	Epoch katakv.Epoch     `json:"epoch"`
 	Users []placement.User `json:"users,omitempty"`
@@ -41,8 +41,9 @@ func catalogOf(m *placement.Map, denied Denied) *Catalog {
 	return c
 }
 
-// applyCatalog changes the standby's cluster map. A change that fails does not hold up the keys: it is reported, and
-// tried again with the next cut. The caller stores the state.
+// applyCatalog copies the primary's users and replicated settings into the standby's cluster map. A change that fails
+// does not block the replication of keys: it is reported in LeftOut, and retried with the next cut. The caller stores
+// the state.
 func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 	s, applied := &a.state, &a.state.Catalog
 	m, err := a.cluster.CurrentMap()
@@ -86,6 +87,7 @@ func (a *Applier) applyCatalog(c *Catalog, denied Denied) error {
 	return nil
 }
 
+// describe returns a status text for each kind of data that missing permissions exclude from replication.
 func (d Denied) describe() (leftOut []string) {
 	if d.Users {
 		leftOut = append(leftOut, "users: grant the standby's user +acl|list at the primary")
@@ -96,9 +98,11 @@ func (d Denied) describe() (leftOut []string) {
 	return leftOut
 }
 
-// settingChanges returns the changes that give the standby the primary's settings. A database limit that an operator
-// sets during replication stays until the primary's changes. One from before, as on a former primary, is replaced. Size
-// and policy are copied together: a mix of both clusters' values could evict keys that neither cluster would.
+// settingChanges returns the changes of the standby's cluster map m that give it the primary's settings, now. was holds
+// the settings that were replicated last. A database limit that an operator sets on the standby during replication
+// stays until the primary's limit changes. A limit from before replication began (was.Epoch is zero), as on a former
+// primary, is replaced. Size and policy are copied together: a mix of both clusters' values could evict keys that
+// neither cluster would.
 func settingChanges(m *placement.Map, was *appliedCatalog, now *catalogSettings) (changes []placement.Change) {
 	if now.PlainDatabase0.OrDefault() != m.Settings.PlainDatabase0.OrDefault() {
 		change := &placement.SetPlainDatabase0{Database: now.PlainDatabase0.OrDefault()}
@@ -116,8 +120,9 @@ func settingChanges(m *placement.Map, was *appliedCatalog, now *catalogSettings)
 	return changes
 }
 
-// userChanges returns the changes that give the standby the primary's users, and their names. Users that exist only at
-// the standby stay.
+// userChanges returns the changes that give the standby the primary's users, and the names of those users. A user that
+// was replicated earlier and that the primary no longer has is removed. Users that were created on the standby, and
+// those in applied.Own, stay as they are.
 func userChanges(
 	m *placement.Map, applied *appliedCatalog, users []placement.User,
 ) (changes []placement.UserChange, names []string) {

@@ -21,7 +21,8 @@ type Cursor struct {
 // Cursors has at most one cursor for each shard. The slots of those that are not lost do not overlap.
 type Cursors []Cursor
 
-// uncovered returns the first slot that needs a base copy. ok is false if there is none.
+// uncovered returns the lowest slot that no valid cursor covers. The standby cannot replicate that slot from the
+// primary's change log, so it needs a base copy. ok is false if all slots are covered.
 func (all Cursors) uncovered() (first katakv.Slot, ok bool) {
 	live := all.live()
 	slices.SortFunc(live, func(a, b Cursor) int { return int(a.Slots.First) - int(b.Slots.First) })
@@ -49,7 +50,7 @@ func (all Cursors) with(c Cursor) Cursors {
 	return append(all, c)
 }
 
-// lose returns a copy in which the cursors that match are lost.
+// lose returns a copy in which the matching cursors are marked as lost, so that their slots get a new base copy.
 func (all Cursors) lose(match func(Cursor) bool) Cursors {
 	all = slices.Clone(all)
 	for i := range all {

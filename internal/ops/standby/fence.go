@@ -36,7 +36,9 @@ type FenceReader interface {
 	Pause(time.Duration) bool
 }
 
-// AwaitFence returns the fence once it is open.
+// AwaitFence polls the standby's read fence until it is open, and returns its value. The fence is a sequence lock that
+// is closed while a cut of the primary is partly applied, when a read of several keys could be inconsistent. If the
+// request's deadline passes first, the error is [ErrApplyingCut].
 func AwaitFence(r FenceReader) (Fence, *katakv.Error) {
 	for retry := 0; ; retry++ {
 		fence, err := r.Fence()
@@ -49,9 +51,11 @@ func AwaitFence(r FenceReader) (Fence, *katakv.Error) {
 	}
 }
 
-// ReadBetweenCuts calls read until no cut was applied meanwhile, and returns the fence that protected the last call.
+// ReadBetweenCuts makes a read of several keys on a standby see a consistent snapshot of the primary. As the reader of
+// a sequence lock (the fence), it repeats read until no cut of replicated changes was applied during the call. It
+// returns the fence that protected the last call.
 //
-// mayWrite says that read also sends writes. A standby refuses those, so they can be repeated, unless it was promoted.
+// mayWrite says that read also sends writes. A standby rejects those, so they can be repeated, unless it was promoted.
 func ReadBetweenCuts(r FenceReader, mayWrite bool, read func()) (Fence, *katakv.Error) {
 	for {
 		before, err := AwaitFence(r)
@@ -82,8 +86,9 @@ func ReadFenceRecord() command.Operation {
 	return op
 }
 
-// WasOpenAt reports whether the fence was open at a cut of the standby itself, given a later reply to
-// [ReadFenceRecord]. It is false if that is not known, because the fence was written since.
+// WasOpenAt reports whether a restore point of the standby itself, cut, is consistent: the read fence was open then, so
+// no cut of the primary was partly applied. reply is a later reply to [ReadFenceRecord]. If the fence was written after
+// the restore point, its value at that point is unknown, and the result is false.
 func WasOpenAt(cut cuts.Cut, reply *command.Reply) bool {
 	record, found, err := kata.DecodeRecord(reply)
 	return err == nil && (!found || !Fence(record.Value).Closed() &&
@@ -95,6 +100,9 @@ func WasOpenAt(cut cuts.Cut, reply *command.Reply) bool {
 // Closed reports whether a cut is being applied.
 func (f Fence) Closed() bool { return f == closedFence }
 
+// fence returns the value of the read fence, the sequence lock that is stored with the state. It is empty if there is
+// no consistent snapshot to protect, and closed while a cut is being applied. Otherwise it is the number of the next
+// batch to apply, which grows with every cut that changes keys, so that readers can detect such a cut.
 func (s *State) fence() Fence {
 	switch {
 	case s.Promoted || s.Instant.IsZero():

@@ -8,7 +8,9 @@ package standby
 //
 // Each step may be repeated. At no time do both clusters accept writes.
 
-// Freeze makes a primary that is closed for writes keep its expired data, too. source is the same cluster.
+// Freeze is the primary's first step in a switchover. The cluster must be read-only already; Freeze also disables
+// expiry, so that no key changes at all. It returns the log positions that the standby must reach, and an id of this
+// freeze, which later proves that the primary has accepted no write since. source is the same cluster as c.
 func Freeze(c Cluster, source Source) (Frozen, error) {
 	if s := &c.Map().Settings; s.Follow != "" || !s.ReadOnly {
 		return Frozen{}, refuse("only a read-only primary can be frozen: run 'katakv set read-only=true' first")
@@ -17,6 +19,7 @@ func Freeze(c Cluster, source Source) (Frozen, error) {
 	if err != nil {
 		return Frozen{}, err
 	}
+	// A repeated call keeps the id. The state's version only grows, so no two freezes get the same id.
 	if a.state.Freeze == 0 {
 		a.state.Freeze = a.state.Version + 1
 	}
@@ -27,13 +30,16 @@ func Freeze(c Cluster, source Source) (Frozen, error) {
 	return Frozen{Cluster: c.Map().Cluster, Freeze: a.state.Freeze, Cursors: cursors, Epoch: c.Map().Epoch}, err
 }
 
-// Thaw undoes [Freeze] and [PrepareDemotion], if they were called. It must succeed before a primary accepts writes.
+// Thaw aborts a switchover on the primary: it undoes [Freeze] and [PrepareDemotion], if they were called, and enables
+// expiry again. It must succeed before the primary accepts writes.
 func Thaw(c Cluster) error {
 	a, err := idleApplier(c)
 	if err != nil || a.state.Freeze == 0 && a.state.Next == nil {
 		return err
 	}
-	a.state.Freeze, a.state.Next = a.state.Version+1, nil // no handover matches it, should this fail halfway
+	// The freeze first gets a new id, and is cleared only when all shards expire keys again. If Thaw fails in between,
+	// the nonzero id makes a retry repeat the work, and matches no handover, so a demotion cannot skip the base copy.
+	a.state.Freeze, a.state.Next = a.state.Version+1, nil
 	if err := a.markShards(true); err != nil {
 		return err
 	}
@@ -48,7 +54,9 @@ func idleApplier(c Cluster) (a *Applier, err error) {
 	return a, err
 }
 
-// HandOver is [Promote] for a standby that has everything of a frozen primary. source is the standby itself.
+// HandOver is [Promote] for a switchover. It fails unless the standby has applied all changes of the frozen primary,
+// from. Both clusters then have the same data, so it stores the standby's own log positions with the promotion. The old
+// primary replicates from those, without a base copy. source is the standby itself. The call may be repeated.
 func HandOver(c Cluster, source Source, link Link, from *Frozen) (State, error) {
 	s, err := ReadState(c)
 	switch role := s.Role(link); {
@@ -73,7 +81,9 @@ type nextLink struct {
 	Origin Origin `json:"origin"`
 }
 
-// CheckDemotion returns an error unless a cluster with the role own may replicate another one.
+// CheckDemotion returns an error unless the cluster with the role own may become a standby of the cluster other. A
+// demotion can replace all data, so without d.Force the other cluster must have been promoted from this one. d.Check is
+// a dry run before a switchover, when the other cluster is still the standby, so it skips the checks of that role.
 func CheckDemotion(d Demotion, own, other *Role) error {
 	switch {
 	case other.Cluster == own.Cluster:
@@ -90,7 +100,9 @@ func CheckDemotion(d Demotion, own, other *Role) error {
 	return nil
 }
 
-// PrepareDemotion stores where replication from a new primary will start, and reports whether it needs a base copy.
+// PrepareDemotion stores, in a former primary, the point from which it will replicate the new primary. After a
+// switchover that is the new primary's log positions at its promotion. Otherwise the data must be replaced by a base
+// copy, which baseCopy reports and d.Lossless refuses.
 func PrepareDemotion(c Cluster, d Demotion, primary *Role) (baseCopy bool, err error) {
 	s, err := ReadState(c)
 	if err != nil {
@@ -100,6 +112,7 @@ func PrepareDemotion(c Cluster, d Demotion, primary *Role) (baseCopy bool, err e
 	if succeeds {
 		origin.OwnUsers, origin.PrimaryUsers = primary.OwnUsers, primary.Users
 	}
+	// Equal freeze ids prove that this cluster's keys have not changed since the new primary took over.
 	if h := primary.Handover; succeeds && h != nil && s.Freeze != 0 && h.Freeze == s.Freeze {
 		origin.Cursors, origin.Instant, origin.Streams = h.Cursors, h.Instant, h.Streams
 	} else if d.Lossless {

@@ -33,8 +33,9 @@ func (r ReplacedLimit) String() string {
 		subject, now, r.Was.Setting(r.Database))
 }
 
-// UnsafeLimits returns the limits in a standby's map that must be replaced before it accepts writes. If the primary's
-// limits were never replicated, the primary counts as unlimited.
+// UnsafeLimits returns the size limits in a standby's cluster map that could evict keys that the primary kept, each
+// with the primary's limit as its replacement. They must be replaced before a promotion, which enables eviction. If the
+// primary's limits were never replicated, the primary counts as unlimited.
 func (s *State) UnsafeLimits(m *placement.Map) (replaced []ReplacedLimit) {
 	for database, own := range m.Settings.Limits {
 		if primary := s.Catalog.Limits[database]; own.EvictsMoreThan(primary) {

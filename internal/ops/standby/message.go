@@ -132,6 +132,8 @@ func ReadAnswer(r io.Reader, take func(*Message) error) error {
 	}
 }
 
+// readMessage reads one [Message] of the primary's response, and verifies its checksum. It bounds the lengths before it
+// allocates, because they are not verified yet.
 func readMessage(r io.Reader) (*Message, error) {
 	var lengths [lengthsBytes]byte
 	if _, err := io.ReadFull(r, lengths[:]); err != nil {

@@ -18,6 +18,8 @@ var errBehind = errors.New("the standby has not applied all changes of the froze
 // any other error. The link may be taken from the cluster map before or after its setting follow is cleared.
 func Promote(c Cluster, link Link, force bool) (State, error) { return promote(c, link, force, nil) }
 
+// promote is [Promote], and also stores handover, unless that is nil. It starts again with a fresh state whenever it
+// loses a compare-and-swap to a node that is still replicating.
 func promote(c Cluster, link Link, force bool, handover *Handover) (State, error) {
 	for {
 		a := NewApplier(c, link, Origin{})
@@ -30,6 +32,9 @@ func promote(c Cluster, link Link, force bool, handover *Handover) (State, error
 // errLostRace means that an applier has written the state during a promotion, which then starts again.
 var errLostRace = errors.New("the state has changed")
 
+// promote makes one attempt to end replication on a standby: it completes a committed cut, marks the state as promoted,
+// and enables expiry. Without force it refuses data that is no consistent snapshot of the primary. It returns
+// errLostRace if another applier has written the state meanwhile.
 func (a *Applier) promote(force bool, handover *Handover) (err error) {
 	s := &a.state
 	if *s, err = ReadState(a.cluster); err != nil {
@@ -38,6 +43,7 @@ func (a *Applier) promote(force bool, handover *Handover) (err error) {
 	if !force && !s.Continues(a.link) {
 		return ErrInconsistent
 	}
+	// The setting follow may be cleared already. Keep the primary's URL in the state, for reports of the role.
 	if a.link.Follow == "" && s.Continues(a.link) {
 		a.link.Follow = s.Link.Follow
 	}

@@ -84,7 +84,9 @@ type Demoted struct {
 	BaseCopy bool `json:"baseCopy,omitempty"`
 }
 
-// Role returns the role of the cluster with this state and a link.
+// Role describes the cluster's role and replication progress, for the admin API and for role changes. link is the
+// cluster's current replication settings. If the state is from before a recovery, or from an earlier period as a
+// standby, its progress does not apply and is left out.
 func (s *State) Role(link Link) Role {
 	r := Role{Cluster: link.By, Follow: link.Follow}
 	if s.Link.By != link.By || link.Follow != "" && !s.Continues(link) {
@@ -98,7 +100,9 @@ func (s *State) Role(link Link) Role {
 	return r
 }
 
-// Has reports whether a standby has applied everything of a frozen primary, except what it always leaves out.
+// Has reports whether a standby has caught up with a frozen primary, so that a switchover loses nothing. It must have
+// applied each shard's log up to the freeze, and the primary's users and settings. If it reports data that it cannot
+// replicate (LeftOut), users and settings are not awaited.
 func (r *Role) Has(f *Frozen) bool {
 	lacks := func(wanted Cursor) bool {
 		return !slices.ContainsFunc(r.Applied, func(c Cursor) bool {

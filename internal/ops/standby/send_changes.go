@@ -38,8 +38,10 @@ type Source interface {
 	Cut() (cuts.Cut, error)
 }
 
-// SendChanges emits the changes after the request's cursors. If these cover all slots, the changes end at a new cut.
-// Otherwise they end at what each shard has applied. Report an error to the standby with [FailureMessage].
+// SendChanges runs on the primary, and streams to a standby the changes after the request's cursors, as key patches. If
+// the cursors cover all slots, the changes end at a new cut, a consistent position across all shards. Otherwise the
+// standby is still in its base copy and cannot be consistent, so they end at what each shard has applied. Report an
+// error to the standby with [FailureMessage].
 func SendChanges(source Source, request *Request, emit func(*Message) error) error {
 	if err := checkRequest(source, request); err != nil {
 		return err
@@ -76,7 +78,8 @@ func SendChanges(source Source, request *Request, emit func(*Message) error) err
 	return s.batch.send(s.cursors)
 }
 
-// checkRequest returns an error unless this cluster can continue from what the standby has.
+// checkRequest returns an error unless this primary can serve a standby's request: it must be the cluster that the
+// standby has copied, both clusters must support key patches, and the change feed must be enabled.
 func checkRequest(source Source, request *Request) error {
 	switch m := source.Map(); {
 	case request.Cluster != 0 && request.Cluster != m.Cluster:
@@ -86,6 +89,8 @@ func checkRequest(source Source, request *Request) error {
 	case !m.Settings.Feed:
 		return errors.New("the primary keeps no changes for a standby: run 'katakv set feed=true' there")
 	}
+	// No changes are read for lost cursors, so check them here with a page of minimal size. If the primary was rolled
+	// back, a new base copy could delete the only copy of acknowledged writes.
 	lost := slices.DeleteFunc(slices.Clone(request.Cursors), func(c Cursor) bool { return !c.Lost })
 	_, err := askPages(source, lost, 1)
 	return err
@@ -107,7 +112,9 @@ type page struct {
 	applied katakv.Index
 }
 
-// askPages reads the history after each cursor. It fails unless every cursor is on the log that its shard has now.
+// askPages reads a page of about maxBytes from the primary's change log after each cursor. It returns errRolledBack if
+// a cursor is on an abandoned timeline or beyond its shard's log: the standby then has writes that the primary has
+// lost. That error stops replication, so it takes precedence over the failure of another shard.
 func askPages(source Source, cursors Cursors, maxBytes int) ([]page, error) {
 	if len(cursors) == 0 {
 		return nil, nil
@@ -150,7 +157,9 @@ func (s *sender) cursor(shard katakv.ShardID) *Cursor {
 	return &s.cursors[slices.IndexFunc(s.cursors, func(c Cursor) bool { return c.Shard == shard })]
 }
 
-// readPages converts the next page of some shards, and returns the shards that have more to send.
+// readPages reads the next page of the change log of each of the primary's shards in the list, converts it to key
+// patches, and sends full batches to the standby. It returns the shards that have more to send. All shards whose log is
+// trimmed are reported in one error, so that the standby schedules their base copies together.
 func (s *sender) readPages(shards []katakv.ShardID) (unfinished []katakv.ShardID, err error) {
 	asked := make(Cursors, len(shards))
 	for i, shard := range shards {
@@ -189,8 +198,9 @@ func trimmedFailure(shards ...katakv.ShardID) *Failure {
 	}
 }
 
-// convert adds a page to the batch and advances the shard's cursor. It returns the shards to read next: this one if it
-// has more to send, and those that were split from it. So a parent's history always precedes its child's.
+// convert adds a page of a shard's change log to the batch for the standby, as key patches, and advances the shard's
+// cursor. A split entry creates a cursor for the new shard. convert returns the shards to read next: this one if it has
+// more to send, and those that were split from it. So a parent's history always precedes its child's.
 func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, err error) {
 	until, known := s.until[shard]
 	if !known {
@@ -214,6 +224,7 @@ func (s *sender) convert(shard katakv.ShardID, p *page) (next []katakv.ShardID, 
 		}
 		return err
 	})
+	// An entry from below feature level 11 may lack what a patch needs. Treat it as trimmed, which causes a base copy.
 	if errors.Is(err, logical.ErrUnknownSource) {
 		return nil, trimmedFailure(shard)
 	}
@@ -254,6 +265,8 @@ func (b *batch) lastDatabase() uint8 {
 	return slot.Functions
 }
 
+// addEntry adds the key patches of one log entry. All but the first are marked as joined, so that the standby applies
+// them together.
 func (b *batch) addEntry(index katakv.Index, payload []byte) error {
 	patches, err := logical.Patches(index, payload)
 	start := len(b.message.Steps)
@@ -263,6 +276,9 @@ func (b *batch) addEntry(index katakv.Index, payload []byte) error {
 	return err
 }
 
+// addPatch appends a key patch to the batch for the standby, unless its database is not replicated. The step names the
+// slots that it changes, by which the standby routes it to its own shards. joined means that the patch belongs to the
+// same log entry as the previous one. addPatch also records the feature level that the standby needs for the patch.
 func (b *batch) addPatch(p *patch.Patch, joined bool) {
 	if p.DB > b.lastDatabase() && p.DB != slot.Indexes {
 		return
@@ -283,7 +299,8 @@ func (b *batch) add(step internode.StandbyStep) { b.message.Steps = step.Append(
 
 func (b *batch) full() bool { return len(b.message.Steps) >= batchBytes }
 
-// send emits the message, which then belongs to the receiver.
+// send emits the collected steps to the standby, with the cursors after them, and starts an empty batch. The receiver
+// owns the message. send fails if a patch needs a higher feature level than the standby has.
 func (b *batch) send(cursors Cursors) error {
 	if b.needed > b.level {
 		return fmt.Errorf("the primary has defined a search index, written a JSON document or trimmed a large "+
@@ -294,7 +311,9 @@ func (b *batch) send(cursors Cursors) error {
 	return b.emit(&m)
 }
 
-// cursorsAt returns cursors after a new cut of a cluster. A standby that has exactly that data needs no base copy.
+// cursorsAt takes a new cut (a consistent position across all shards) of a cluster, and returns a replication cursor
+// for each shard just after it. A switchover uses them: a standby that has exactly the data of the cut can replicate
+// from there without a base copy. It fails unless every shard keeps its change log.
 func cursorsAt(source Source) (Cursors, cuts.Cut, error) {
 	cut, err := source.Cut()
 	if err != nil {

@@ -39,6 +39,8 @@ func SendCopy(
 	if err := c.send(nil); err != nil {
 		return err
 	}
+	// The standby overwrites its keys with these, and at StandbyEndCopy deletes those that were not written since
+	// StandbyBeginCopy. So its old keys stay readable during the copy.
 	if err := c.copy(view, cursor.Slots); err != nil {
 		return err
 	}
@@ -47,7 +49,8 @@ func SendCopy(
 	return c.send(request.Cursors.with(cursor))
 }
 
-// cursorOf returns the cursor after a shard's state in a snapshot.
+// cursorOf returns the cursor from which a standby reads a shard's change log after a base copy of an engine snapshot,
+// view. It fails, and the standby retries, if the shard does not start at the slot first or keeps no change log yet.
 func cursorOf(view engine.Reader, shard katakv.ShardID, first katakv.Slot) (Cursor, error) {
 	meta, err := layout.ReadMeta(view, shard)
 	if err != nil {
@@ -77,6 +80,9 @@ type copier struct {
 	staging []byte
 }
 
+// copy converts all keys of some slots in an engine snapshot to key patches for the standby's base copy, and sends each
+// full batch. Every patch is held back until the next one is known: an update means that the same large value
+// continues.
 func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 	for from := []byte{}; from != nil; {
 		patches, next, err := logical.CopyPatches(view, slots, from, pageBytes)
@@ -97,7 +103,9 @@ func (c *copier) copy(view engine.Reader, slots slot.Range) error {
 	return nil
 }
 
-// release adds the held patch to the batch. continued says that more patches of its value follow.
+// release adds the patch that was held back to the batch of a base copy. continued says that more patches of the same
+// value follow. Such a value is assembled under a hidden staging key and renamed with its last patch, so that readers
+// of the standby never see a part of it.
 func (c *copier) release(continued bool) {
 	if c.held == nil {
 		return
@@ -119,8 +127,9 @@ func (c *copier) release(continued bool) {
 	}
 }
 
-// stagingKey returns a staging key in a slot. The cluster id keeps it apart from those that the primary itself may use,
-// as the standby of another cluster.
+// stagingKey returns the hidden key under which a base copy assembles a large value before renaming it. The key must be
+// in the same slot s as the final key, so stagingKey tries numbers as hash tags until one hashes to s. The cluster id
+// keeps the key apart from those that the primary itself may use, as the standby of another cluster.
 func stagingKey(primary katakv.ClusterID, database uint8, s katakv.Slot) []byte {
 	var tag []byte
 	for n := int64(0); ; n++ {

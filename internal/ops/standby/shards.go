@@ -30,7 +30,9 @@ type shards struct {
 	slots []slot.Range
 }
 
-// discover asks the shards for their slots, and returns the highest batch that one of them has seen.
+// discover finds the slot ranges of the standby's shards, and returns the highest batch number that any of them has
+// seen. It walks the slots with requests for batch 0, which change nothing. The cluster map would not do: during a
+// split its ranges differ from those of the shards, which accept a batch only for exactly their own range.
 func (s *shards) discover() (seen uint64, err error) {
 	var found []slot.Range
 	for next := katakv.Slot(0); next < katakv.SlotCount; {
@@ -62,11 +64,14 @@ func (s *shards) apply(batch uint64, steps []byte) error {
 	return s.send(internode.StandbyApply{Batch: batch}, steps, false)
 }
 
-// mark sends a batch without steps to every shard. That starts or ends replication there.
+// mark sends a batch without steps to every shard. That disables expiry there, or enables it if promote is set.
 func (s *shards) mark(batch uint64, promote bool) error {
 	return s.send(internode.StandbyApply{Batch: batch, Promote: promote}, nil, true)
 }
 
+// send distributes a batch of replicated steps to the standby's shards, and returns once each has applied its steps.
+// With toAll, shards without steps get the request too. If a shard was split meanwhile, send discovers the new slot
+// ranges and sends the whole batch again.
 func (s *shards) send(request internode.StandbyApply, steps []byte, toAll bool) error {
 	for {
 		if s.slots == nil {
@@ -111,8 +116,10 @@ func (s *shards) divide(steps []byte, toAll bool) ([]fragment, error) {
 	return fragments, nil
 }
 
-// round sends each shard the next portion of its fragment, and returns what is left. If a shard has other slots than
-// expected, it forgets the slots of all and returns nothing.
+// round sends each of the standby's shards one request with the next steps of its fragment of a batch, and returns the
+// fragments that still have steps. A step that a shard rejects as invalid means that the standby's data has diverged.
+// If a shard reports other slots than expected, it was split: round then clears s.slots and returns nothing, so that
+// the caller divides the batch again.
 func (s *shards) round(request internode.StandbyApply, fragments []fragment) (left []fragment, err error) {
 	operations := make([]command.Operation, len(fragments))
 	for i := range fragments {
@@ -139,8 +146,9 @@ func (s *shards) round(request internode.StandbyApply, fragments []fragment) (le
 	return left, nil
 }
 
-// portion returns the request for the fragment's next steps. Those of one entry of the primary stay together, unless
-// they are huge: then even a stale read of one slot sees whole transactions.
+// portion returns the request that carries the next steps of a fragment, one shard's share of a replicated batch. It
+// ends the request at about requestBytes, but only between two log entries of the primary, so that even a stale read of
+// one slot sees whole transactions. Only an entry above maxRequestBytes is divided.
 func (h *fragment) portion(request internode.StandbyApply) command.Operation {
 	request.Slots = h.slots
 	for i := range h.steps {

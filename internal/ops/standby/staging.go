@@ -36,7 +36,9 @@ func chunkKey(number uint64) []byte {
 	return strconv.AppendUint([]byte("replication:chunk:"), number, 10)
 }
 
-// stage stores a batch. advance makes the other changes of the state that take effect with the batch's last chunk.
+// stage stores a batch of replicated changes in the standby's internal database, where it waits until its cut is
+// complete. A large batch takes several chunks, whose first byte is 1 if another chunk follows. advance makes the other
+// changes of the state. They are stored with the last chunk, so an interrupted batch never counts as staged.
 func (s *State) stage(c Cluster, steps []byte, advance func()) error {
 	g := &s.Staging
 	for number, rest := g.Next, steps; ; number++ {
@@ -54,14 +56,15 @@ func (s *State) stage(c Cluster, steps []byte, advance func()) error {
 	}
 }
 
-// readBatch returns a staged batch and the number of the next one.
+// readBatch reassembles a staged batch of replicated changes from its chunks in the standby's internal database, and
+// returns the number of the next batch. The first byte of a chunk is 0 if it is the batch's last.
 func readBatch(c Cluster, number uint64) (steps []byte, next uint64, err error) {
 	for next = number; ; {
 		chunk, err := read(c, chunkKey(next))
 		if err != nil {
 			return nil, 0, err
 		}
-		if len(chunk) == 0 { // another node has applied it
+		if len(chunk) == 0 { // another node has applied the batch and deleted its chunks
 			return nil, 0, ErrSuperseded
 		}
 		if steps, next = append(steps, chunk[1:]...), next+1; chunk[0] == 0 {
@@ -70,7 +73,9 @@ func readBatch(c Cluster, number uint64) (steps []byte, next uint64, err error) 
 	}
 }
 
-// storeAndPrune stores the state, and deletes the chunks that are no longer needed.
+// storeAndPrune stores the replication state, and deletes the staged chunks of batches that were applied or dropped. It
+// writes several times if necessary, to bound the size of each log entry. Each write records the progress in Kept, so a
+// crash leaves no chunk behind for good.
 func (s *State) storeAndPrune(c Cluster) error {
 	for g := &s.Staging; ; {
 		var deleted []internode.StandbyRecord
@@ -83,8 +88,10 @@ func (s *State) storeAndPrune(c Cluster) error {
 	}
 }
 
-// reserve drops the staged batches, and returns the first of count numbers for batches that are applied without being
-// staged. They are above all that any shard has seen, also if 'katakv recover' has restored an older state.
+// reserve drops the staged batches, and reserves count batch numbers for batches that are applied without being staged,
+// such as those of a base copy. It returns the first. A shard ignores batches below its position, so the numbers must
+// be above all that any shard has seen. reserve queries the shards for that, because 'katakv recover' may have restored
+// an older state.
 func (s *State) reserve(c Cluster, shards *shards, count uint64) (first uint64, err error) {
 	seen, err := shards.discover()
 	if err != nil {

@@ -71,7 +71,7 @@ type State struct {
 	Commit *Point `json:"commit,omitempty"`
 	// Point is the cut that was last applied. It is zero while the data is not consistent, as during a base copy.
 	Point
-	// Held is set once no shard deletes expired data. Promoted ends replication for this Link.Since.
+	// Held is set once expiry is disabled on all shards. Promoted ends replication for this Link.Since.
 	Held     bool `json:"held,omitempty"`
 	Promoted bool `json:"promoted,omitempty"`
 	// Handover is set if a switchover has promoted the cluster. Freeze is [Frozen.Freeze] while it is a frozen primary.
@@ -134,8 +134,10 @@ func ReadState(c Cluster) (s State, err error) {
 // ErrSuperseded means that another node has written the state, or that the cluster map has changed.
 var ErrSuperseded = errors.New("another node of the standby has taken over replication")
 
-// store writes the state with some other records, unless somebody else has written it since it was read. After an error
-// the state must be read again.
+// store atomically writes the replication state, the read fence that follows from it, and any further records to the
+// standby's internal database. The write is a compare-and-swap on the state's version: if another applier or a
+// promotion has written the state since it was read, store returns [ErrSuperseded]. After any error the state must be
+// read again.
 func (s *State) store(c Cluster, records ...internode.StandbyRecord) error {
 	guard := internode.StandbyRecord{Key: versionKey}
 	if s.Version > 0 {
@@ -166,14 +168,17 @@ func (s *State) Continues(link Link) bool {
 		(link.Follow == "" || s.Link.Follow == link.Follow || s.Promoted)
 }
 
-// adopt makes the state that of a link. origin applies unless the state continues.
+// adopt converts the stored replication state for link, the replication settings in the caller's cluster map. If link
+// is older than the state's, it returns [ErrSuperseded]. For a new primary or a new period as a standby, the progress
+// restarts from origin, or from the origin that a demotion has stored. Otherwise the progress is kept, except after a
+// recovery or a resync.
 func (s *State) adopt(link Link, origin *Origin) error {
 	switch was := s.Link; {
 	case was.By == link.By && (link.Since < was.Since || link.Resync < was.Resync):
 		return ErrSuperseded
 	case s.Promoted && s.Continues(link):
 		return nil
-	case !s.Continues(link): // clients may have written here
+	case !s.Continues(link): // clients may have written to this cluster, so the old cursors are invalid
 		if s.Next != nil && s.Next.Follow == link.Follow {
 			origin = &s.Next.Origin
 		}
@@ -184,10 +189,13 @@ func (s *State) adopt(link Link, origin *Origin) error {
 		}
 		s.Staging.drop()
 	default:
+		// 'katakv recover' has given the standby a new id. Any shard may have lost writes, also the one that disabled
+		// expiry.
 		if link.By != was.By {
 			s.Held = false
 			s.diverge()
 		}
+		// An operator has accepted the changed primary: forget the old identity, and copy everything again.
 		if link.Resync > was.Resync {
 			s.Primary, s.Cursors, s.Stopped, s.Problem, s.Catalog.Epoch = 0, nil, "", "", 0
 		}

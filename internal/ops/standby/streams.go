@@ -27,7 +27,9 @@ func ownStreams(m *placement.Map) (streams []ownStream) {
 	return streams
 }
 
-// trackStreams requests a base copy of each shard with a differing stream that would now receive patches.
+// trackStreams records which keys are the standby's own CDC streams. Replication skips those keys, so their values
+// differ from the primary's. Once a key is no longer such a stream, the primary's patches would be applied to the wrong
+// value, so trackStreams schedules a new base copy of its shard.
 func (a *Applier) trackStreams() error {
 	s, own := &a.state, ownStreams(a.cluster.Map())
 	if slices.EqualFunc(s.Streams, own, ownStream.equal) {

@@ -19,7 +19,7 @@ type Survey struct {
 	CopyRates map[katakv.NodeID]float64
 	// CopyLimit is how many bytes a second a node may send for that.
 	CopyLimit float64
-	// Suspects are the nodes that this node does not hear.
+	// Suspects are the nodes that this node suspects to be down.
 	Suspects []katakv.NodeID
 	// NearlyFull are the nodes whose disk was nearly full when they last reported.
 	NearlyFull []katakv.NodeID
@@ -27,8 +27,8 @@ type Survey struct {
 	Unarchived []Unarchived
 	// Verified is when the archive was last verified, as far as this node knows; zero: it knows of no time.
 	Verified time.Time
-	// FollowedUntil is up to when the cluster has everything of another one that it follows; zero: it follows none, or
-	// still copies it. FollowProblem is why it does not go on; empty: it does.
+	// FollowedUntil is the time up to which a standby has all writes of its primary; zero if the cluster is no standby,
+	// or during the base copy. FollowProblem is why replication is interrupted, or empty.
 	FollowedUntil time.Time
 	FollowProblem string
 	// FollowLeftOut says what a standby does not replicate, and why.
@@ -42,9 +42,12 @@ type Unarchived struct {
 	Problem string // why
 }
 
-// Combine adds up the reports of the nodes, by shard. leaders are the nodes that lead the shards of m, in the same
-// order. reportOf returns the last report of a node, or nil if the node is not heard. The caller fills in the fields
-// after CopyRates.
+// Combine computes the size and load of each shard from the nodes' gossiped reports. Operations are summed over all
+// replicas. Size, split points and copy progress come from the leader alone, and a shard whose leader has not reported
+// it is left out.
+//
+// leaders are the nodes that lead the shards of m, in the same order. reportOf returns the last report of a node, or
+// nil if the node is unreachable. The caller fills in the fields after CopyRates.
 func Combine(m *placement.Map, leaders []katakv.NodeID, reportOf func(katakv.NodeID) *wire.Measured) Survey {
 	s := Survey{
 		Shards: make(map[katakv.ShardID]placement.Usage, len(m.Shards)), Copies: map[katakv.ShardID]wire.Copy{},

@@ -45,7 +45,9 @@ type DemandMeter struct {
 	past []Activity // the oldest first
 }
 
-// Step takes the current counters. Call it once every [Interval].
+// Step records the node's current counters, and returns why its load would gain from splitting a shard, or [NoDemand].
+// A split is permanent, so every interval of the last [Window] must show the same reason. Call it once every
+// [Interval].
 func (m *DemandMeter) Step(now Activity, has Resources) Demand {
 	m.past = append(m.past, now)
 	if len(m.past) <= steps {
@@ -61,6 +63,10 @@ func (m *DemandMeter) Step(now Activity, has Resources) Demand {
 	return demand
 }
 
+// demandBetween returns why a node's load between two readings of its counters would gain from more shards, or
+// NoDemand. Either most operations come from Redis Cluster clients, which could use leaders on several nodes, or one
+// core (write thread) is saturated while another core has no shard and CPUs are idle. Frequent multi-slot operations
+// rule out both, because a split would make them cross-shard.
 func demandBetween(before, after *Activity, has Resources) Demand {
 	operations, elapsed := float64(after.Operations-before.Operations), float64(after.At-before.At)
 	if operations == 0 || float64(after.MultiSlot-before.MultiSlot) > maxMultiSlotShare*operations {

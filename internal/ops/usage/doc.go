@@ -1,7 +1,7 @@
 // Package usage turns what each node measures on its own replicas into the size and load of each shard.
 //
 //	rows := meter.Step(replicas)          // every Interval, on every node; gossip sends rows that have changed
-//	usage.Combine(m, leaders, reportOf)   // when somebody asks
+//	usage.Combine(m, leaders, reportOf)   // on demand
 //
 // # Guarantees
 //
@@ -10,7 +10,7 @@
 //     stay the same.
 //
 // Other packages count operations and look at the disk (node), send the rows to other nodes (gossip), and decide what
-// follows from the figures (placement, controller).
+// follows from the metrics (placement, controller).
 //
 // # Concurrency
 //

@@ -36,8 +36,9 @@ type Meter struct {
 	past []map[katakv.ShardID]Count
 }
 
-// Step takes the current counts, and returns what to report, in the same order: the operations are those since the
-// oldest measurement, at most a [Window] ago. Call it once every [Interval]. The first call returns nothing.
+// Step converts the cumulative operation counts of a node's replicas into the rows to gossip, in the same order. Each
+// row has the operations since the oldest kept measurement, at most a [Window] ago. Call it once every [Interval]. The
+// first call only records a baseline, and returns nothing.
 func (m *Meter) Step(replicas []Replica) []wire.Usage {
 	now := make(map[katakv.ShardID]Count, len(replicas))
 	for i := range replicas {

@@ -18,9 +18,9 @@ const (
 	leastSamples = Samples / 2
 )
 
-// HalfLoad returns the slot at which a split would halve the operations, judging by the slots of some of them: see
-// [placement.Halfway]. It returns zero if there are too few samples. It ignores samples outside of slots, which the
-// shard had before a split.
+// HalfLoad returns the slot at which a split would halve a shard's operations, estimated from the slots of sampled
+// operations: see [placement.Halfway]. It returns zero if there are too few samples. Samples outside the shard's range,
+// slots, date from before a split and are ignored.
 func HalfLoad(slots slot.Range, samples []katakv.Slot) katakv.Slot {
 	weights, count := make([]int64, slots.Len()), 0
 	for _, s := range samples {

@@ -53,7 +53,9 @@ type digest struct {
 	slot katakv.Slot
 }
 
-// New prepares a comparison. It returns an error if a cluster has fewer nodes than each key has copies.
+// New prepares a comparison of KataKV's placement with modulo, ring and rendezvous hashing. Each method gets three
+// clusters: the initial one, one after nodes have joined, and one after nodes have left. It returns an error if a
+// cluster has fewer nodes than each key has copies.
 func New(o Options) (*Comparison, error) {
 	switch {
 	case o.Add < 0 || o.Remove < 0:

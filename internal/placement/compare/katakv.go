@@ -10,7 +10,7 @@ import (
 // table is a cluster map as a layout: by slot, the nodes that hold it.
 type table [katakv.SlotCount][]int
 
-// newTable returns the nodes of each slot by their positions in the map.
+// newTable turns a cluster map into a lookup table from each slot to the nodes that hold it, as indexes in m.Nodes.
 func newTable(m *placement.Map) *table {
 	t := &table{}
 	position := map[katakv.NodeID]int{}
@@ -31,7 +31,9 @@ func newTable(m *placement.Map) *table {
 
 func (t *table) appendOwners(owners []int, key digest) []int { return append(owners, t[key.slot]...) }
 
-// newMaps returns KataKV's cluster maps by their number of nodes: as created, after nodes joined, and after nodes left.
+// newMaps returns the cluster maps with which KataKV's placement is compared with hashing, keyed by their number of
+// active nodes: as created, after o.Add nodes have joined, and after o.Remove nodes were drained. The last two are
+// rebalanced from the first by the real planner, so that the comparison counts the moves of a real cluster.
 func newMaps(o Options) (map[int]*placement.Map, error) {
 	created, err := placement.Bootstrap(1, make([]placement.Node, o.Nodes), o.Shards,
 		placement.Settings{Replicas: o.Copies})

@@ -43,6 +43,8 @@ func newRing(nodes, copies int) *ring {
 	return r
 }
 
+// appendOwners appends the nodes of a key under consistent hashing: those of the next points on the ring after the
+// key's hash. A node has many points, so nodes that are chosen already are skipped.
 func (r *ring) appendOwners(owners []int, key digest) []int {
 	next, _ := slices.BinarySearchFunc(r.points, key.hash,
 		func(p point, hash uint64) int { return cmp.Compare(p.at, hash) })
@@ -69,6 +71,8 @@ func newRendezvous(nodes, copies int) *rendezvous {
 	return r
 }
 
+// appendOwners appends the nodes of a key under rendezvous hashing: those with the highest hash of key and node
+// together.
 func (r *rendezvous) appendOwners(owners []int, key digest) []int {
 	for range r.copies {
 		best, highest := -1, uint64(0)
@@ -82,7 +86,7 @@ func (r *rendezvous) appendOwners(owners []int, key digest) []int {
 	return owners
 }
 
-// hashKey is FNV-1a with mix behind it, since FNV alone leaves the high bits of short keys alike.
+// hashKey is FNV-1a followed by mix, since FNV alone leaves the high bits of short keys alike.
 func hashKey(key []byte) uint64 {
 	hash := uint64(14695981039346656037)
 	for _, b := range key {

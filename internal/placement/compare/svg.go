@@ -79,6 +79,9 @@ func (r *Result) what() string {
 	return fmt.Sprintf("%d keys with %d copies each on %d nodes", r.Keys, r.Copies, r.Nodes)
 }
 
+// panels returns the three bar charts of the comparison, with a bar for each placement method: the share of keys that
+// move when nodes join, the share when nodes leave, and the excess of the fullest node. The first two have the same
+// scale.
 func (r *Result) panels() []panel {
 	copies := float64(max(r.Keys*r.Copies, 1))
 	join := panel{
@@ -103,6 +106,8 @@ func (r *Result) panels() []panel {
 
 func rowTop(row int) int { return panelTop + row*rowHeight }
 
+// draw writes one bar chart as SVG, with its left edge at x = left. own is the row of KataKV, which is highlighted. A
+// dashed line marks the theoretical minimum, if there is one.
 func (p *panel) draw(svg *strings.Builder, left, own int) {
 	fmt.Fprintf(svg, `<text class="head" x="%d" y="84">%s</text><text class="soft" x="%d" y="101">%s</text>`+"\n", left,
 		p.head, left, p.note)

@@ -19,8 +19,8 @@ type Done struct {
 	Kept string
 }
 
-// Apply changes the data directory of a stopped node to the state that the plan has for it. fatal is the same as for
-// [Inspect].
+// Apply carries out a recovery plan on the data directory of a stopped node, which then belongs to the new cluster. It
+// may be repeated after a crash. fatal is called if the engine's files are damaged, and must not return.
 func Apply(path string, plan *recovery.Plan, fatal func(error)) (*Done, error) {
 	if err := plan.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid recovery plan: %w", err)
@@ -41,7 +41,7 @@ func apply(dir *datadir.Rebuild, plan *recovery.Plan, fatal func(error)) (*Done,
 	switch {
 	case id.Cluster == plan.Map.Cluster && !dir.Interrupted():
 		return done, nil
-	case id.Cluster == plan.Map.Cluster:
+	case id.Cluster == plan.Map.Cluster: // interrupted after Commit: only Finish is left
 	case dir.Interrupted():
 		return nil, fmt.Errorf("the recovery of data directory %s to cluster %v was interrupted: apply that "+
 			"plan first",
@@ -54,7 +54,7 @@ func apply(dir *datadir.Rebuild, plan *recovery.Plan, fatal func(error)) (*Done,
 			return nil, errors.Join(err, dir.Abandon())
 		}
 		if err := dir.Commit(plan.Map); err != nil {
-			return nil, err // keep what was built: the decision may have reached the disk
+			return nil, err // no Abandon: the commit may have reached the disk, and then needs the new state
 		}
 	}
 	var err error
@@ -74,7 +74,8 @@ func checkSurvivor(id *datadir.Identity, plan *recovery.Plan) error {
 	return nil
 }
 
-// rebuild makes the new state beside the old one, durably.
+// rebuild builds the node's state for the recovered cluster in a copy of its engine, so that the old state stays intact
+// until the recovery is committed. It flushes the copy, because the engine has no log of its own.
 func rebuild(dir *datadir.Rebuild, plan *recovery.Plan, fatal func(error)) error {
 	s, err := copyState(dir, fatal)
 	if err != nil {
@@ -87,7 +88,9 @@ func rebuild(dir *datadir.Rebuild, plan *recovery.Plan, fatal func(error)) error
 	return errors.Join(err, s.Close())
 }
 
-// reseed gives the node the replicas of the plan. It deletes all others.
+// reseed rewrites a copy of a surviving node's state as a recovery plan says. Each shard that the plan puts on this
+// node becomes the only replica of a new Raft group, with the surviving data if there is any. All other shards are
+// deleted. It first verifies that the node has not run since it was inspected.
 func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 	for i := range s.replicas {
 		if err := checkPosition(&s.replicas[i], self, plan); err != nil {
@@ -99,6 +102,7 @@ func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 		shard, meta := &plan.Shards[i], layout.Meta{}
 		if continuesFrom(shard, self) {
 			var err error
+			// The chosen replica may belong to the parent of an unfinished split, so its shard id can differ.
 			if meta, err = layout.ReadMeta(s, shard.Copies[0].Shard); err != nil {
 				return err
 			}
@@ -111,7 +115,7 @@ func (s *state) reseed(self katakv.NodeID, plan *recovery.Plan) error {
 			}
 		}
 	}
-	if plan.Map.Shards[0].Leader == self {
+	if plan.Map.Shards[0].Leader == self { // the meta shard, whose state is the new cluster map
 		layout.WriteMap(b, plan.Map.Encode())
 	}
 	return s.Commit(b)
@@ -123,9 +127,10 @@ func continuesFrom(s *recovery.Shard, self katakv.NodeID) bool {
 	return s.Node == self && len(s.Copies) > 0 && s.ID != katakv.MetaShard
 }
 
-// checkPosition returns an error if the replica is not where the plan expects it, because the node has run since it was
-// inspected. If the shard continues from this replica, its log may have become longer but not shorter. Any other
-// replica may not have become better than the one that was chosen.
+// checkPosition returns an error if a replica's last log position contradicts the recovery plan, because the node has
+// run since it was inspected. The plan might then discard newer writes. If the shard continues from this replica, its
+// log may have grown, though not up to the start of the new log, but must not have shrunk. Any other replica must not
+// be ahead of the chosen one, by term and index.
 func checkPosition(r *recovery.Replica, self katakv.NodeID, plan *recovery.Plan) error {
 	known := r.Shard == katakv.MetaShard
 	for i := range plan.Shards {

@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/inventory"
 )
 
-// Inspect reports what the data directory of a stopped node holds. fatal is called if the files of its state are
+// Inspect reports which replicas the data directory of a stopped node holds, and where their logs end, as input for a
+// recovery plan. It works on a temporary copy of the state, which it deletes. fatal is called if the engine's files are
 // damaged, and must not return.
 func Inspect(path string, fatal func(error)) (*recovery.Report, error) {
 	dir, err := datadir.OpenStopped(path)
@@ -24,7 +25,8 @@ func Inspect(path string, fatal func(error)) (*recovery.Report, error) {
 	return report, errors.Join(err, dir.Abandon(), dir.Close())
 }
 
-// inspect applies the logs to a copy of the state, because only then does the state show how far the replicas have got.
+// inspect builds the report of a surviving data directory. It replays the Raft logs on a copy of the engine, because
+// the engine alone lacks the latest entries, which may also split shards or change the cluster map.
 func inspect(dir *datadir.Rebuild, fatal func(error)) (*recovery.Report, error) {
 	cached, err := dir.Map()
 	if err != nil || cached == nil {

@@ -27,7 +27,9 @@ type state struct {
 
 type logs map[raftlog.ReplicaKey]*raftlog.RecoveredReplica
 
-// copyState makes the copy in the place of the state that a recovery builds.
+// copyState clones a stopped node's engine into the directory's rebuild area, and applies all entries of the Raft logs
+// to the clone. That includes entries not known to be committed: after quorum loss, any of them may have been
+// acknowledged. The original files stay unchanged.
 func copyState(dir *datadir.Rebuild, fatal func(error)) (*state, error) {
 	s := &state{logs: logs{}, suspect: dir.Suspect}
 	if err := s.readLogs(dir); err != nil {
@@ -49,7 +51,8 @@ func copyState(dir *datadir.Rebuild, fatal func(error)) (*state, error) {
 	return s, nil
 }
 
-// readLogs reads the logs of all cores. If one is damaged, its replicas only have their state.
+// readLogs reads the Raft logs of all cores of a stopped node, for a recovery. A damaged or missing log is no error:
+// its replicas continue from the engine's state alone. The node is then suspect, since it may have acknowledged more.
 func (s *state) readLogs(dir *datadir.Rebuild) error {
 	id := dir.Identity()
 	for core := range id.Cores {
@@ -74,8 +77,8 @@ func (s *state) readLogs(dir *datadir.Rebuild) error {
 	return nil
 }
 
-// replay applies the logs to all replicas. An entry may split a shard and so create another replica. Therefore it
-// repeats until there is no new one.
+// replay applies the Raft logs to all replicas in the copy of the engine. An entry may split a shard and so create
+// another replica, whose own log must be applied too. Therefore replay repeats until it finds no new replica.
 func (s *state) replay() error {
 	done := map[katakv.ShardID]bool{}
 	for before := -1; before < len(done); {
@@ -100,7 +103,8 @@ func (s *state) replay() error {
 	return nil
 }
 
-// replayOne applies the log of one replica, and adds the replica to the list.
+// replayOne applies the whole Raft log of one replica, committed or not, and records its last position and its voters
+// for the recovery report.
 func (s *state) replayOne(shard katakv.ShardID) error {
 	machine, err := kv.Open(s, shard)
 	if err != nil {
@@ -109,6 +113,7 @@ func (s *state) replayOne(shard katakv.ShardID) error {
 	id := machine.Meta().Replica
 	salvage, err := replica.NewSalvage(machine, s.logs[raftlog.ReplicaKey{Shard: shard, Replica: id}])
 	if err != nil {
+		// The log does not continue from the engine's state. salvage is still usable, with that state alone.
 		s.suspect = err.Error()
 	}
 	quorums, err := salvage.Quorums()

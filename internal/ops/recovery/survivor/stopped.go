@@ -16,7 +16,9 @@ import (
 // probeTimeout is how long a node that the plan removes gets to respond.
 const probeTimeout = 2 * time.Second
 
-// CheckStopped returns an error if a node that the plan removes is still running.
+// CheckStopped probes the nodes that a recovery plan gives up, and returns an error if one is still running: it may
+// have newer data than the survivors, and could continue to serve the old cluster. A node that does not respond counts
+// as stopped. A failed TLS handshake is an error, because the server that listens there may be that node.
 func CheckStopped(ctx context.Context, dial transport.DialFunc, plan *recovery.Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

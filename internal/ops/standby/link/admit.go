@@ -20,7 +20,9 @@ import (
 // identifyTimeout bounds the wait for the nodes that a new setting follow names. A primary that is down is accepted.
 const identifyTimeout = 2 * time.Second
 
-// Admit must succeed before an operator's change of the cluster map is proposed.
+// Admit must succeed before an operator's change of the cluster map is proposed. It validates a new value of the
+// setting follow. Before read-only is cleared, it completes a promotion or undoes a freeze, so that replication cannot
+// overwrite clients' writes.
 func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 	switch {
 	case c.SetFollow != nil:
@@ -31,12 +33,15 @@ func (r *Replicator) Admit(ctx context.Context, c *placement.Change) error {
 	return nil
 }
 
-// checkFollow refuses a setting that would close the cluster for writes without making it a working standby.
+// checkFollow validates an operator's change of the setting follow, which names the primary to replicate. That setting
+// makes the cluster read-only and overwrites its keys, so likely mistakes are refused first: a URL of this cluster
+// itself, a cluster that has keys of its own, and an HTTP port in place of a plain port. An unreachable primary is
+// accepted.
 func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollow) error {
 	other, err := placement.ParseFollowed(change.Follow)
 	m := r.config.Node.Map()
 	if err != nil || m.FeatureLevel < feature.Standby {
-		return nil // a promotion, or a change that the cluster map refuses
+		return nil // an empty URL is a promotion; Map.Apply refuses the other cases
 	}
 	if change.Follow == m.Settings.Follow && !change.Resync {
 		return nil
@@ -52,7 +57,7 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 	case change.Resync && !status.Stopped:
 		return katakv.Errorf(katakv.CodeInvalid, "replication has not stopped for a change of the primary: "+
 			"there is nothing to resync")
-	case change.Resync, status.Started: // its keys are copies
+	case change.Resync, status.Started: // the keys came from the primary, so the cluster need not be empty
 		return nil
 	case r.isOwn(ctx, m, other):
 		return katakv.Errorf(katakv.CodeInvalid, "a cluster cannot follow itself: name the plain ports of the "+
@@ -71,7 +76,8 @@ func (r *Replicator) checkFollow(ctx context.Context, change *placement.SetFollo
 	return nil
 }
 
-// speaksHTTP reports whether a port answers PING with an HTTP status line.
+// speaksHTTP reports whether a port answers a Redis PING with an HTTP status line. That detects an operator who has
+// named the primary's HTTP port instead of its plain port. Any failure counts as false, since the primary may be down.
 func speaksHTTP(ctx context.Context, addr string, secure *tls.Config) bool {
 	dial := (&net.Dialer{}).DialContext
 	if secure != nil {
@@ -90,7 +96,8 @@ func speaksHTTP(ctx context.Context, addr string, secure *tls.Config) bool {
 	return err == nil && string(start[:]) == "HTTP/"
 }
 
-// checkEmpty refuses a new standby that has keys, which the base copy would delete.
+// checkEmpty refuses a new standby that has keys, which the base copy would delete. Database 0 is sharded, so it
+// queries every shard for that one. Each other database is in a single slot.
 func (r *Replicator) checkEmpty(ctx context.Context, m *placement.Map) error {
 	var queries []command.Operation
 	for i := range m.Shards {
@@ -114,7 +121,8 @@ func (r *Replicator) checkEmpty(ctx context.Context, m *placement.Map) error {
 	return nil
 }
 
-// isOwn reports whether any address of another cluster leads to this one.
+// isOwn reports whether any address in the URL of a future primary leads to this cluster, which must not replicate
+// itself.
 func (r *Replicator) isOwn(ctx context.Context, m *placement.Map, other placement.Followed) bool {
 	for i := range m.Nodes {
 		a := m.Nodes[i].Addresses
@@ -124,6 +132,8 @@ func (r *Replicator) isOwn(ctx context.Context, m *placement.Map, other placemen
 			}
 		}
 	}
+	// A node may also be reachable under a name that the cluster map lacks, so request the cluster id from each
+	// address.
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 	source := r.source(other)

@@ -29,7 +29,7 @@ const keyCopyInterval = time.Second
 
 var keyCopyKey = []byte("state")
 
-// keyCopyState is how far the key copy has come.
+// keyCopyState is the stored progress of the key copy, the replication method below feature level 11.
 type keyCopyState struct {
 	standby.Link
 	// Until is by the standby's clock: all earlier writes of the primary are here. Zero: keys are still being copied.
@@ -40,7 +40,10 @@ type keyCopyState struct {
 
 func (s *keyCopyState) started() bool { return len(s.Import.Processes) > 0 }
 
-// adopt returns the state from which to continue over a link.
+// adopt returns the state from which the key copy (replication below feature level 11) continues under the current
+// replication settings, link. The stored progress is valid only for the same link. A new primary or a new period as a
+// standby starts from nothing. A resync copies all keys from whichever cluster answers now. After 'katakv recover',
+// which may have lost writes, all keys are copied again from the same primary.
 func (s *keyCopyState) adopt(link standby.Link) keyCopyState {
 	next := keyCopyState{Link: link}
 	switch {
@@ -55,8 +58,11 @@ func (s *keyCopyState) adopt(link standby.Link) keyCopyState {
 	return next
 }
 
-// origin returns what key patches start from. The keys have other subkey names than the primary's, so they need a base
-// copy, but only from the cluster and timelines that the key copy has read. The standby's clients keep their users.
+// origin converts the progress of the key copy (replication below feature level 11) into the starting point for
+// replication by key patches, after an upgrade. Copied keys have other subkey names than the primary's, so all cursors
+// are marked as lost, which forces a base copy. The cursors and the cluster id still ensure that this copy comes from
+// the same primary, and that the primary was not rolled back. The standby's existing users count as its own, so that
+// its clients keep their credentials.
 func (s *keyCopyState) origin(m *placement.Map) (o standby.Origin) {
 	if !s.started() {
 		return o
@@ -78,6 +84,7 @@ func (s *keyCopyState) origin(m *placement.Map) (o standby.Origin) {
 	return o
 }
 
+// askFollowed executes a command on the standby's internal database, which holds the replication state.
 func (r *Replicator) askFollowed(ctx context.Context, name string, args ...[]byte) (command.Reply, error) {
 	op := command.New(name, args...)
 	op.DB = slot.Followed
@@ -96,15 +103,17 @@ func (r *Replicator) readKeyCopy(ctx context.Context, link standby.Link) (s keyC
 	return s.adopt(link), err
 }
 
-// storeKeyCopy stores a state, if it can. An older one than that of the keys does no harm: changes are repeated.
+// storeKeyCopy stores the key copy's progress, and ignores errors. Outdated progress does no harm: some changes are
+// then copied twice.
 func (r *Replicator) storeKeyCopy(ctx context.Context, s *keyCopyState) {
 	if data, err := json.Marshal(s); err == nil {
 		_, _ = r.askFollowed(ctx, "set", keyCopyKey, data)
 	}
 }
 
-// awaitPatches returns once the standby can apply key patches, or with false when the context ends. Until then it
-// copies keys.
+// awaitPatches blocks until both clusters have the feature level for replication by key patches, and returns the
+// starting point for that. Meanwhile it replicates with the older method, which copies each changed key whole, so that
+// the standby stays current during an upgrade. ready is false if the context has ended.
 func (r *Replicator) awaitPatches(
 	ctx context.Context, link standby.Link, followed placement.Followed,
 ) (origin standby.Origin, ready bool) {
@@ -118,6 +127,8 @@ func (r *Replicator) awaitPatches(
 		if status.Patches {
 			return origin, true
 		}
+		// Nothing fences the key copy of the node that replicated before. Wait until its last writes have taken effect,
+		// or they could overwrite newer values.
 		if status.Started && !clock.SleepUnless(ctx.Done(), r.config.KeyCopyPause) {
 			break
 		}
@@ -125,6 +136,8 @@ func (r *Replicator) awaitPatches(
 		if err != nil {
 			continue
 		}
+		// A key copy that has stopped because the primary's identity changed must not switch to patches. Their base
+		// copy would replace the data before an operator has decided.
 		switch supported, err := r.supportPatches(p); {
 		case supported && state.Import.Stopped == "":
 			return state.origin(r.config.Node.Map()), true
@@ -147,10 +160,13 @@ func (r *Replicator) supportPatches(p *primary) (bool, error) {
 	return err == nil && level >= feature.PatchStandby, err
 }
 
-// copyKeys runs the key copy until it fails, the context ends, or both clusters support key patches.
+// copyKeys runs the key copy, which replicates the primary below feature level 11 by reading each changed key. It
+// returns when the copy fails, the context ends, or both clusters support key patches. One goroutine stores the
+// progress periodically, so that another node can continue, and a second one polls the feature levels.
 func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, p *primary, from *keyCopyState) {
 	var mu sync.Mutex
 	state := *from
+	// update changes state under the lock and returns a copy. With an empty change it only reads.
 	update := func(change func()) keyCopyState {
 		mu.Lock()
 		defer mu.Unlock()
@@ -190,7 +206,7 @@ func (r *Replicator) copyKeys(ctx context.Context, followed placement.Followed, 
 	case errors.Is(err, keycopy.ErrSourceChanged):
 		r.config.Logger.Error("replication from the primary cluster has stopped. "+stoppedAdvice, "error", err)
 		update(func() { state.Problem = err.Error() + ". " + stoppedAdvice })
-		<-importing.Done() // the operator's decision changes the link
+		<-importing.Done() // no retry: the operator's decision changes the link, which ends this context
 	case err != nil && importing.Err() == nil:
 		r.config.Logger.Warn("replication from the primary cluster is interrupted, and will be retried", "error", err)
 		update(func() { state.Problem = err.Error() })
@@ -212,7 +228,7 @@ func (r *Replicator) source(followed placement.Followed) remote.Server {
 type keyTarget struct {
 	*Replicator
 	link standby.Link
-	// interrupt ends the copy. After a mere refusal, it would skip the key and report no problem.
+	// interrupt ends the key copy. If a write were only rejected, the copy would skip the key and report no problem.
 	interrupt context.CancelCauseFunc
 }
 
@@ -221,7 +237,10 @@ var errNoDocuments = katakv.Errorf(katakv.CodeTryAgain,
 
 var errLinkChanged = katakv.Errorf(katakv.CodeClosed, "the cluster is no longer a standby of that primary")
 
-// Run implements [internalNode].
+// Run implements [internalNode]. It executes the key copy's writes on the standby, and marks them as internal, so that
+// the read-only cluster accepts them. It rejects them all if the replication settings have changed, as by a promotion.
+// A JSON document that the standby's feature level cannot store ends the whole copy, so that the key is not silently
+// skipped.
 func (t keyTarget) Run(ctx context.Context, operations []command.Operation) []command.Reply {
 	if t.Replicator.link() != t.link {
 		return slices.Repeat([]command.Reply{command.ErrorReply(errLinkChanged)}, len(operations))

@@ -30,6 +30,8 @@ type nodeTarget struct{ node internalNode }
 func (w nodeTarget) Name() string      { return "this cluster" }
 func (w nodeTarget) ExactExpiry() bool { return true }
 
+// Run executes Redis commands of the key copy (replication below feature level 11) on the local node, without a
+// connection, and returns the results as a client would see them. If one command cannot be parsed, none is executed.
 func (w nodeTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
 	operations := make([]command.Operation, len(commands))
 	results := make([]remote.Result, len(commands))
@@ -46,6 +48,7 @@ func (w nodeTarget) Run(ctx context.Context, database int, commands [][]any) []r
 	return results
 }
 
+// operationOf parses a command whose arguments are byte slices, strings or numbers, as package keycopy passes them.
 func operationOf(args []any) (command.Operation, *katakv.Error) {
 	words := make([][]byte, len(args))
 	for i, arg := range args {
@@ -58,8 +61,9 @@ func operationOf(args []any) (command.Operation, *katakv.Error) {
 	return command.Parse(words)
 }
 
-// errorOfReply returns the error that a client would get for a reply, or nil. A stream that this cluster fills with its
-// own changes is refused to everybody. It stays as it is, whatever the source has there.
+// errorOfReply converts an error reply into the error that the Go client would return, which package keycopy expects.
+// It returns nil for other replies, and for a permission error: that is the reply to any write to one of this cluster's
+// own CDC streams. Such a stream keeps its contents, whatever the primary has under its key.
 func errorOfReply(reply *command.Reply) error {
 	if reply.Kind != command.ReplyError || reply.Err.Code == katakv.CodeNoPermission {
 		return nil
@@ -71,7 +75,7 @@ func errorOfReply(reply *command.Reply) error {
 	return err
 }
 
-// valueOfReply returns a reply as a client receives it by the second version of the protocol.
+// valueOfReply converts a reply into the value that a client receives over RESP2, which package keycopy expects.
 func valueOfReply(reply *command.Reply) client.Value {
 	v := client.Value{Kind: client.KindBulk, Bytes: reply.Bulk, Int: reply.Int}
 	switch reply.Kind {
@@ -100,10 +104,12 @@ func (w nodeTarget) Transact(ctx context.Context, database int, commands [][]any
 	return w.TransactAll(ctx, database, [][][]any{commands})[0]
 }
 
+// TransactAll executes several single-slot transactions in one batch, and returns an error or nil for each. An invalid
+// transaction is not executed, and does not affect the others.
 func (w nodeTarget) TransactAll(ctx context.Context, database int, transactions [][][]any) []error {
 	results := make([]error, len(transactions))
 	var operations []command.Operation
-	var places []int // of the transactions that are executed
+	var places []int // for each operation, the index of its transaction
 	for i, commands := range transactions {
 		op, err := transactionOf(database, commands)
 		if results[i] = err; err == nil {
@@ -116,7 +122,7 @@ func (w nodeTarget) TransactAll(ctx context.Context, database int, transactions 
 	return results
 }
 
-// transactionOf returns commands as one operation.
+// transactionOf combines commands into one atomic operation, like MULTI ... EXEC. All keys must be in one slot.
 func transactionOf(database int, commands [][]any) (op command.Operation, err error) {
 	t := txn.Transaction{DB: uint8(database)}
 	for _, args := range commands {
@@ -133,6 +139,8 @@ func transactionOf(database int, commands [][]any) (op command.Operation, err er
 	return op, nil
 }
 
+// errorOfTransaction returns the error of a transaction's reply, or nil. As in Redis, a failed command does not undo
+// the others, so its error is marked with [remote.ErrPartial].
 func errorOfTransaction(reply *command.Reply) error {
 	if err := errorOfReply(reply); err != nil {
 		return err
@@ -145,6 +153,8 @@ func errorOfTransaction(reply *command.Reply) error {
 	return nil
 }
 
+// Keys lists the keys of one of the standby's databases for package keycopy. Database 0 covers all slots, and any other
+// database is in one slot. Each scan ends at the last slot of a shard, because only one shard executes an operation.
 func (w nodeTarget) Keys(ctx context.Context, database int) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		from, last := katakv.Slot(0), katakv.Slot(katakv.SlotCount-1)
@@ -176,7 +186,7 @@ func (w nodeTarget) Keys(ctx context.Context, database int) iter.Seq2[string, er
 	}
 }
 
-// Count returns 1 if there are any keys: nobody needs to know more.
+// Count returns 1 if the database has any keys, and otherwise 0. Package keycopy only checks whether it is empty.
 func (w nodeTarget) Count(ctx context.Context, database int) (int64, error) {
 	for _, err := range w.Keys(ctx, database) {
 		return 1, err

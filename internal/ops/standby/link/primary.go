@@ -93,7 +93,8 @@ func (p *primary) get(path string, into any) error {
 	return p.ask(http.MethodGet, path, nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(into) })
 }
 
-// ask sends a request to a node, and passes the body of its answer to read.
+// ask sends an authenticated HTTP request to a node of the primary cluster, and passes the response body to read. After
+// any error it forgets that node, so that the next request fails over to the next address.
 func (p *primary) ask(method, path string, body []byte, read func(io.Reader) error) (err error) {
 	if err := p.findNode(); err != nil {
 		return err
@@ -132,7 +133,8 @@ func (p *primary) ask(method, path string, body []byte, read func(io.Reader) err
 	return err
 }
 
-// findNode finds the HTTP port beside a plain port that answers, unless one is in use.
+// findNode chooses the node of the primary that gets the HTTP requests, unless one is chosen already. The setting
+// follow lists only plain (Redis) ports, so it tries these round-robin until one reports its node's HTTP port.
 func (p *primary) findNode() (err error) {
 	for tried := 0; p.node == "" && tried < len(p.addrs); tried++ {
 		p.node, err = p.httpPortOf(p.addrs[p.next])
@@ -144,6 +146,8 @@ func (p *primary) findNode() (err error) {
 	return nil
 }
 
+// httpPortOf returns the HTTP address of the primary's node whose plain (Redis) port is at addr. The port number comes
+// from INFO. The host is that of addr, which the standby is known to reach.
 func (p *primary) httpPortOf(addr string) (string, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()

@@ -80,7 +80,7 @@ type cluster struct {
 	node Node
 }
 
-// Ask implements [standby.Cluster].
+// Ask implements [standby.Cluster]. Once the context has ended, it fails all operations without sending them.
 func (c cluster) Ask(operations []command.Operation) []command.Reply {
 	if c.ctx.Err() != nil {
 		canceled := command.ErrorReply(katakv.Errorf(katakv.CodeTryAgain, "the request was canceled"))
@@ -95,7 +95,9 @@ func (c cluster) Map() *placement.Map { return c.node.Map() }
 // CurrentMap implements [standby.Cluster].
 func (c cluster) CurrentMap() (*placement.Map, error) { return c.node.CurrentMap(c.ctx) }
 
-// Change implements [standby.Cluster]. The standby signs its tokens with a key of its own.
+// Change implements [standby.Cluster]. It commits replicated users or settings to the standby's cluster map, unless the
+// standby has been promoted. A change of users gets a random token key, which the map adopts only if it has none: the
+// standby signs its authentication tokens with its own key, not the primary's.
 func (c cluster) Change(change placement.Change) error {
 	if change.ChangeUsers != nil {
 		change.ChangeUsers.TokenKey = make([]byte, placement.TokenKeyBytes)
@@ -127,7 +129,9 @@ func (r *Replicator) duty() standby.Link {
 	return r.link()
 }
 
-// Run replicates, and reads the progress, until the context ends.
+// Run is the background loop of every node, until the context ends. While the cluster is a standby, it polls the
+// replication status. On the leader of the meta shard it also runs the replication, which it stops or restarts whenever
+// the leadership or the replication settings change.
 func (r *Replicator) Run(ctx context.Context, gate *doze.Gate) {
 	ticks := gate.NewTicker(statusInterval)
 	defer ticks.Stop()
@@ -150,11 +154,12 @@ func (r *Replicator) Run(ctx context.Context, gate *doze.Gate) {
 	}
 }
 
-// replicate applies the primary's changes until the context ends.
+// replicate applies the primary's changes to this standby, about once per CutInterval. It returns when the context
+// ends, the standby is promoted, or the primary's identity has changed. Other errors are retried.
 func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 	followed, err := placement.ParseFollowed(link.Follow)
 	if err != nil {
-		return // the map was checked
+		return // unreachable: the URL was validated when it was set
 	}
 	p := newPrimary(ctx, followed, r.config.Access)
 	defer p.http.CloseIdleConnections()
@@ -173,8 +178,8 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 		last = last.log(r.config.Logger, &state, err)
 		switch {
 		case errors.Is(err, standby.ErrStopped) && state.Stopped != "":
-			return // the operator's decision changes the link
-		case more:
+			return // Run starts again once the operator's decision has changed the link
+		case more: // a base copy is incomplete, or the request must be repeated: continue without a pause
 		case err != nil:
 			clock.SleepUnless(ctx.Done(), retryPause)
 		default:
@@ -183,13 +188,14 @@ func (r *Replicator) replicate(ctx context.Context, link standby.Link) {
 	}
 }
 
-// progress is what the log has said of replication.
+// progress is the state of replication that was last logged.
 type progress struct {
 	failing, consistent bool
 	leftOut             string
 }
 
-// log logs how the result of a step differs from p, and returns the new progress.
+// log compares the result of a replication step with the previous one, p, logs the transitions, and returns the new
+// state. Steps run every second, so logging each result would flood the log during an outage.
 func (p progress) log(log *slog.Logger, s *standby.State, err error) progress {
 	now := progress{failing: err != nil, consistent: !s.Instant.IsZero(), leftOut: s.LeftOut}
 	switch {

@@ -27,7 +27,8 @@ type Status struct {
 	Problem, LeftOut string
 }
 
-// Status returns the progress as this node has last read it, or nil if the cluster is no standby.
+// Status returns the replication progress that this node has last polled, or nil if the cluster is no standby. Progress
+// that was polled under other replication settings is not reported.
 func (r *Replicator) Status() *Status {
 	link := r.link()
 	if link.Follow == "" {
@@ -47,7 +48,9 @@ func (r *Replicator) refreshStatus(ctx context.Context) {
 	}
 }
 
-// ReadStatus reads the progress over a link from the cluster. The link need not be the present one.
+// ReadStatus reads the standby's replication progress for a link (its replication settings), which need not be the
+// current one. It uses the state of replication by key patches if that belongs to the link. Otherwise it uses the state
+// of the key copy, the method below feature level 11.
 func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status, error) {
 	status := Status{Link: link}
 	if r.config.Node.Map().FeatureLevel >= feature.PatchStandby {
@@ -58,9 +61,11 @@ func (r *Replicator) ReadStatus(ctx context.Context, link standby.Link) (Status,
 		if s.Continues(link) {
 			status.Patches, status.Started, status.Promoted = true, true, s.Promoted
 			status.Problem, status.LeftOut = s.Problem, s.LeftOut
+			// After 'katakv recover' the cluster has another id and may lack writes, so the stored cut no longer holds.
 			if s.Link.By == link.By {
 				status.Point = s.Point
 			}
+			// A newer Resync means that the operator has decided already, although the applier has not stored that yet.
 			if status.Stopped = s.Stopped != "" && s.Link.Resync == link.Resync; status.Stopped {
 				status.Problem = fmt.Sprintf("%v: %s. %s", standby.ErrStopped, s.Stopped, stoppedAdvice)
 			}
