@@ -16,8 +16,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
-// maxKnownScripts limits the size of the scripts that a node remembers. At the limit it forgets all: clients send them
-// again, and loaded ones are looked up.
+// maxKnownScripts limits the bytes of a node's script cache. At the limit the cache is emptied: clients send their
+// scripts again, and those stored by SCRIPT LOAD are read from their shard again.
 const maxKnownScripts = 32 << 20
 
 // Host is the local node.
@@ -67,7 +67,8 @@ func (c *Cache) source(hash []byte) []byte {
 	return nil
 }
 
-// Name returns the hash of a script, or the name of the function that the source calls.
+// Name returns the name under which a script appears in activity statistics: its hash, or the name of the function if
+// the source is a function call.
 func (c *Cache) Name(source []byte) string {
 	source, _ = script.DetachIndexes(source)
 	if function, _, ok := script.SplitCall(source[:min(len(source), maxCallHeadBytes)]); ok {
@@ -85,8 +86,8 @@ func (c *Cache) Name(source []byte) string {
 // maxCallHeadBytes is enough of a function call to have its name, without copying the library.
 const maxCallHeadBytes = 512
 
-// remember adds a script that a client has sent, so that EVALSHA finds it. It forgets all others when they take too
-// much memory.
+// remember caches a script that a client has sent, so that EVALSHA finds it, and reports whether the script may need
+// the definitions of search indexes. A full cache is emptied first.
 func (c *Cache) remember(source []byte) (needsIndexes bool) {
 	c.mu.RLock()
 	known := c.mu.bySource[string(source)]
@@ -98,7 +99,7 @@ func (c *Cache) remember(source []byte) (needsIndexes bool) {
 	known = &knownScript{[]byte(text), script.Hash(source), scripting.SourceNeedsIndexes(source)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.byHash == nil || c.mu.bytes+len(text) > maxKnownScripts/2 { // each is there twice
+	if c.mu.byHash == nil || c.mu.bytes+len(text) > maxKnownScripts/2 { // sources are held twice
 		c.mu.byHash, c.mu.bySource, c.mu.bytes = make(map[string]*knownScript), make(map[string]*knownScript), 0
 	}
 	c.mu.byHash[known.hash], c.mu.bySource[text] = known, known
@@ -112,8 +113,9 @@ func (c *Cache) forget() {
 	c.mu.byHash, c.mu.bySource = nil, nil
 }
 
-// Prepare replaces the hashes of known scripts in calls by their source. found says whether there are scripts,
-// and read whether one of them only reads. After an error the calls must not be executed.
+// Prepare replaces the script hashes and function names in calls by source code, because shards execute scripts only by
+// source. It may wait for the shard that stores them. found reports whether the calls contain a script, and read
+// whether one of the scripts is read-only. After an error the calls must not be executed.
 func (c *Cache) Prepare(ctx context.Context, calls []router.Call) (found, read bool, err *katakv.Error) {
 	for i := range calls {
 		if calls[i].Operation.MayHaveScripts() {
@@ -123,8 +125,9 @@ func (c *Cache) Prepare(ctx context.Context, calls []router.Call) (found, read b
 	return false, false, nil
 }
 
-// PrepareCached is Prepare without waiting. ok is false if a script is not in the cache, is a function, only reads or
-// needs index definitions; then Prepare must follow.
+// PrepareCached is [Cache.Prepare] for the write shortcut, which must not block: it uses only the local cache. found
+// reports whether the calls contain a script. ok is false if a script is not cached, is a function, is read-only or
+// needs index definitions. Then the caller must fall back to Prepare.
 func (c *Cache) PrepareCached(calls []router.Call) (found, ok bool) {
 	ok = true
 	for i := 0; i < len(calls) && ok; i++ {
@@ -138,8 +141,9 @@ func (c *Cache) PrepareCached(calls []router.Call) (found, ok bool) {
 	return found, ok
 }
 
-// resolveCached remembers a script that comes with its source, and replaces a hash by the source in the cache. It
-// returns false if the source or the index definitions have to be looked up.
+// resolveCached resolves one script operation from the local cache alone. It caches the source of an EVAL, and replaces
+// the hash of an EVALSHA by the cached source. It returns false if the source or the index definitions must be fetched
+// from a shard.
 func (c *Cache) resolveCached(op *command.Operation) bool {
 	name, by := scripting.ScriptOf(op)
 	if by == scripting.BySource {
@@ -154,7 +158,9 @@ func (c *Cache) resolveCached(op *command.Operation) bool {
 	return false
 }
 
-// prepareEach gives every script its source. found is true if there are scripts, and read if one of them only reads.
+// prepareEach is the slow path of [Cache.Prepare]. It replaces each script hash or function name by source code, which
+// it fetches if it is not cached, and attaches the index definitions to scripts that may call FT.INFO. The definitions
+// are fetched at most once. found reports whether there is a script, and read whether one is read-only.
 func (c *Cache) prepareEach(ctx context.Context, calls []router.Call) (found, read bool, err *katakv.Error) {
 	catalog := sync.OnceValues(func() (*definitions.Catalog, *katakv.Error) { return c.indexes.Catalog(ctx) })
 	for i := range calls {
@@ -180,7 +186,8 @@ func (c *Cache) prepareEach(ctx context.Context, calls []router.Call) (found, re
 	return found, read, err
 }
 
-// needsIndexes reports whether a script may call FT.INFO, and all nodes can execute that.
+// needsIndexes reports whether index definitions must be attached to a script: the script may call FT.INFO, and the
+// cluster's feature level guarantees that all nodes can execute it with them.
 func (c *Cache) needsIndexes(op *command.Operation) bool {
 	source, by := scripting.ScriptOf(op)
 	if m := c.host.Topology().Map; by != scripting.BySource || m == nil || m.FeatureLevel < feature.ScriptIndexes {
@@ -189,12 +196,13 @@ func (c *Cache) needsIndexes(op *command.Operation) bool {
 	return scripting.SourceNeedsIndexes(source) || scripting.ArgumentsNeedIndexes(op)
 }
 
-// findScript returns the source of a script that this node knows, or that was loaded through any node; nil: there is
-// none.
+// findScript returns the source for the hash of an EVALSHA, or nil if the script is unknown. It tries the local cache,
+// and then the shard that stores the scripts of SCRIPT LOAD, which any node may have received.
 func (c *Cache) findScript(ctx context.Context, hash []byte) []byte {
 	if len(hash) != script.HashLength {
 		return nil
 	}
+	// Scripts are stored under lowercase hashes, but clients may send either case.
 	name := slices.Clone(hash)
 	for i, digit := range name {
 		if 'A' <= digit && digit <= 'F' {
@@ -212,7 +220,9 @@ func (c *Cache) findScript(ctx context.Context, hash []byte) []byte {
 	return calls[0].Reply.Bulk
 }
 
-// Observe updates the known scripts after commands that have loaded, checked or deleted scripts.
+// Observe keeps the cache in step with SCRIPT commands that have completed. They appear in calls as plain commands on
+// the internal database of scripts: SET loads a script, and FLUSHDB deletes all. Observe also corrects the replies of
+// EXISTS and GET, because a script that arrived by EVAL is only in this cache, and not in that database.
 func (c *Cache) Observe(calls []router.Call) {
 	for i := range calls {
 		op, reply := &calls[i].Operation, &calls[i].Reply

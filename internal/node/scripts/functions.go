@@ -14,8 +14,9 @@ import (
 	"github.com/katakv/katakv/internal/store/script"
 )
 
-// functions has the libraries of functions, because shards only execute them by source. Nodes may use them for
-// [scripting.FunctionsLease], then they ask whether there are newer ones.
+// functions caches the cluster's function libraries, because shards execute functions only by source. The cache is
+// valid for [scripting.FunctionsLease] from the start of the read that filled it. A change of a library is acknowledged
+// only after that time, so that afterwards no node calls the old one.
 type functions struct {
 	mu        sync.Mutex // held while one caller asks, so that others wait for the answer
 	libraries script.Libraries
@@ -24,8 +25,9 @@ type functions struct {
 	err       *katakv.Error // of the last reading
 }
 
-// findFunction returns the source that calls a function of a library. It returns nil if functions are not known yet in
-// the cluster.
+// findFunction returns the script source that executes an FCALL: a call of the named function in its library, or
+// [script.UnknownFunction] if no library has it. It returns nil if the cluster's feature level is too low for
+// functions.
 func (c *Cache) findFunction(ctx context.Context, name string) ([]byte, *katakv.Error) {
 	if t := c.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.Functions {
 		return nil, nil
@@ -42,8 +44,11 @@ func (c *Cache) findFunction(ctx context.Context, name string) ([]byte, *katakv.
 	return script.UnknownFunction(name), nil
 }
 
-// get returns the libraries as they were when the caller asked, or later. Callers share a reading that has begun since
-// they asked, even if it failed or took longer than the lease: else each would wait for those before it.
+// get returns the function libraries for a caller that arrived at the time asked. It reads them from their shard again,
+// by run, if the cache's lease has expired or the last read failed.
+//
+// A read that began after the caller arrived is always fresh enough, so the caller shares its result, even if it failed
+// or outlasted the lease. Otherwise all callers queued on the mutex would repeat the read, one after the other.
 func (f *functions) get(
 	asked time.Duration, run func(command.Operation) command.Reply,
 ) (script.Libraries, *katakv.Error) {
@@ -56,7 +61,8 @@ func (f *functions) get(
 	return f.libraries, f.err
 }
 
-// read reads the libraries if they have changed since the last reading.
+// read refreshes the cached libraries from the key that stores them. It first fetches only the key's revision, and
+// transfers and parses the libraries only if the revision has changed.
 func (f *functions) read(run func(command.Operation) command.Reply) *katakv.Error {
 	reply := run(scripting.StoredFunctions("kata|type", scripting.LibrariesKey))
 	if reply.Kind == command.ReplyError {
@@ -79,7 +85,8 @@ func (f *functions) read(run func(command.Operation) command.Reply) *katakv.Erro
 		if err != nil {
 			return err
 		}
-		// The value may be newer than its description: then the next reading finds another revision.
+		// The value may be newer than the revision that was read before it. That is harmless: the next refresh sees
+		// another revision, and fetches the value again.
 		f.libraries, f.revision = libraries, described.Revision
 	}
 	return nil

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// progressInterval is how often the rest of a stream is measured.
+	// progressInterval is how often the remaining size of a stream is estimated.
 	progressInterval = time.Second
 
 	// minRateBytes is how much must have been sent before there is a rate. With less, most of the time is spent waiting
 	// at both ends.
 	minRateBytes = 16 << 20
 
-	// rateMemory is the time of copying over which the rate is measured.
+	// rateMemory is roughly how much time of sending the rate is averaged over.
 	rateMemory = time.Minute
 )
 
-// copyRate measures how fast copies of replicas are sent, over the time in which there are any.
+// copyRate measures the throughput of outgoing snapshots. Only time in which at least one stream is open counts.
 type copyRate struct {
 	streams int
 	since   time.Duration // when the current period with streams began
@@ -29,10 +29,11 @@ type copyRate struct {
 	bytes   uint64        // sent in all periods
 }
 
+// begin records that a snapshot stream has started. The first one after a pause starts a new busy period.
 func (r *copyRate) begin(now time.Duration) {
 	if r.streams == 0 {
 		r.since = now
-		if r.time > rateMemory { // older periods count less
+		if r.time > rateMemory { // exponential decay: halving both keeps the rate, but gives older periods less weight
 			r.time, r.bytes = r.time/2, r.bytes/2
 		}
 	}
@@ -46,7 +47,7 @@ func (r *copyRate) end(now time.Duration) {
 	}
 }
 
-// perSecond returns the rate; zero: too little was sent to measure it.
+// perSecond returns the bytes sent per second of busy time, or zero if too little was sent to measure that.
 func (r *copyRate) perSecond(now time.Duration) uint64 {
 	busy := r.time
 	if r.streams > 0 {
@@ -58,8 +59,9 @@ func (r *copyRate) perSecond(now time.Duration) uint64 {
 	return uint64(float64(r.bytes) / busy.Seconds())
 }
 
-// updateLeft measures again, from time to time, how many bytes of a stream are left to send. Only the stream's own
-// goroutine may call it.
+// updateLeft estimates, for progress reports, how many bytes of a snapshot remain to be sent: the disk usage of the key
+// spans that the reader has not reached. It does so at most once per progressInterval. Only the stream's own goroutine
+// may call it.
 func (s *Sender) updateLeft(o *outgoing, reader *snapshot.Reader) {
 	now := clock.Monotonic()
 	if now < o.lookAt {
@@ -79,7 +81,8 @@ func (s *Sender) updateLeft(o *outgoing, reader *snapshot.Reader) {
 	o.left = uint64(left)
 }
 
-// Progress fills in the sent and remaining bytes of copies, and returns the recent rate in bytes per second.
+// Progress fills in the sent and remaining bytes of each of the replica copies for whose shard this node is sending a
+// snapshot. It returns the recent throughput of all snapshots, in bytes per second.
 func (s *Sender) Progress(copies []wire.Copy) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

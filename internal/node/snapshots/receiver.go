@@ -64,7 +64,9 @@ func NewReceiver(host Host, cores *machine.Machine, log *slog.Logger) *Receiver 
 // Stop ends all streams, and waits for them.
 func (r *Receiver) Stop() { r.group.Stop() }
 
-// Chunk handles a chunk of a snapshot. The first one opens the stream.
+// Chunk queues a chunk of a Raft snapshot for the goroutine of its stream. The first chunk opens the stream. Chunk
+// never blocks the peer's connection: the queue holds a whole flow control window, so a full queue means that the
+// sender has violated the protocol, and the stream is aborted.
 func (r *Receiver) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	in, err := r.stream(from, c)
 	if err != nil {
@@ -82,7 +84,8 @@ func (r *Receiver) Chunk(from katakv.NodeID, c *wire.SnapshotChunk) {
 	}
 }
 
-// stream returns the stream of a chunk, and opens it for the first chunk. It returns nil if the stream has ended.
+// stream returns the incoming stream to which a chunk belongs. For the first chunk (sequence 0), it creates the stream
+// and starts its goroutine, unless too many are open. For a later chunk of a stream that has ended, it returns nil.
 func (r *Receiver) stream(from katakv.NodeID, c *wire.SnapshotChunk) (*incoming, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,7 +118,7 @@ func (r *Receiver) endLocked(in *incoming) {
 	close(in.ended)
 }
 
-// PeerDown ends the streams of a node.
+// PeerDown aborts the snapshots that are arriving from a node whose connection has broken.
 func (r *Receiver) PeerDown(node katakv.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -131,7 +134,8 @@ func (r *Receiver) answer(key incomingKey, ack *wire.SnapshotAck) {
 	r.host.Send(key.from, ack) // if it is lost, the sender's timeout ends the stream
 }
 
-// stage writes the records of a stream to files beside the engine's, and gives the complete snapshot to the core.
+// stage is the goroutine of one incoming snapshot. It writes the records to staging files beside the engine's, and
+// hands the complete snapshot to the shard's core. Then it reports success or failure to the sender.
 func (r *Receiver) stage(in *incoming) {
 	var staged machine.Incoming
 	err := r.fill(in, &staged)
@@ -146,7 +150,9 @@ func (r *Receiver) stage(in *incoming) {
 	}
 }
 
-// fill adds chunks to the snapshot until the final one.
+// fill adds the chunks of a stream to the staged snapshot until the final one, and acknowledges each so that the
+// sender's window advances. The caller acknowledges the final chunk, once the core has the snapshot. After an error,
+// the staged data is deleted.
 func (r *Receiver) fill(in *incoming, staged *machine.Incoming) error {
 	for {
 		c, err := r.next(in)
@@ -157,6 +163,7 @@ func (r *Receiver) fill(in *incoming, staged *machine.Incoming) error {
 		if err := staged.Add(r.host.Topology(), r.host.Engine(), c); err != nil {
 			return err
 		}
+		// The shard's search indexes must count as out of date before the leader sees this replica as caught up.
 		if c.Sequence == 0 {
 			r.host.ExpectSnapshot(c.Shard, staged.Index())
 		}
@@ -167,6 +174,8 @@ func (r *Receiver) fill(in *incoming, staged *machine.Incoming) error {
 	}
 }
 
+// next waits for the next chunk of a stream. It fails if the stream is aborted, the sender stays silent for too long,
+// or the node stops.
 func (r *Receiver) next(in *incoming) (*wire.SnapshotChunk, error) {
 	select {
 	case c := <-in.chunks:

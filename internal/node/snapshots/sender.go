@@ -74,7 +74,7 @@ func NewSender(host Host, bytesPerSecond int, log *slog.Logger) *Sender {
 	return s
 }
 
-// reserve returns how long to wait before sending n bytes of a stream.
+// reserve counts n bytes of a stream as sent, and returns how long the rate limit delays them.
 func (s *Sender) reserve(o *outgoing, n int) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,8 @@ func (s *Sender) reserve(o *outgoing, n int) time.Duration {
 	return s.mu.limiter.Delay(clock.Monotonic(), n)
 }
 
-// Reserve returns how long to wait before sending n other bytes that share the rate limit.
+// Reserve charges n bytes of other transfers, such as search indexes, to the rate limit of snapshots. It returns how
+// long to wait before sending them.
 func (s *Sender) Reserve(n int) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +102,8 @@ func (s *Sender) Sent() uint64 {
 // Stop ends all streams, and waits for them.
 func (s *Sender) Stop() { s.group.Stop() }
 
-// Start sends a snapshot and tells the core whether it has arrived.
+// Start streams a Raft snapshot to a follower on a new goroutine, and then notifies the core c of success or failure.
+// It takes ownership of send.View and closes it, also if the node is stopping and nothing is sent.
 func (s *Sender) Start(c machine.Core, send core.SnapshotSend) {
 	o := s.register(send.To, send.Shard)
 	started := s.group.Start(func() {
@@ -120,6 +122,7 @@ func (s *Sender) Start(c machine.Core, send core.SnapshotSend) {
 	}
 }
 
+// register creates an outgoing stream with a new number, by which acknowledgements find it.
 func (s *Sender) register(to katakv.NodeID, shard katakv.ShardID) *outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,7 +150,8 @@ func (s *Sender) Acknowledged(from katakv.NodeID, ack *wire.SnapshotAck) {
 	}
 }
 
-// PeerDown ends the streams to a node after the connection has broken.
+// PeerDown aborts the streams to a node whose connection has broken. It injects a failing acknowledgement into each, so
+// that the stream's goroutine need not wait for its timeout.
 func (s *Sender) PeerDown(node katakv.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,7 +162,9 @@ func (s *Sender) PeerDown(node katakv.NodeID) {
 	}
 }
 
-// putAck replaces the latest acknowledgement by ack, unless the old one has ended the stream.
+// putAck passes an acknowledgement to the stream's goroutine without blocking. The channel holds one, and
+// acknowledgements are cumulative, so an unread one is replaced. An unread final one (Done) is kept instead, or the
+// stream would miss its outcome. The loop is needed because other goroutines may fill or empty the channel meanwhile.
 func (o *outgoing) putAck(ack *wire.SnapshotAck) {
 	for {
 		select {
@@ -176,7 +182,8 @@ func (o *outgoing) putAck(ack *wire.SnapshotAck) {
 	}
 }
 
-// stream sends every chunk, and waits until the follower has the last one.
+// stream sends a snapshot to a follower chunk by chunk, with at most snapshotWindow chunks unacknowledged. It returns
+// nil once the follower has confirmed the whole snapshot.
 func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 	out, err := machine.NewOutgoing(o.stream, send)
 	if err != nil {
@@ -198,6 +205,7 @@ func (s *Sender) stream(o *outgoing, send *core.SnapshotSend) error {
 		if err := s.push(o, chunk); err != nil {
 			return err
 		}
+		// After the last chunk, skip the acknowledgements of earlier chunks until the follower reports the outcome.
 		for chunk.Final {
 			if ack, err := s.await(o); err != nil || ack.Done {
 				return err

@@ -15,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// Fence runs strong reads of several keys between two cuts, which a standby applies shard by shard: see
-// [standbyops.Fence].
+// Fence keeps strong reads of several keys consistent on a standby cluster. The standby applies each cut (a consistent
+// point of the primary cluster) shard by shard, so such a read must run between two cuts: see [standbyops.Fence].
 type Fence struct {
 	Host    Host
 	Timeout time.Duration // of a request
@@ -28,8 +28,9 @@ func hasFence(m *placement.Map) bool {
 		m.FeatureLevel >= feature.PatchStandby
 }
 
-// Needed reports whether a batch must be executed by Run: its commands together may read several keys. Those
-// on the whole keyspace do not count. They are not atomic on a primary either, and may take longer than a cut lasts.
+// Needed reports whether a batch must go through [Fence.Run]: the cluster is a standby, and the batch asks for strong
+// reads and may touch several keys. It could then see a half-applied cut of the primary cluster. Commands on the whole
+// keyspace do not count. They are not atomic on a primary either, and may outlast the time between two cuts.
 func (f *Fence) Needed(batch *router.Batch) bool {
 	if !hasFence(f.Host.Topology().Map) || batch.Read.Level != katakv.LevelStrong || batch.Meta || batch.Waits() {
 		return false
@@ -44,7 +45,9 @@ func (f *Fence) Needed(batch *router.Batch) bool {
 	return batch.Atomic != nil
 }
 
-// Run executes a batch with run, and again if a cut was applied meanwhile.
+// Run executes a batch on a standby cluster by calling run, and retries if replicated changes (a cut of the primary
+// cluster) were applied meanwhile. So the replies never show a half-applied cut. If no attempt succeeds in time, the
+// batch is rejected.
 func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Context, router.Batch)) {
 	calls := slices.Clone(batch.Calls)
 	var atomic router.Atomic
@@ -53,6 +56,7 @@ func (f *Fence) Run(ctx context.Context, batch router.Batch, run func(context.Co
 	}
 	mayWrite := slices.ContainsFunc(calls, func(c router.Call) bool { return c.Operation.Writes() })
 	_, err := standbyops.ReadBetweenCuts(f.Reader(ctx), mayWrite, func() {
+		// run stores its results in the batch, so each attempt starts from the saved original.
 		if copy(batch.Calls, calls); batch.Atomic != nil {
 			*batch.Atomic = atomic
 		}
@@ -75,7 +79,8 @@ func (f *Fence) Reader(ctx context.Context) standbyops.FenceReader {
 	return fenceReader{f.Host, ctx, clock.Monotonic() + f.Timeout}
 }
 
-// Fence returns the fence, which is empty in a cluster that is no standby.
+// Fence reads the fence: a key whose value changes whenever the standby applies a cut of the primary cluster. The fence
+// is empty in a cluster that is no standby.
 func (r fenceReader) Fence() (standbyops.Fence, *katakv.Error) {
 	if !hasFence(r.host.Topology().Map) {
 		return "", nil
@@ -84,7 +89,8 @@ func (r fenceReader) Fence() (standbyops.Fence, *katakv.Error) {
 	return standbyops.Fence(calls[0].Reply.Bulk), calls[0].Reply.Err
 }
 
-// Pause implements [standbyops.FenceReader].
+// Pause sleeps before the next attempt of a fenced read. It returns false at once if the request was canceled or is
+// past its deadline.
 func (r fenceReader) Pause(d time.Duration) bool {
 	if r.ctx.Err() != nil || clock.Monotonic() > r.deadline {
 		return false

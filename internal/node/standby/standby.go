@@ -59,8 +59,8 @@ func New(ctx context.Context, cfg Config) *Standby {
 // Replicator returns what replicates the cluster's primary, and changes the cluster's role.
 func (s *Standby) Replicator() *link.Replicator { return s.replicator }
 
-// FollowAge returns how old the state of another cluster is that this one has by following it. follows is false if it
-// follows none. The age is negative while keys are still being copied.
+// FollowAge returns the replication lag of this cluster as a standby. follows is false if it is no standby. The age is
+// negative during the base copy.
 func (s *Standby) FollowAge() (age time.Duration, follows bool) {
 	f := s.replicator.Status()
 	if f == nil {
@@ -87,13 +87,16 @@ func (s *Standby) BetweenCuts(ctx context.Context, at cuts.Cut) bool {
 var errNotPromoted = katakv.Errorf(katakv.CodeUnknown,
 	"the promotion is incomplete, and the cluster is still read-only: run 'katakv set follow=none' again")
 
-// Promote completes the promotion that the map of an epoch has begun, and opens the cluster for writes. It
-// continues if the client goes away.
+// Promote completes the promotion of this standby cluster: it waits until replication has stopped, and then enables
+// client writes. epoch is that of the cluster map that began the promotion. Promote uses the node's context, so it
+// continues if the client disconnects.
 func (s *Standby) Promote(epoch katakv.Epoch) error {
 	ctx, cancel := context.WithTimeout(s.ctx, promoteTimeout+s.keyCopyPause())
 	defer cancel()
 	status, err := s.replicator.ReadStatus(ctx, standbyops.LinkOf(s.cfg.Host.Topology().Map))
-	if err == nil && status.Patches { // standbyops.Promote stops a node that still replicates
+	// Replication by key patches is fenced: standbyops.Promote stops a node that still replicates, so a short wait is
+	// enough. Key-by-key replication is not, and its last writes must time out. An unknown mode is treated alike.
+	if err == nil && status.Patches {
 		s.cfg.Changes.AwaitBriefly(ctx, epoch)
 	} else if !s.awaitKeyCopyEnd(ctx, epoch) {
 		return errNotPromoted
@@ -101,8 +104,9 @@ func (s *Standby) Promote(epoch katakv.Epoch) error {
 	return s.openAfterPromotion()
 }
 
-// openAfterPromotion applies the last cut and admits writes. A faulty node must not fail a disaster recovery: until it
-// has the map, it only rejects writes.
+// openAfterPromotion is the last step of a promotion. It clears the cluster's read-only setting, which first applies
+// the last replicated cut, and waits until the nodes have the new cluster map. Other nodes that do not confirm the map
+// only cause a warning: a faulty node must not fail a disaster recovery, and without the map it merely rejects writes.
 func (s *Standby) openAfterPromotion() error {
 	opened, err := s.cfg.Changes.Commit(s.ctx, placement.Change{SetReadOnly: &placement.SetReadOnly{}})
 	if err != nil {
@@ -141,7 +145,8 @@ func (n linkNode) CurrentMap(ctx context.Context) (*placement.Map, error) {
 	return mapchange.Current(ctx, n.Host)
 }
 
-// Commit implements [link.Node].
+// Commit commits the change of the cluster map that plan computes for the replicator, logs it if it changed anything,
+// and returns the resulting epoch.
 func (n linkNode) Commit(
 	ctx context.Context, plan func(*placement.Map) (placement.Change, error),
 ) (katakv.Epoch, error) {

@@ -50,7 +50,8 @@ func New(ctx context.Context, cfg Config) *Director {
 // CountPlain records operations that have arrived at the plain port, so that leaders can follow them.
 func (d *Director) CountPlain(operations int) { d.plain.Add(uint64(operations)) }
 
-// Measure completes a sample with the count of CountPlain, and gossips the load if it has changed.
+// Measure turns a sample of the node's counters into its client load, and gossips the load if it has changed. It adds
+// the count of [Director.CountPlain] to the sample.
 func (d *Director) Measure(meter *affinity.Meter, s affinity.Sample) {
 	s.Plain = d.plain.Load()
 	if load := meter.Step(s); load != d.Gossip().Load {
@@ -59,7 +60,8 @@ func (d *Director) Measure(meter *affinity.Meter, s affinity.Sample) {
 	}
 }
 
-// Gossip returns the current state for this node's gossip.
+// Gossip returns what this node gossips about its clients: their load, its Sentinel port, and the state of its shutdown
+// or client handoff.
 func (d *Director) Gossip() wire.Clients {
 	c := wire.Clients{
 		Sentinel: d.cfg.Sentinel, SentinelUsed: d.sentinelUsed.Load(), Leaving: d.leaving.Load(),

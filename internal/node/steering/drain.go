@@ -17,13 +17,17 @@ import (
 // handOffWait is how long a removal waits for the handoff. It is below the timeouts of HTTP API and command line.
 const handOffWait = 10 * time.Second
 
-// HandOffWhenDrained calls dismiss whenever this node has been drained for delay. dismiss must return once the clients
-// are disconnected. Call HandOffWhenDrained at most once, before the node starts.
+// HandOffWhenDrained starts a goroutine that disconnects this node's clients, by calling dismiss, whenever the node has
+// been drained of its replicas for delay. The delay lets load balancers notice that the node is not ready. Until
+// dismiss returns, the node gossips that it needs a handoff, which holds back its removal from the cluster.
+//
+// dismiss must return once the clients are disconnected. Call HandOffWhenDrained at most once, before the node starts.
 func (d *Director) HandOffWhenDrained(delay time.Duration, dismiss func()) {
 	d.mapChanged = make(chan struct{}, 1)
 	d.needsHandOff.Store(true)
 	d.cfg.Group.Start(func() {
 		for d.awaitDrained(true, nil) {
+			// If the drain is canceled during the delay, the clients stay.
 			if d.awaitDrained(false, clock.After(delay)) || d.ctx.Err() != nil {
 				continue
 			}
@@ -31,6 +35,7 @@ func (d *Director) HandOffWhenDrained(delay time.Duration, dismiss func()) {
 			d.cfg.Logger.Info("this node is drained and has closed the connections of its plain port")
 			d.needsHandOff.Store(false)
 			d.cfg.Machine.GossipSoon()
+			// A node that returns to service gets clients again, so its next drain needs another handoff.
 			d.awaitDrained(false, nil)
 			d.needsHandOff.Store(true)
 			d.cfg.Machine.GossipSoon()
@@ -38,7 +43,8 @@ func (d *Director) HandOffWhenDrained(delay time.Duration, dismiss func()) {
 	})
 }
 
-// awaitDrained waits until this node is drained, or is not. It returns false on timeout and when the node stops.
+// awaitDrained waits until the cluster map shows this node as drained, or as not drained if drained is false. It
+// returns false on timeout and when the node stops. A nil timeout never fires.
 func (d *Director) awaitDrained(drained bool, timeout <-chan time.Time) bool {
 	for d.ctx.Err() == nil {
 		if t := d.cfg.Topology(); t.Map != nil && t.Map.Drained(t.Self) == drained {
@@ -54,7 +60,9 @@ func (d *Director) awaitDrained(drained bool, timeout <-chan time.Time) bool {
 	return false
 }
 
-// AwaitHandOff waits until removing a node disturbs no client. It does not wait for a node that is unreachable.
+// AwaitHandOff delays the removal of a drained node until its gossip says that it has disconnected its clients, whose
+// commands would fail after the removal. It does not wait for a node that is unreachable or not drained. After
+// handOffWait, it returns an [affinity.HandOffError].
 func (d *Director) AwaitHandOff(ctx context.Context, id katakv.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, handOffWait)
 	defer cancel()

@@ -24,8 +24,9 @@ func (d *Director) Members() (*placement.Map, []affinity.Report) {
 	return m, d.cfg.Machine.Living(m).Reports
 }
 
-// RecordFailover lets the sentinel name the master of a received map even if the disk hangs or fails, which may be why
-// this node has lost the role. The delay lets a healthy node adopt the whole map first.
+// RecordFailover keeps the new Sentinel master of a received cluster map in memory, before the map is stored. So this
+// node's Sentinel port names the new master even if its disk hangs or fails, which may be why this node has lost the
+// role. The short delay lets a healthy node adopt the whole map first.
 func (d *Director) RecordFailover(received *placement.Map) {
 	known, next := d.withLatestMaster(d.cfg.Topology().Map), received.Affinity
 	if received.Cluster != known.Cluster || next.MasterEpoch <= known.Affinity.MasterEpoch {
@@ -33,6 +34,7 @@ func (d *Director) RecordFailover(received *placement.Map) {
 	}
 	d.cfg.Group.After(mapchange.BriefWait, func() {
 		for {
+			// The timers of several maps may fire in any order, and the highest epoch must win.
 			old := d.failover.Load()
 			if old != nil && old.MasterEpoch >= next.MasterEpoch || d.failover.CompareAndSwap(old, &next) {
 				return
@@ -41,7 +43,8 @@ func (d *Director) RecordFailover(received *placement.Map) {
 	})
 }
 
-// withLatestMaster returns a map, or a copy of it with the master that RecordFailover has recorded.
+// withLatestMaster returns the cluster map m with the newest known Sentinel master. If [Director.RecordFailover] has
+// seen a later failover than m has, the result is a copy of m with that master.
 func (d *Director) withLatestMaster(m *placement.Map) *placement.Map {
 	latest := d.failover.Load()
 	if m == nil || latest == nil || latest.MasterEpoch <= m.Epoch || m.Node(latest.Master) == nil {
@@ -56,7 +59,8 @@ func (d *Director) withLatestMaster(m *placement.Map) *placement.Map {
 // node has changed.
 func (d *Director) MembersChanged() <-chan struct{} { return d.membersChanged }
 
-// SignalMembersChanged must be called after the cluster map or the liveness of a node has changed.
+// SignalMembersChanged wakes, without blocking, the receiver of [Director.MembersChanged] and the goroutine of the
+// client handoff. It must be called after the cluster map or the liveness of a node has changed.
 func (d *Director) SignalMembersChanged() {
 	for _, changed := range [...]chan struct{}{d.membersChanged, d.mapChanged} {
 		select {
@@ -98,6 +102,7 @@ func (d *Director) Leave() {
 		m, reports := d.Members()
 		suspects, _ := d.cfg.Machine.PeerStates()
 		moved := m.Master().ID != d.cfg.Topology().Self
+		// Stop waiting once all reachable nodes know the new master, or if no other node can take the role.
 		if moved && d.cfg.AllKnow(m.Affinity.MasterEpoch, suspects) || !moved && affinity.Failover(m, reports) == nil {
 			return
 		}

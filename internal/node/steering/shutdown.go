@@ -21,7 +21,9 @@ type ShutdownOptions struct {
 	Failed <-chan error
 }
 
-// AwaitShutdown waits, after Leave, until the node should close its ports.
+// AwaitShutdown waits, after [Director.Leave], until the node should close its ports. With o.QuorumWait, it waits until
+// no shard's quorum depends on the node. Otherwise it waits only o.Delay, for load balancers, and warns if stopping
+// costs a quorum, unless the whole cluster is being stopped.
 func (d *Director) AwaitShutdown(o ShutdownOptions) error {
 	if o.QuorumWait > 0 {
 		return d.awaitDispensable(o)
@@ -39,7 +41,10 @@ func (d *Director) AwaitShutdown(o ShutdownOptions) error {
 	return nil
 }
 
-// awaitDispensable waits until the node can stop without costing a shard its quorum.
+// awaitDispensable delays a graceful shutdown until the node can stop without costing a shard its quorum, for at most
+// o.QuorumWait beyond o.Delay. It feeds [affinity.Shutdown], which decides. Nodes that stop concurrently take turns:
+// each gossips a claim to stop, and withdraws it (Postponed) while a quorum depends on the node. The variable claim is
+// the version of the gossip with this node's latest claim or withdrawal.
 func (d *Director) awaitDispensable(o ShutdownOptions) error {
 	defer d.postponed.Store(false)
 	shutdown, logged := affinity.Shutdown{Self: d.cfg.Topology().Self, Delay: o.Delay}, false
@@ -51,6 +56,7 @@ func (d *Director) awaitDispensable(o ShutdownOptions) error {
 			behind = append(behind, l.Node)
 		}
 		m, reports := d.Members()
+		// If all nodes are stopping, only the orchestrator knows whether that is a restart or a teardown.
 		if o.Intent != nil && len(reports) > 1 && affinity.NoneStays(reports) {
 			shutdown.Intent = cmp.Or(o.Intent(), shutdown.Intent)
 		}
@@ -77,8 +83,11 @@ func (d *Director) awaitDispensable(o ShutdownOptions) error {
 	}
 }
 
-// Readiness returns why the node is not ready, or nil. A rolling update stops the next node once this one is ready. So
-// with protectPeers, the node first becomes ready only when peers that cannot wait for a quorum are safe to stop.
+// Readiness returns why the node fails its readiness probe, or nil.
+//
+// A rolling update stops the next node once this one is ready, and a node of an older release stops even if a quorum
+// depends on it. So with protectPeers, this node withholds its first readiness until every such peer is safe to stop.
+// Once the node has been ready, that check is skipped.
 func (d *Director) Readiness(protectPeers bool) error {
 	health, self := d.cfg.Machine.Health(), d.cfg.Topology().Self
 	if err := health.NodeProblem(self); err != nil || !protectPeers || d.wasReady.Load() {

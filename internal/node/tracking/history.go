@@ -34,7 +34,8 @@ type report struct {
 	keys  []byte // as in [wire.Written]
 }
 
-// add appends a report, and forgets the oldest ones beyond the limits.
+// add appends a leader's report of written keys, and evicts the oldest reports beyond the limits. The position of the
+// last evicted one is kept, so that [history.since] can tell when the history is too short for a read.
 func (h *history) add(mark Mark, w *wire.Written) {
 	if len(w.Keys) == 0 {
 		return
@@ -49,7 +50,8 @@ func (h *history) add(mark Mark, w *wire.Written) {
 	}
 }
 
-// since returns the reports that may name writes which a read has not seen. complete is false if some are forgotten.
+// since returns the reports of written keys that may be newer than what a client's read has returned. complete is false
+// if such a report was evicted. Then the caller must assume that the key has changed.
 func (h *history) since(r Read) (reports []report, complete bool) {
 	first := len(h.reports)
 	for first > 0 && h.reports[first-1].mayFollow(r) {
@@ -58,7 +60,8 @@ func (h *history) since(r Read) (reports []report, complete bool) {
 	return h.reports[first:], !h.forgotten.mayFollow(r)
 }
 
-// mayFollow reports whether the writes of the report may be newer than what a read has returned.
+// mayFollow reports whether the writes of the report may be newer than what a read has returned: the report arrived
+// after the read was sent, or the replica that answered had not applied them.
 func (p *report) mayFollow(r Read) bool { return p.mark > r.Began || p.index > r.Served }
 
 // names reports whether the report contains a key.

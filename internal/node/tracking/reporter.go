@@ -45,7 +45,8 @@ func NewReporter(host Host) *Reporter { return &Reporter{host: host, table: New(
 // Tracking returns the table of keys that this node's clients may have in their caches.
 func (r *Reporter) Tracking() *Table { return r.table }
 
-// StartTracking makes all leaders report what they write, and waits for the first reports.
+// StartTracking serves CLIENT TRACKING ON. It asks all leaders to report the keys that they write, and waits up to
+// coverageTimeout until every shard has reported. Reads of a shard without reports are invalidated at once.
 func (r *Reporter) StartTracking(ctx context.Context) {
 	r.askForReports(true)
 	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
@@ -56,7 +57,9 @@ func (r *Reporter) StartTracking(ctx context.Context) {
 	})
 }
 
-// Maintain keeps the reports coming while there are clients for them, and says that this node still leads.
+// Maintain is the periodic loop of client-side caching, and runs until ctx ends. While this node has tracking clients,
+// it renews its requests for reports of written keys, and invalidates the keys of shards whose leaders are silent. It
+// also sends heartbeats for the shards that this node leads.
 func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	level := r.host.Topology().Map.FeatureLevel
 	for gate.Sleep(ctx.Done(), Interval) {
@@ -72,6 +75,8 @@ func (r *Reporter) Maintain(ctx context.Context, gate *doze.Gate) {
 	}
 }
 
+// askForReports asks all nodes, including this one, to report the keys that their leaders write. The request expires
+// unless it is renewed. If now is set, they send a first report of each shard at once.
 func (r *Reporter) askForReports(now bool) {
 	if t := r.host.Topology(); t.Map == nil || t.Map.FeatureLevel < feature.ClientTracking {
 		return
@@ -80,7 +85,9 @@ func (r *Reporter) askForReports(now bool) {
 	r.host.Broadcast(feature.ClientTracking, &wire.WrittenRequest{Now: now})
 }
 
-// ReportTo begins to send reports to a node, or goes on with it.
+// ReportTo handles a node's request for reports of the keys that this node's leaders write: it starts or renews that
+// node's subscription. The first subscriber turns reporting on in the cores. For a later one, now asks for an immediate
+// heartbeat, so that it need not wait for the next write or interval.
 func (r *Reporter) ReportTo(node katakv.NodeID, now bool) {
 	r.mu.Lock()
 	begins := r.reports.Request(node, clock.Boot())
@@ -93,8 +100,9 @@ func (r *Reporter) ReportTo(node katakv.NodeID, now bool) {
 	}
 }
 
-// repeatReports says of the shards that this node still leads that nothing has changed since the last report. It ends
-// the reports to nodes that do not ask for them any more.
+// repeatReports sends a heartbeat, a report without keys, for each shard that this node still leads. Without
+// heartbeats, nodes with tracking clients would treat an idle shard as lost, and invalidate its keys. It also drops
+// expired subscriptions, and turns reporting off in the cores when none is left.
 func (r *Reporter) repeatReports() {
 	r.mu.Lock()
 	wanted := r.reports.Wanted()
@@ -112,7 +120,8 @@ func (r *Reporter) repeatReports() {
 	r.sendLocked(reports)
 }
 
-// Send sends the reports of a pass.
+// Send sends the keys that a core has written in one pass to all nodes with tracking clients, which invalidate them in
+// their clients' caches.
 func (r *Reporter) Send(reports []wire.Written) {
 	if len(reports) == 0 {
 		return
@@ -123,6 +132,8 @@ func (r *Reporter) Send(reports []wire.Written) {
 	r.sendLocked(reports)
 }
 
+// sendLocked delivers reports of written keys to every subscribed node, and directly to the table if that is this node.
+// The caller holds r.mu, which keeps reports in order: a receiver treats a report out of order as a loss.
 func (r *Reporter) sendLocked(reports []wire.Written) {
 	if len(reports) == 0 {
 		return

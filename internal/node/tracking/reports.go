@@ -10,16 +10,18 @@ import (
 )
 
 const (
-	// Silence is how long a leader may report nothing until all keys of its shard count as changed. Leaders report four
-	// times as often, and some more.
+	// Silence is how long a leader may report nothing until all keys of its shard count as changed. It spans several
+	// heartbeats.
 	Silence = 1500 * time.Millisecond
-	// Interval is how often a node with clients asks others for reports, and how often those say that they still lead.
+	// Interval is how often a node with tracking clients renews its requests for reports, and how often leaders send
+	// heartbeats.
 	Interval = Silence / 5
-	// patience is how long a node reports to another one that has asked.
+	// patience is how long a node's request for reports stays in force unless it is renewed.
 	patience = 10 * Interval
 )
 
-// Reports are those that a node makes of the shards that it leads. The zero value is ready to use.
+// Reports is the sending side of client-side caching: which nodes subscribe to the keys that this node's leaders write,
+// and where each shard's last report ended. The zero value is ready to use.
 type Reports struct {
 	// until says, for each node that has asked, when the reports to it end.
 	until map[katakv.NodeID]time.Duration
@@ -27,8 +29,8 @@ type Reports struct {
 	last map[katakv.ShardID]wire.Written
 }
 
-// Request records that a node wants reports for some seconds. It returns true if no node did: then the cores must
-// begin to report what they write.
+// Request starts or renews a node's subscription to reports of written keys. It returns true if there was no subscriber
+// before: then the cores must begin to report what they write.
 func (r *Reports) Request(node katakv.NodeID, now time.Duration) (begins bool) {
 	begins = !r.Wanted()
 	if begins {
@@ -44,7 +46,8 @@ func (r *Reports) Wanted() bool { return len(r.until) > 0 }
 // Receivers returns the nodes that want reports, in order.
 func (r *Reports) Receivers() []katakv.NodeID { return slices.Sorted(maps.Keys(r.until)) }
 
-// Made records the reports of a pass, which go to all receivers.
+// Made records the term and index at which each shard's latest report of written keys ends. Heartbeats repeat that
+// position, so that a receiver notices a lost report.
 func (r *Reports) Made(reports []wire.Written) {
 	if r.last == nil {
 		return
@@ -54,8 +57,9 @@ func (r *Reports) Made(reports []wire.Written) {
 	}
 }
 
-// Repeat returns reports of the shards that this node still leads: nothing has changed since the last ones. It drops
-// nodes that have not asked for long. If none is left, ends is true: then the cores must report no longer.
+// Repeat returns a heartbeat for each shard that this node still leads: a report without keys, which repeats the
+// position of the shard's last report. A shard that has not reported in its current term has no such position, and gets
+// none. Expired subscriptions are dropped first. If none is left, ends is true, and the cores must stop reporting.
 func (r *Reports) Repeat(leading []wire.Leading, now time.Duration) (reports []wire.Written, ends bool) {
 	if !r.Wanted() {
 		return nil, false

@@ -15,7 +15,7 @@ import (
 // MaxKeys is how many keys a node tracks by default, as in Redis. Each further key invalidates another one.
 const MaxKeys = 1_000_000
 
-// Client is told which keys have changed. In which order several clients are told is left open.
+// Client is a connection with a client-side cache. The order in which several clients are notified is unspecified.
 type Client interface {
 	// Invalidate says that keys have changed; nil: any key may have.
 	Invalidate(keys []string)
@@ -27,20 +27,20 @@ type Table struct {
 	// tracked has the clients that have read a key since it was last reported. Databases may have keys of the same
 	// name, in different shards.
 	tracked map[place]*trackedKey
-	// places are those of tracked, and the next one to be forgotten if there are too many. Whoever removes some goes
-	// backward over this list, not over the map: so the same events always leave the same order.
+	// places lists the keys of tracked, and next is the eviction cursor in it. Code that removes several keys iterates
+	// backward over this list, not over the map, so that the same events always leave the same order.
 	places  []place
 	next    int
 	shards  map[katakv.ShardID]*position
 	clients map[Client]struct{}
-	// prefixes has the clients that want to hear of all keys with some beginning.
+	// prefixes has the clients in broadcast mode (BCAST), which are notified of all keys with one of their prefixes.
 	prefixes map[Client][]string
 	maxKeys  int
 	// mark counts the reports received.
 	mark Mark
 }
 
-// place is where a key lies.
+// place identifies a key by its shard and name.
 type place struct {
 	shard katakv.ShardID
 	key   string
@@ -61,7 +61,12 @@ type reading struct {
 	ownWrite katakv.Index
 }
 
-// after returns what a report of the key at an index means for the reader.
+// after decides what a reported write of the key, at a log index, means for one client that has cached it: whether the
+// client gets an invalidation, and whether the key stays tracked.
+//
+// The client's own write (NOLOOP) ends the tracking silently. Any other write invalidates. Tracking then normally ends,
+// as in Redis. It continues if the client's read may already have included that write, so that the client may still
+// cache the value, or if the report of its own write is yet to come.
 func (r reading) after(index katakv.Index) (invalidate, stillTracked bool) {
 	if r.ownWrite != 0 && index >= r.ownWrite {
 		return false, false
@@ -85,7 +90,7 @@ type Read struct {
 	OwnWrite katakv.Index
 }
 
-// position is the last report of a shard.
+// position is where the last report of a shard ended, who sent it and when, with the shard's recent reports.
 type position struct {
 	leader katakv.NodeID
 	term   katakv.Term
@@ -102,7 +107,8 @@ func New(maxKeys int) *Table {
 	}
 }
 
-// Add adds a client. It hears of the keys that it reads, or of all keys that begin with one of the prefixes.
+// Add registers a client for invalidations: of the keys that it reads or, if prefixes is not nil (BCAST), of all keys
+// with one of the prefixes. It replaces the client's earlier prefixes.
 func (t *Table) Add(c Client, prefixes []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,8 +118,7 @@ func (t *Table) Add(c Client, prefixes []string) {
 	}
 }
 
-// Remove forgets a client, and returns the keys that it may have in its cache. That costs more, the more keys there
-// are.
+// Remove unregisters a tracking client, and returns the keys that it may have in its cache. It scans all tracked keys.
 func (t *Table) Remove(c Client) (keys []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -137,7 +142,7 @@ type Statistics struct {
 	Keys, Items, Prefixes int
 }
 
-// Statistics goes through all keys.
+// Statistics counts the tracked keys, their readers and the broadcast prefixes, for INFO. It scans all keys.
 func (t *Table) Statistics() Statistics {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -172,8 +177,9 @@ func (t *Table) Mark() Mark {
 	return t.mark
 }
 
-// Track tracks a key that a client has read. It invalidates the key at once if it may have been written since, or if
-// the leader does not report its writes.
+// Track registers a key that a client has just read and may cache. A write may have been reported while the read was in
+// flight, when the key was not tracked yet, so Track replays the shard's recent reports. It invalidates the key at once
+// if one of them names the key, if they do not reach back far enough, or if the shard's leader does not report.
 func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,6 +189,7 @@ func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 		return
 	}
 	r, tracked := reading{served: read.Served, ownWrite: read.OwnWrite}, true
+	// Tracked is only a marker. Used as an index, it would keep the key tracked after every invalidation.
 	if read.Served == Tracked {
 		r.served = 0
 	}
@@ -203,7 +210,8 @@ func (t *Table) Track(c Client, shard katakv.ShardID, key string, read Read) {
 	}
 }
 
-// addReader adds a reader of a key.
+// addReader records that a client may have cached a key. For a new key in a full table, it first evicts another. Of
+// several reads by one client, the highest served index is kept, because the client may have cached any of them.
 func (t *Table) addReader(c Client, at place, r reading) {
 	n := t.tracked[at]
 	if n == nil {
@@ -228,7 +236,8 @@ func (t *Table) Suspend(c Client, shard katakv.ShardID, key string) (tracked boo
 	return tracked
 }
 
-// evictFor invalidates and drops keys until more keys fit.
+// evictFor makes space for more new keys in the table. It evicts keys round-robin, and invalidates each in its readers'
+// caches, because they would not be notified of its next write.
 func (t *Table) evictFor(more int) {
 	for len(t.tracked) > 0 && len(t.tracked)+more > t.maxKeys {
 		t.next = (t.next + 1) % len(t.places)
@@ -256,7 +265,8 @@ func (t *Table) forget(c Client, at place) {
 	}
 }
 
-// drop removes a key. The last one takes its position.
+// drop removes a key from the table without notifying its readers. The last element of t.places moves into the gap, so
+// the removal takes constant time.
 func (t *Table) drop(at place) {
 	n := t.tracked[at]
 	if n == nil {
@@ -270,7 +280,8 @@ func (t *Table) drop(at place) {
 	delete(t.tracked, at)
 }
 
-// changed handles the report that a key was written up to an index.
+// changed handles a leader's report that a key was written at or before a log index. It sends an invalidation to the
+// clients that have cached the key, and stops tracking it for them, as [reading.after] decides for each.
 func (t *Table) changed(at place, index katakv.Index) {
 	n := t.tracked[at]
 	if n == nil {
@@ -296,11 +307,16 @@ func (t *Table) Report(from katakv.NodeID, reports []wire.Written, now time.Dura
 	}
 }
 
+// report applies one leader's report of written keys to the clients' caches. If the report continues the shard's
+// previous one, only the keys that it names are invalidated. Otherwise writes may have gone unreported: it is the
+// shard's first report, the leader has changed, or a report was lost. Then, and if the report says that any key may
+// have changed, all keys of the shard are invalidated.
 func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	if len(t.clients) == 0 {
 		return
 	}
 	t.mark++
+	// A restarted history counts this report as evicted, so that reads still in flight are invalidated too.
 	p, restarted := t.shards[w.Shard], history{forgotten: report{mark: t.mark, index: w.Index}}
 	switch {
 	case p != nil && w.Term < p.term:
@@ -320,7 +336,8 @@ func (t *Table) report(from katakv.NodeID, w *wire.Written, now time.Duration) {
 	p.leader, p.term, p.index, p.heard = from, w.Term, w.Index, now
 }
 
-// broadcast tells the clients of prefixes which keys have changed: once for each prefix.
+// broadcast sends the written keys of a report to the clients in broadcast mode (BCAST): one invalidation message for
+// each matching prefix, without duplicate keys.
 func (t *Table) broadcast(w *wire.Written) {
 	for c, prefixes := range t.prefixes {
 		for _, prefix := range prefixes {
@@ -337,7 +354,9 @@ func (t *Table) broadcast(w *wire.Written) {
 	}
 }
 
-// lose invalidates all keys of a shard. As Redis does for a flush, it sends each client one message without keys.
+// lose invalidates all cached keys of a shard, when it is unknown which of them were written. As Redis does for a
+// flush, it sends one message without keys, which empties the whole cache, to each client that has read a key of the
+// shard. All clients in broadcast mode get it too, since their prefixes may match any key.
 func (t *Table) lose(shard katakv.ShardID) {
 	concerned := make(map[Client]struct{})
 	for _, at := range slices.Backward(t.places) {

@@ -5,7 +5,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// Dispensable reports whether every shard with a replica on a node would keep its quorum without that node.
+// Dispensable reports whether a node can stop safely: every shard with a replica on it would keep its quorum. Replicas
+// on nodes that are unreachable or shutting down count as missing too.
 func Dispensable(m *placement.Map, reports []Report, node katakv.NodeID) bool {
 	for i := range m.Shards {
 		s := &m.Shards[i]

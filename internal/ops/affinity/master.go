@@ -45,8 +45,9 @@ func find(reports []Report, id katakv.NodeID) *Report {
 	return &Report{}
 }
 
-// PlanMaster returns the change that replaces a lost or slow master, or nil. A cluster without sentinels needs no
-// master.
+// PlanMaster returns the change of the cluster map that replaces the Sentinel master, or nil. The master is replaced if
+// it is silent, stopping or no longer active, or if it is slow while another eligible node is not. A cluster without
+// Sentinel ports needs no master.
 func PlanMaster(m *placement.Map, reports []Report) *placement.SetMaster {
 	master := find(reports, m.Master().ID)
 	outpaced := master.Slow && slices.ContainsFunc(reports, func(r Report) bool { return r.eligible() && !r.Slow })
@@ -57,13 +58,15 @@ func PlanMaster(m *placement.Map, reports []Report) *placement.SetMaster {
 	return Failover(m, reports)
 }
 
-// Failover returns the change that makes the best other node the master, or nil if there is none.
+// Failover returns the change of the cluster map that makes the best other node the Sentinel master. It returns nil if
+// no node is eligible, or if the feature level is too low.
 func Failover(m *placement.Map, reports []Report) *placement.SetMaster {
 	var best *Report
 	master := m.Master().ID
 	for i := range reports {
 		r := &reports[i]
-		// If the empty second node of a growing cluster were discarded as master, no majority could replace it.
+		// While a single node grows into a cluster, nodes without replicas are skipped. If such a second node became
+		// the master and was then discarded, no majority of the two nodes could declare it silent and replace it.
 		if r.Node == master || !r.eligible() || m.Growth.Replicas > 0 && !m.HasReplicas(r.Node) {
 			continue
 		}

@@ -13,7 +13,7 @@ const (
 	// rateTolerance is the inverse of the relative change of a rate that is worth new gossip.
 	rateTolerance = 8
 
-	// A node is short of CPU if it uses busyPercent of its processors and an operation costs more than forwardingCost.
+	// A node is short of CPU if it uses busyPercent of its CPUs and an operation costs more than forwardingCost.
 	// That is several times what forwarding takes. For cheaper operations, remote leaders would not relieve the node.
 	busyPercent    = 90
 	forwardingCost = 100 * time.Microsecond
@@ -43,7 +43,10 @@ type Meter struct {
 	load wire.Load
 }
 
-// Step returns the load since the previous sample. The result stays the same while the rates change little.
+// Step computes the load that a node gossips from its counters since the previous sample: the operations per second on
+// the plain port and on the others, and whether the node is short of CPU or cache (Strained). The controller uses the
+// loads to decide whether leaders gather on one node. Small changes of the rates are ignored, because each new value
+// costs gossip.
 func (m *Meter) Step(s Sample) wire.Load {
 	last := m.last
 	m.last = s

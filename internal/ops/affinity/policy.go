@@ -58,7 +58,9 @@ func (s *streak) lasts(now time.Duration, holds bool, duration time.Duration) bo
 	return holds && now-s.since >= duration
 }
 
-// Plan returns the change of the preferred node that is due, or nil. Call it at least every [MeterInterval].
+// Plan returns the change of the cluster map that sets or clears the preferred node, or nil if none is due. The
+// preferred node leads all shards that it can, because most clients connect to it. There is none if the settings ask
+// for evenly spread leaders, or if shards have only one replica. Call Plan at least every [MeterInterval].
 func (p *Policy) Plan(now time.Duration, m *placement.Map, reports []Report) *placement.SetPreferred {
 	p.observe(now, m.Affinity.Preferred)
 	var next katakv.NodeID
@@ -74,7 +76,9 @@ func (p *Policy) Plan(now time.Duration, m *placement.Map, reports []Report) *pl
 	return &placement.SetPreferred{Node: next}
 }
 
-// observe updates the penalty, and restarts the timers of the preferred node when the map has another one.
+// observe updates the policy from the preferred node in the current cluster map. A change of that node restarts its
+// timers. Each newly preferred node also raises the penalty, an exponential backoff that keeps leaders from following
+// traffic that shifts often. The penalty decays by one every forgiveAfter.
 func (p *Policy) observe(now time.Duration, preferred katakv.NodeID) {
 	if p.penalty > 0 && now-p.penaltyAt >= forgiveAfter {
 		p.penalty, p.penaltyAt = p.penalty-1, now
@@ -88,7 +92,10 @@ func (p *Policy) observe(now time.Duration, preferred katakv.NodeID) {
 	}
 }
 
-// choose returns the node that should be preferred, or zero.
+// choose returns the node on which leaders should gather to save forwarding, or zero for an even spread. That is a
+// healthy node whose plain port has received most of the cluster's operations for long enough. Failing that, it is the
+// current preferred node for as long as [Policy.keeps] allows. The required time doubles with the penalty, so that
+// leaders do not chase shifting traffic.
 func (p *Policy) choose(now time.Duration, reports []Report, settings *placement.Settings) katakv.NodeID {
 	total, busiest := uint64(0), &Report{}
 	for i := range reports {
@@ -115,7 +122,9 @@ func (p *Policy) choose(now time.Duration, reports []Report, settings *placement
 	return 0
 }
 
-// keeps reports whether the preferred node keeps its leaders.
+// keeps reports whether the preferred node, whose report is r, should keep the leaders that have gathered on it. total
+// is the cluster's operations per second. An unhealthy or stopping node loses them at once. A healthy one loses them
+// when it has been overloaded, the cluster has been idle, or its share of the traffic has been low, each for some time.
 func (p *Policy) keeps(now time.Duration, r *Report, total uint64, settings *placement.Settings) bool {
 	if r.lost() || r.DiskNearlyFull || r.Slow {
 		if r.Leaving {
@@ -124,10 +133,10 @@ func (p *Policy) keeps(now time.Duration, r *Report, total uint64, settings *pla
 		return false
 	}
 	if p.strained.lasts(now, r.Strained, strainedAfter) {
-		p.penalty, p.penaltyAt = maxPenalty, now // the strain ends with the even spread, and would return
+		p.penalty, p.penaltyAt = maxPenalty, now // spreading ends the overload, and gathering would bring it back
 		return false
 	}
-	// Only leaders know which keys of a cache were used, and a pause in the traffic is no reason to forget that.
+	// With size limits, leaders hold the access statistics for eviction. An idle period is no reason to lose those.
 	hasCache := settings.Limits != placement.DatabaseLimits{}
 	idle := p.idle.lasts(now, total < idleRate && !hasCache, idleAfter)
 	dispersed := p.dispersed.lasts(now, total >= idleRate && 100*r.Plain < keepPercent*total, loseAfter)

@@ -49,8 +49,12 @@ type Shutdown struct {
 	safe                int           // consecutive steps
 }
 
-// Step reports whether the node may stop. now is the time since the first step. behind are the nodes that have lagging
-// replicas, or have not confirmed the current value of Postponed.
+// Step reports whether a node that was asked to shut down may stop now. Normally it may once no quorum depends on it.
+// It need not wait for that if the cluster cannot tolerate the loss of a node anyway, if the whole cluster is being
+// stopped, or if no quorum is left to protect.
+//
+// now is the time since the first step. behind are the nodes that have lagging replicas, or have not confirmed the
+// current value of Postponed.
 func (s *Shutdown) Step(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) (stop bool) {
 	if m == nil || !tolerant(m) {
 		return now >= s.Delay
@@ -75,7 +79,9 @@ func (s *Shutdown) Step(now time.Duration, m *placement.Map, reports []Report, b
 	return s.takeTurn(now, m, slices.Clone(reports), behind)
 }
 
-// takeTurn makes or withdraws the node's claim, and reports whether the claim has succeeded. It modifies reports.
+// takeTurn lets nodes that shut down concurrently stop one at a time. A node's claim is its gossip that it is about to
+// stop. takeTurn returns true if the claim stands and neither a quorum nor a shard's last search index depends on the
+// node. If one does, it withdraws the claim (Postponed), and renews it once stopping is safe. It modifies reports.
 func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Report, behind []katakv.NodeID) bool {
 	// Below level 12, withdrawals are not gossiped. A peer that still runs by now has seen our claim and waits for us,
 	// so the lowest id goes first.
@@ -84,6 +90,8 @@ func (s *Shutdown) takeTurn(now time.Duration, m *placement.Map, reports []Repor
 	for i := range reports {
 		r := &reports[i]
 		waits := r.Postponed || byID && r.Node > s.Self
+		// From here on, Leaving means that a quorum cannot count on the peer. One that has postponed its shutdown still
+		// votes. One that lags, or has not confirmed our claim, is not reliable.
 		r.Leaving = r.Leaving && !waits || slices.Contains(behind, r.Node)
 		if r.Heard && waits && r.Node < s.Self {
 			ahead++
@@ -113,7 +121,8 @@ func AllLeave(reports []Report) bool {
 	return !slices.ContainsFunc(reports, func(r Report) bool { return !r.Leaving })
 }
 
-// Unprotected returns a peer on which a quorum depends, but whose release is too old to postpone its shutdown, or zero.
+// Unprotected returns a peer that a rolling update must not stop yet, or zero: a quorum depends on the peer, and its
+// release is too old to postpone its own shutdown.
 func Unprotected(m *placement.Map, reports []Report, self katakv.NodeID) katakv.NodeID {
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
@@ -130,7 +139,8 @@ func tolerant(m *placement.Map) bool {
 	return min(m.Settings.Replicas, len(m.Nodes)) >= minTolerantReplicas
 }
 
-// inQuorum reports whether a majority of the voters is heard in some shard with a replica on a node.
+// inQuorum reports whether a node is still part of a working quorum: in at least one shard with a replica on it, a
+// majority of the voters is reachable. If not, delaying its shutdown protects nothing.
 func inQuorum(m *placement.Map, reports []Report, node katakv.NodeID) bool {
 	return slices.ContainsFunc(m.Shards, func(s placement.Shard) bool {
 		heard := 0

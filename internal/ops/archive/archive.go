@@ -28,7 +28,9 @@ func New(store Store, cluster katakv.ClusterID, keys *Keys) *Archive {
 // Cluster returns the id of the archived cluster.
 func (a *Archive) Cluster() katakv.ClusterID { return a.cluster }
 
-// Clusters returns the ids of the clusters that have objects in a store, in ascending order.
+// Clusters returns the ids of the clusters that have objects in a store, in ascending order. The id is the first
+// segment of each object's name. A store can only list all names, so Clusters reads one name per request, and then
+// seeks past that segment.
 func Clusters(ctx context.Context, store Store) ([]katakv.ClusterID, error) {
 	var found []katakv.ClusterID
 	for after := ""; ; {
@@ -46,11 +48,12 @@ func Clusters(ctx context.Context, store Store) ([]katakv.ClusterID, error) {
 		if id, err := strconv.ParseUint(first, 16, 64); err == nil && katakv.ClusterID(id).String() == first {
 			found = append(found, katakv.ClusterID(id))
 		}
-		after = first + "0" // the first name behind all that begin with first and a slash
+		after = first + "0" // '0' follows '/' in ASCII, so this skips all names below first + "/"
 	}
 }
 
-// put stores a body under a name below the cluster's id, and returns the size of the object.
+// put compresses a body, encrypts it if the archive has keys, and stores it under a name below the cluster's id. It
+// returns the size of the stored object.
 func (a *Archive) put(ctx context.Context, name string, body []byte) (int, error) {
 	object, err := seal(name, body, a.keys)
 	if err == nil {
@@ -70,7 +73,9 @@ func (a *Archive) get(ctx context.Context, name string) ([]byte, error) {
 	return open(name, object, a.keys)
 }
 
-// list calls visit with the names below the folder that are greater than after, both without the folder.
+// list calls visit for each of the cluster's objects in a folder, in ascending order of names, until visit returns
+// false. It starts after the name after, unless that is empty. Both after and the visited names are relative to the
+// folder.
 func (a *Archive) list(ctx context.Context, folder, after string, visit func(name string, size int64) bool) error {
 	prefix := a.path(folder)
 	if after != "" {

@@ -39,7 +39,8 @@ func (a *Archive) Changes(
 	return a.changes(ctx, shard, from, to, visit, func(*ChangeObject) {})
 }
 
-// changes is [Archive.Changes], and calls done after each object.
+// changes is [Archive.Changes] with a callback for progress: it downloads the change objects that cover the log indexes
+// from..to of a shard, calls visit once for each change in order, and calls done after each object.
 func (a *Archive) changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
 	visit func(index katakv.Index, payload []byte) error, done func(*ChangeObject),
@@ -84,9 +85,9 @@ func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to kata
 	return f.chain, nil
 }
 
-// Follow returns the chain of change objects that covers a shard's indexes without a gap, starting at from, and the
-// first index after the chain. In rare cases a longer chain exists: Follow stops searching backwards once it has listed
-// any object.
+// Follow finds how far a shard's archived changes continue without a gap from the index from, so that a new leader's
+// archiver can resume there. It returns the chain of change objects, and the first index after the chain. In rare cases
+// a longer chain exists: Follow stops searching backwards once it has listed any object.
 func (a *Archive) Follow(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index,
 ) (chain []ChangeObject, next katakv.Index, err error) {

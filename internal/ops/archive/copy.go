@@ -19,7 +19,8 @@ const (
 	doneName = "done"
 )
 
-// Copy describes a copy of a whole shard, after the change at Index. It is in the object "done", as JSON.
+// Copy describes a base copy: an archived snapshot of a whole shard, after the change at Index. It is stored as JSON in
+// the copy's object "done".
 type Copy struct {
 	Shard katakv.ShardID `json:"shard"`
 	Index katakv.Index   `json:"index"`
@@ -63,7 +64,8 @@ func (a *Archive) WriteCopyChunk(ctx context.Context, c *Copy, data []byte) erro
 	return err
 }
 
-// FinishCopy declares a copy complete, after all its chunks are stored.
+// FinishCopy marks a shard's base copy as complete by storing its description in the object "done". Call it after all
+// chunks are stored: restores ignore a copy without that object.
 func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -73,7 +75,8 @@ func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	return err
 }
 
-// Copies returns the indexes of the complete copies of a shard, in ascending order.
+// Copies returns the log indexes of a shard's complete base copies (archived snapshots), in ascending order. It skips
+// copies without a "done" object, and those on timelines outside this view of the archive.
 func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.Index, error) {
 	var found []katakv.Index
 	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
@@ -85,12 +88,13 @@ func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.In
 	return found, err
 }
 
-// Copy returns what a complete copy holds.
+// Copy returns the description of a shard's complete base copy at a log index.
 func (a *Archive) Copy(ctx context.Context, shard katakv.ShardID, index katakv.Index) (*Copy, error) {
 	return a.describe(ctx, &Copy{Shard: shard, Index: index, Timeline: a.timelineAt(shard, index)})
 }
 
-// describe returns the whole description of a copy whose shard, index and timeline are known.
+// describe reads the description of a base copy from its "done" object, and checks that it is valid and belongs to that
+// copy. named needs only the shard, index and timeline, which form the object's name.
 func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	name := named.folder() + doneName
 	body, err := a.get(ctx, name)
@@ -107,7 +111,8 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	return c, nil
 }
 
-// ReadCopy passes the stream of a copy to add, chunk by chunk, until one fails.
+// ReadCopy downloads a shard's base copy and passes its snapshot stream to add, chunk by chunk. It stops at the first
+// error, and fails if the total length differs from the copy's description.
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
 	for chunk := range c.Chunks {

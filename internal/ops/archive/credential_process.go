@@ -27,8 +27,9 @@ const (
 	maxComplaintRunes = 200
 )
 
-// credentialProcess returns the credential_process of the current profile, or "" if it has none or has credentials that
-// take precedence. The S3 client would run it too, but only with arguments, without quoting and without a timeout.
+// credentialProcess returns the credential_process command of the current profile in an AWS credentials file. It
+// returns "" if the profile has none, or has static or SSO credentials, which take precedence. KataKV runs the command
+// itself, because the S3 client runs only commands that have arguments, and supports neither quoting nor a timeout.
 func credentialProcess(path string) string {
 	file, err := ini.LoadSources(ini.LoadOptions{PreserveSurroundedQuote: true, SpaceBeforeInlineComment: true}, path)
 	if err != nil {
@@ -45,7 +46,8 @@ func credentialProcess(path string) string {
 	return profile.Key("credential_process").String()
 }
 
-// runCredentialProcess runs a command line and decodes its output. It uses no shell: the container image has none.
+// runCredentialProcess runs the credential_process command of an AWS profile, with a timeout, and decodes the S3
+// credentials that it prints as JSON. It uses no shell: the container image has none.
 func runCredentialProcess(command string) (credentials.Value, error) {
 	words, err := splitCommand(command)
 	if err != nil {
@@ -59,6 +61,7 @@ func runCredentialProcess(command string) (credentials.Value, error) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("%w: %.*q", cmp.Or(ctx.Err(), err), maxComplaintRunes, bytes.TrimSpace(exit.Stderr))
 	}
+	// ErrWaitDelay means that the command succeeded, but a child, such as a daemon, keeps its output open.
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return credentials.Value{}, fmt.Errorf("credential_process %s: %w", words[0], err)
 	}
@@ -80,7 +83,7 @@ func splitCommand(command string) ([]string, error) {
 	var words []string
 	var word strings.Builder
 	inWord, quote := false, rune(0)
-	for _, c := range command + " " {
+	for _, c := range command + " " { // the added space ends the last word
 		switch {
 		case quote != 0 && c == quote:
 			quote = 0

@@ -24,7 +24,9 @@ type nodeCredentials struct {
 	role   roleCache
 }
 
-// RetrieveWithCredContext implements [credentials.Provider].
+// RetrieveWithCredContext implements [credentials.Provider]: it gives the S3 client the credentials from the
+// environment or the shared credentials file, and if neither is configured, those of an IAM role. The client calls it
+// again after credentialsAge, or for its next request if the role's credentials could not be obtained.
 func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	rejected := !c.IsExpired() // the client asks early only after the store has rejected the credentials
 	value, err := localCredentials(cc)
@@ -37,7 +39,9 @@ func (c *nodeCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (
 	return value, err
 }
 
-// localCredentials reads credentials from the environment or from the shared credentials file.
+// localCredentials reads S3 credentials from the environment, or else from the shared credentials file. It returns
+// errNoCredentials only if neither is configured, so that the caller may try an IAM role. A file that is named
+// explicitly, or exists, must be usable.
 func localCredentials(cc *credentials.CredContext) (credentials.Value, error) {
 	value := credentials.Value{
 		AccessKeyID:     os.Getenv("AWS_ACCESS_KEY_ID"),

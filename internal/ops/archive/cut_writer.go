@@ -26,15 +26,17 @@ type CutWriter struct {
 	size    int  // of the JSON of the open cuts
 	// merged are the times of objects that are to be deleted, oldest first.
 	merged []time.Time
-	// witness is the time of an object that [CutWriter.Check] expects to find; zero: none was stored. It moves on to
-	// closed, the newest object that no merge will write again, which would hide its loss.
+	// witness is the time of the object that [CutWriter.Check] expects to find; zero: none was stored. After each check
+	// it advances to closed, the newest object that no merge will rewrite. A rewrite would hide the object's loss.
 	witness, closed time.Time
 }
 
 // NewCutWriter returns a writer that has stored nothing.
 func NewCutWriter(a *Archive) *CutWriter { return &CutWriter{archive: a} }
 
-// Add stores a cut. It is not merged with earlier ones unless it is later than those: the clock may have been set back.
+// Add stores a cut (a restore point) at once, as an object of its own. To keep the objects few, it also collects the
+// cuts in a group, and merges the group into one object when it ends. A group ends after cutsPeriod, at maxCutsBytes,
+// with a new cluster map, or at a cut that is not later than the last one: the clock may have been set back.
 func (w *CutWriter) Add(ctx context.Context, cut Cut, meta *ClusterMetadata) error {
 	cut.Time = cut.Time.UTC().Truncate(time.Millisecond)
 	size, err := w.put(ctx, &Cuts{ClusterMetadata: *meta, Cuts: []Cut{cut}})
@@ -52,14 +54,18 @@ func (w *CutWriter) Add(ctx context.Context, cut Cut, meta *ClusterMetadata) err
 	if w.witness.IsZero() {
 		w.witness = cut.Time
 	}
+	// Objects that a merge has replaced are deleted a few at a time, so that the next cut is not delayed.
 	for i := 0; i < deletionsPerCut && len(w.merged) > 0 && w.archive.remove(ctx, cutsName(w.merged[0])) == nil; i++ {
 		w.merged = w.merged[1:]
 	}
 	return nil
 }
 
-// merge writes the open cuts as one object. If that fails they remain as they are, which costs only space. So they do
-// if next, the time of the following cut, is not later, since that cut may have taken one of their names.
+// merge rewrites the collected cuts (restore points) as one object under the first one's name, and queues the objects
+// of the others for deletion. If the write fails, the single objects remain, which costs only space.
+//
+// next is the time of the following cut, which is already stored. If it is not later than all collected cuts, it may
+// have the name of one of them, and nothing is merged: the merge would overwrite or delete it.
 func (w *CutWriter) merge(ctx context.Context, next time.Time) {
 	open := w.open.Cuts
 	if len(open) < 2 || !next.After(open[len(open)-1].Time) || len(w.merged) >= maxMerged {
@@ -81,8 +87,9 @@ func (w *CutWriter) put(ctx context.Context, cuts *Cuts) (size int, err error) {
 	return len(body), err
 }
 
-// Check checks with one request that the store still has an object that this writer had stored by the time of the last
-// call. If it has not, the error wraps [ErrLost].
+// Check detects, with one request, that the store has lost restore points. It reads one object, the witness, that this
+// writer had stored by the time of the previous call. If that is missing or damaged, the error wraps [ErrLost], and the
+// writer starts afresh.
 func (w *CutWriter) Check(ctx context.Context) error {
 	if w.witness.IsZero() {
 		return nil

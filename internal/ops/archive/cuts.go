@@ -60,7 +60,7 @@ var ErrNoCut = errors.New("the archive has no restore point that early")
 // CutsBefore calls visit with the cuts at or before a moment, newest first, until visit returns false. meta is the
 // cluster metadata at the time of the cut.
 //
-// Objects may overlap in time: for a while, two nodes may both take themselves for the one that finds cuts. So a cut is
+// Objects may overlap in time: for a while, two nodes may both act as the one that records cuts. So a cut is
 // visited only when no object that is still unread may have a newer one.
 func (a *Archive) CutsBefore(
 	ctx context.Context, moment time.Time, visit func(cut *Cut, meta *ClusterMetadata) bool,
@@ -84,7 +84,7 @@ func (a *Archive) CutsBefore(
 			read.add(found, moment)
 		case read.visitFrom(time.Time{}, visit):
 			return err
-		default: // the caller is content with a cut that could be read
+		default: // visit has stopped at a cut that was read before, so the unreadable object does not matter
 			return nil
 		}
 	}
@@ -100,7 +100,8 @@ type pendingCut struct {
 	metadata *ClusterMetadata
 }
 
-// add adds the cuts of an object that are not after a moment.
+// add adds the cuts of one archive object, except those after moment. It sorts by time again, because objects may
+// overlap.
 func (p *pendingCuts) add(found *Cuts, moment time.Time) {
 	for i := range found.Cuts {
 		if !found.Cuts[i].Time.After(moment) {
@@ -110,7 +111,8 @@ func (p *pendingCuts) add(found *Cuts, moment time.Time) {
 	slices.SortStableFunc(*p, func(a, b pendingCut) int { return a.Time.Compare(b.Time) })
 }
 
-// visitFrom visits and removes the cuts from a time on, newest first. It returns false once visit has.
+// visitFrom removes the pending cuts at or after the time from, and calls visit with each, newest first. It stops and
+// returns false as soon as visit returns false.
 func (p *pendingCuts) visitFrom(from time.Time, visit func(cut *Cut, meta *ClusterMetadata) bool) bool {
 	for n := len(*p) - 1; n >= 0 && !(*p)[n].Time.Before(from); n-- {
 		last := (*p)[n]
@@ -133,9 +135,12 @@ func (a *Archive) CutAt(ctx context.Context, moment time.Time) (cut *Cut, meta *
 	return cut, meta, err
 }
 
-// NewestMoment returns the time of the cut that has the most changes. Now is the present time by the caller's clock.
-// Cuts that are later are from a clock that was ahead, and older than those before them, unless the caller's clock is
-// behind.
+// NewestMoment returns the time to pass to [Archive.PlanAt] in order to restore the latest data. That is normally now,
+// the caller's wall-clock time.
+//
+// If restore points (cuts) are dated after now, one of two clocks is wrong. If the cluster's clock was ahead and has
+// been corrected, those cuts hold older data, and the result is still now. If the caller's clock is behind, they are
+// the latest, and the result is the time of the last one. The shards' log indexes tell the two cases apart.
 func (a *Archive) NewestMoment(ctx context.Context, now time.Time) (time.Time, error) {
 	last, _, err := a.CutAt(ctx, now.AddDate(100, 0, 0))
 	if err != nil || !last.Time.After(now) {
@@ -148,7 +153,8 @@ func (a *Archive) NewestMoment(ctx context.Context, now time.Time) (time.Time, e
 	return now, err
 }
 
-// hasMore reports whether a cut has changes that another one lacks. Of two cuts, one has everything that the other has.
+// hasMore reports whether cut includes changes that the cut than lacks. One shard with a higher log index proves that,
+// because of two cuts, one always includes everything that the other does.
 func hasMore(cut, than *Cut) bool {
 	indexes := make(map[katakv.ShardID]katakv.Index, len(than.Shards))
 	for _, p := range than.Shards {
@@ -169,6 +175,8 @@ func (a *Archive) cutObjects(ctx context.Context) ([]time.Time, error) {
 	return times, err
 }
 
+// readCuts reads the object of cuts (restore points) that is named after the time first, and checks that their times
+// ascend.
 func (a *Archive) readCuts(ctx context.Context, first time.Time) (*Cuts, error) {
 	name := cutsName(first)
 	body, err := a.get(ctx, name)

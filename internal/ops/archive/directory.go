@@ -40,8 +40,9 @@ func NewDirectory(root string) *Directory {
 	return &Directory{root: root, calls: make(chan struct{}, maxFileCalls)}
 }
 
-// do calls f on a goroutine of its own, and returns early if the context ends. Then f may go on, and the result must
-// not be used.
+// do runs the file system call f on its own goroutine, so that the caller can return when ctx ends even if a network
+// file system hangs. An abandoned f continues, and its result is discarded. It keeps its token of the semaphore d.calls
+// until it returns, which bounds the goroutines that can hang.
 func do[T any](ctx context.Context, d *Directory, f func() (T, error)) (T, error) {
 	type outcome struct {
 		value T
@@ -85,8 +86,10 @@ func (d *Directory) Put(ctx context.Context, name string, data []byte) error {
 	return err
 }
 
-// write writes a file under a temporary name of its own, since two nodes may store the same object at a time.
+// write creates or replaces a file atomically and durably: it writes and syncs a temporary file, and renames it. The
+// temporary name is unique, since two nodes may store the same object at a time.
 func (d *Directory) write(path string, data []byte) error {
+	// The root is never created: it may be missing because a network file system is not mounted.
 	if _, err := os.Stat(d.root); err != nil {
 		return fmt.Errorf("archive directory: %w", err)
 	}
@@ -112,10 +115,12 @@ func (d *Directory) write(path string, data []byte) error {
 	return err
 }
 
-// place gives a file its name, and makes that and the names of new folders durable.
+// place renames a temporary file to path, and creates the missing folders. It then syncs every directory that has
+// gained an entry, so that the object survives a crash.
 func (d *Directory) place(file, path string) error {
 	folder := filepath.Dir(path)
 	changed := []string{folder}
+	// Find the missing folders before they are created. Each adds an entry to its parent.
 	for above := folder; above != d.root; above = filepath.Dir(above) {
 		if _, err := os.Stat(above); err == nil {
 			break
@@ -146,7 +151,8 @@ func removeOld(folder string) {
 	}
 }
 
-// Get reads an object.
+// Get reads an object from its file. The error wraps [ErrNoObject] if there is none. It rejects anything but a regular
+// file of a possible size, so that a foreign file cannot exhaust memory.
 func (d *Directory) Get(ctx context.Context, name string) ([]byte, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -180,7 +186,8 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// List lists objects. It skips files with names that no object can have.
+// List implements [Store]. It skips files with names that no object can have. A missing root directory is an error, not
+// an empty store: its file system may not be mounted.
 func (d *Directory) List(
 	ctx context.Context, prefix, after string, visit func(name string, size int64) bool,
 ) error {

@@ -17,7 +17,8 @@ type listing struct {
 	ended         bool
 }
 
-// list visits what is in a folder, whose name is empty or ends with a slash.
+// list walks a folder of a directory store recursively, and visits the matching files in the order in which S3 would
+// list them. folder is empty for the root, or ends with a slash. A folder that does not exist is empty.
 func (l *listing) list(ctx context.Context, folder string) error {
 	names, err := do(ctx, l.directory, func() ([]string, error) { return readNames(l.directory.path(folder)) })
 	if errors.Is(err, fs.ErrNotExist) {
@@ -43,7 +44,8 @@ func (l *listing) list(ctx context.Context, folder string) error {
 	return nil
 }
 
-// enter lists a folder if it can hold any names that are wanted.
+// enter lists a subfolder, unless no name in it can have the listing's prefix, or all its names sort before the
+// listing's start, l.after.
 func (l *listing) enter(ctx context.Context, folder string) error {
 	if !strings.HasPrefix(folder, l.prefix) && !strings.HasPrefix(l.prefix, folder) ||
 		folder < l.after && !strings.HasPrefix(l.after, folder) {
@@ -52,7 +54,8 @@ func (l *listing) enter(ctx context.Context, folder string) error {
 	return l.list(ctx, folder)
 }
 
-// tell visits a file if it is wanted.
+// tell passes a file's name and size to the listing's callback, if it is a valid object name that has the prefix and
+// sorts after l.after. It ends the listing if the callback returns false.
 func (l *listing) tell(ctx context.Context, name string) error {
 	if name <= l.after || !strings.HasPrefix(name, l.prefix) || checkName(name) != nil {
 		return nil
@@ -67,7 +70,8 @@ func (l *listing) tell(ctx context.Context, name string) error {
 	return err
 }
 
-// readNames returns the names in a folder, sorted as object stores do it: a folder's name ends with a slash.
+// readNames returns the regular files and subfolders of a folder, except hidden ones. Subfolders get a trailing slash
+// before sorting, so that a recursive walk yields full names in the byte order of an S3 listing.
 func readNames(folder string) ([]string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {

@@ -13,7 +13,7 @@
 //	shard-5/changes/FIRST-LAST     a change object: all changes of the shard from FIRST to LAST
 //	shard-5/copy/INDEX/000000 ...  the whole shard after the change at INDEX, as a stream in chunks
 //	shard-5/copy/INDEX/done        written last: what the copy holds; see [Copy]
-//	shard-5/timelines/ID           the timelines that lead to the one with this id; see [kv.Timelines]
+//	shard-5/timelines/ID           the timelines that lead to the one with this id; see [history.Timelines]
 //	cuts/TIME                      moments at which all shards can be restored together; see [Cut]
 //	verified                       when a moment was last restored as a test; see [Verified]
 //

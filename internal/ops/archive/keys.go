@@ -49,6 +49,8 @@ func ReadKeys(path string) (*Keys, error) {
 	return k, nil
 }
 
+// parseKeys parses a file of archive encryption keys, in the format that [ReadKeys] describes. Errors name a bad line
+// by its number only, since its text may be secret.
 func parseKeys(data []byte) (*Keys, error) {
 	k := &Keys{}
 	lines := bufio.NewScanner(bytes.NewReader(data))
@@ -81,7 +83,8 @@ func parseKeys(data []byte) (*Keys, error) {
 	return k, nil
 }
 
-// encrypt appends a new salt and the encrypted body to dst. Whoever decrypts needs the same bound.
+// encrypt appends a random salt and the body, encrypted with the first key, to dst. The last argument is AES-GCM's
+// additional data: it is authenticated but not stored, and decryption needs the same bytes.
 func (k *Keys) encrypt(dst, body, bound []byte) ([]byte, error) {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails
@@ -92,6 +95,8 @@ func (k *Keys) encrypt(dst, body, bound []byte) ([]byte, error) {
 	return aead.Seal(append(dst, salt...), nonce, body, bound), nil
 }
 
+// decrypt reverses [Keys.encrypt] for the body of an archive object. Keys are rotated, and an object does not say which
+// one it needs, so each key is tried until one authenticates the data.
 func (k *Keys) decrypt(data, bound []byte) ([]byte, error) {
 	if len(data) < saltBytes {
 		return nil, errDamaged
@@ -108,7 +113,8 @@ func (k *Keys) decrypt(data, bound []byte) ([]byte, error) {
 	return nil, errors.New("it was encrypted with another key: add that key to archive-key-file")
 }
 
-// objectCipher derives the key of one object from its salt. No key is used twice, so the nonce may always be the same.
+// objectCipher returns the AES-GCM cipher and the nonce for one archive object. It derives a key for that object alone
+// from the archive's key and the object's random salt. No derived key is used twice, so a nonce of zeros is safe.
 func objectCipher(key, salt []byte) (aead cipher.AEAD, nonce []byte, err error) {
 	own, err := hkdf.Key(sha256.New, key, salt, "katakv archive object", keyBytes)
 	if err != nil {

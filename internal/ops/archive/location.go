@@ -91,6 +91,8 @@ func directoryLocation(dir string) (Location, error) {
 	return Location{Directory: dir, Every: defaultEvery}, nil
 }
 
+// setParameters applies the query parameters of an s3:// archive URL: see [ParseLocation]. Of repeated ones, the last
+// counts. An unknown parameter that looks like a credential gets its own error, because the URL is not kept secret.
 func (l *Location) setParameters(query string) error {
 	parameters, err := url.ParseQuery(query)
 	if err != nil {
@@ -124,6 +126,8 @@ func (l *Location) setParameters(query string) error {
 	return nil
 }
 
+// setEndpoint sets the S3 server from the URL parameter endpoint, [http[s]://]HOST[:PORT]. TLS is the default. It
+// rejects embedded credentials, because the archive URL is not kept secret.
 func (l *Location) setEndpoint(text string) error {
 	if !strings.Contains(text, "://") {
 		text = "https://" + text

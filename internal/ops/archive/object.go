@@ -59,7 +59,8 @@ var (
 	})
 )
 
-// seal returns the object for a body.
+// seal encodes a body as an archive object: a header, the compressed body, encrypted if keys is not nil, and a
+// checksum. Both the checksum and the encryption cover the name, so an object is rejected under any other name.
 func seal(name string, body []byte, keys *Keys) ([]byte, error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("%s: %d bytes exceed the limit of %d", name, len(body), MaxBodyBytes)
@@ -92,6 +93,9 @@ func open(name string, object []byte, keys *Keys) ([]byte, error) {
 	return body, nil
 }
 
+// openBody reverses [seal]: it verifies an archive object's checksum and header, and decrypts and decompresses the
+// body. With keys, it rejects an unencrypted object unless the key file allows those. Otherwise anyone who can write to
+// the store could plant forged data.
 func openBody(name string, object []byte, keys *Keys) ([]byte, error) {
 	end := len(object) - sumBytes
 	if end < headerBytes || string(object[:len(magic)]) != magic ||
@@ -129,7 +133,7 @@ func sum(name string, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(name), castagnoli), castagnoli, content)
 }
 
-// bound returns what an encrypted body belongs to: the header of the object and its name.
+// bound returns the additional data that AES-GCM authenticates with an encrypted body: the object's header and name.
 func bound(object []byte, name string) []byte {
 	return append(slices.Clone(object[:headerBytes]), name...)
 }

@@ -33,7 +33,8 @@ type base struct {
 	shards []Position
 }
 
-// maxTail is how much may be missing at the end of an archive that counts as whole: an idle cluster has a cut a minute.
+// maxTail is how far the newest usable restore point may trail the newest one in an archive that counts as intact. An
+// idle cluster has one restore point a minute.
 const maxTail = 2 * time.Minute
 
 // MissingError says what an archive lacks to restore a moment.
@@ -53,8 +54,9 @@ func (e *MissingError) Error() string {
 		strings.Join(texts, "; "))
 }
 
-// OnlyNewest reports whether nothing is missing but the newest changes, which nodes store a moment later than the cut.
-// earlier is the newest cut before, for which the archive has everything.
+// OnlyNewest reports whether the failure is only upload lag, not damage: nodes store their changes a little later than
+// the restore point that needs them. That is the case if every problem is a missing tail of changes or a missing
+// timeline record, and earlier, the newest usable restore point before, is at most maxTail older.
 func (e *MissingError) OnlyNewest(earlier *Cut) bool {
 	return e.Moment.Sub(earlier.Time) <= maxTail && !slices.ContainsFunc(e.Problems, func(problem error) bool {
 		gap, ok := errors.AsType[*GapError](problem)

@@ -28,8 +28,8 @@ func Cause(err error) string {
 	return err.Error()
 }
 
-// explain says in an error of a client for S3's protocol what is wrong at which server or bucket. The error still wraps
-// its cause.
+// explain rewrites an error of the S3 client for the operator: it says what is wrong at which server or bucket, and
+// mostly still wraps the cause. NoSuchKey is returned unchanged, because callers test for its code.
 func (s *s3) explain(err error) error {
 	if role, ok := errors.AsType[*roleError](err); ok {
 		return role

@@ -13,8 +13,10 @@ import (
 // some time, and is restored from a copy of the shard that had its keys before: so that copy must be older.
 const pruneMargin = 24 * time.Hour
 
-// Prune deletes what no moment from since on needs of a shard: all copies before the newest one that is older than
-// that, and the changes before that copy, on any timeline. The view must have the shard's present timelines.
+// Prune enforces the archive's retention for one shard: it deletes what no restore to a time from since on needs. It
+// keeps the newest base copy that is at least pruneMargin older than since. It deletes the copies and changes before
+// that copy, on any timeline, and the records of timelines that ended before it. It deletes nothing if one of those
+// copies is a recent one of another timeline. The view must have the shard's present timelines.
 func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Time) error {
 	copies, err := a.Copies(ctx, shard)
 	if err != nil {
@@ -56,8 +58,9 @@ func (a *Archive) Prune(ctx context.Context, shard katakv.ShardID, since time.Ti
 	return a.removeTimelinesBefore(ctx, shard, base)
 }
 
-// usedByOthers reports whether another timeline has a copy below an index that was made after a time. That happens when
-// a cluster has run from an old snapshot for a while, and then returned to its newer state.
+// usedByOthers reports whether pruning a shard's objects before the log index below would destroy recent restore points
+// of another timeline: that timeline has a base copy below the index, made after the time after. This happens when a
+// cluster has run from an old disk snapshot for a while, and then returned to its newer state.
 func (a *Archive) usedByOthers(
 	ctx context.Context, shard katakv.ShardID, below katakv.Index, after time.Time,
 ) (bool, error) {
@@ -95,7 +98,9 @@ func (a *Archive) removeTimelinesBefore(ctx context.Context, shard katakv.ShardI
 	return err
 }
 
-// removeCopiesBefore deletes all copies before the one at an index, and what is left of unfinished ones.
+// removeCopiesBefore deletes a shard's base copies before a log index, on all timelines, including the chunks of
+// unfinished ones. The "done" markers are deleted first: after an interruption, a copy that lacks chunks must not count
+// as complete.
 func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, index katakv.Index) error {
 	folder, first := copiesFolder(shard), formatIndex(index)
 	var done, chunks []string
@@ -113,7 +118,7 @@ func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, 
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(done, chunks) { // a copy that lacks chunks must not count as complete
+	for _, name := range slices.Concat(done, chunks) {
 		if err := a.remove(ctx, folder+name); err != nil {
 			return err
 		}
@@ -121,7 +126,9 @@ func (a *Archive) removeCopiesBefore(ctx context.Context, shard katakv.ShardID, 
 	return nil
 }
 
-// PruneCuts deletes all cuts that are older than the newest one before since, with up to a minute of others.
+// PruneCuts deletes the restore points (cuts) that no restore to a time from since on needs, with pruneMargin to spare.
+// An object holds up to a minute of cuts, and is deleted only if its successor also begins before that limit. So the
+// newest cut before the limit survives.
 func (a *Archive) PruneCuts(ctx context.Context, since time.Time) error {
 	times, err := a.cutObjects(ctx)
 	if err != nil {

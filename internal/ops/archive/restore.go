@@ -25,7 +25,7 @@ const (
 
 // RestoreOptions configures [Archive.Restore] and [Archive.Verify]. All fields but Fatal may be zero.
 type RestoreOptions struct {
-	// Keep selects keys, by their database and name. Nil keeps all, with users and scripts, which others do without.
+	// Keep selects keys by their database and name. Nil keeps all keys. Users and scripts are restored only with nil.
 	Keep func(database uint8, key []byte) bool
 	// Release is the program's release, for the manifest of the backup.
 	Release string
@@ -135,9 +135,10 @@ func (r *rebuilding) progressed(bytes int64) {
 	}
 }
 
-// rebuildFrom installs a copy and follows its shard, and those that are split from it, as far as the plan needs them.
-// The plan's order matters: a copy can be installed only once no other shard has its slots, and follow drops the shards
-// that are rebuilt from newer copies.
+// rebuildFrom restores the shards that depend on one base copy. It installs the copy, and replays the archived changes
+// of its shard, and of the shards split from it, as far as the plan needs them. Copies must be processed in the plan's
+// order: one can be installed only once no other shard has its slots, and the replay of an older copy drops the shards
+// that are rebuilt from newer ones.
 func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 	c := &b.copy
 	err := r.replay.Install(c.Shard, c.Slots, func(add func([]byte) error) error {
@@ -165,7 +166,8 @@ func (r *rebuilding) rebuildFrom(ctx context.Context, b *base) error {
 // errShardNotNeeded ends the replay of a shard that has split off all slots that are rebuilt from the current copy.
 var errShardNotNeeded = errors.New("no more changes are needed")
 
-// follow applies the changes of a shard, and returns the shards that were split from it and are needed, too.
+// follow replays the archived changes of one shard during a restore from the base copy b. It returns the shards that
+// were split off during the replay and are rebuilt from b too. The caller must replay those next.
 func (r *rebuilding) follow(ctx context.Context, b *base, shard katakv.ShardID) (children []katakv.ShardID, err error) {
 	end := r.plan.end(b, shard)
 	apply := func(index katakv.Index, payload []byte) error {

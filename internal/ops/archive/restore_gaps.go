@@ -10,8 +10,10 @@ import (
 // A gap in a shard's changes makes the restore points from there to the shard's next base copy unusable. The newest
 // restore point does not reveal such a gap, because it starts from the newest copy.
 
-// excludeGaps removes from c.Periods what cannot be restored because of gaps between the copies of a shard, up to a
-// position. Without gaps, it lists the shard's change objects once.
+// excludeGaps removes from c.Periods, the restorable times, those that gaps in one shard's archived changes make
+// unusable. A gap spoils the restore points from there to the shard's next base copy. The search covers the changes
+// between the shard's copies up to the position p, and resumes at the copy after each gap. Without gaps, it lists the
+// shard's change objects once.
 func (a *Archive) excludeGaps(ctx context.Context, c *Contents, p Position) error {
 	copies, err := a.Copies(ctx, p.Shard)
 	if err != nil {
@@ -37,7 +39,9 @@ func (a *Archive) excludeGaps(ctx context.Context, c *Contents, p Position) erro
 	return nil
 }
 
-// excludeGapBefore removes from c.Periods the unusable restore points that directly precede a copy.
+// excludeGapBefore removes from c.Periods, the restorable times, the restore points that a gap in a shard's changes
+// makes unusable. bridge is the shard's first base copy after the gap. The removed time lies between the last restore
+// point that can still be planned and the first one that can start from bridge.
 func (a *Archive) excludeGapBefore(ctx context.Context, c *Contents, bridge *Copy) error {
 	// The copy and the cuts have the times of different clocks, so the search starts later and compares indexes.
 	before, resumes := time.Time{}, bridge.Time.Add(maxPause)

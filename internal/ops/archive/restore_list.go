@@ -28,7 +28,7 @@ type Contents struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Period is a time in which an archive has a moment at least every few minutes.
+// Period is a restorable span of time, with a restore point at least every few minutes.
 type Period struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
@@ -38,8 +38,9 @@ type Period struct {
 // begins every [cutsPeriod].
 const maxPause = 3 * cutsPeriod
 
-// Contents lists the whole archive. It checks that there are copies for the periods, and the changes on the timelines
-// that lead to the newest restore point.
+// Contents lists the whole archive of the cluster, and summarizes it for the operator: its size, its base copies, the
+// periods that can be restored, and the last verification. It checks that there are copies for the periods, and that
+// the changes exist on the timelines that lead to the newest restore point.
 func (a *Archive) Contents(ctx context.Context) (*Contents, error) {
 	c := &Contents{Cluster: a.cluster.String(), Periods: []Period{}, Copies: []Copy{}}
 	var copies []Copy
@@ -77,7 +78,8 @@ func (a *Archive) Contents(ctx context.Context) (*Contents, error) {
 	return c, err
 }
 
-// hasCopiesFor reports whether each shard of a cut can be rebuilt from one of the copies.
+// hasCopiesFor reports whether each shard of a cut (a restore point) has a base copy to start from among copies. Only
+// copies on the timelines that lead to the cut count. It does not check the changes after them.
 func (a *Archive) hasCopiesFor(ctx context.Context, cut *Cut, copies []Copy) (bool, error) {
 	view, err := a.AlongCut(ctx, cut)
 	if _, missing := errors.AsType[*MissingError](err); missing {
@@ -92,7 +94,9 @@ func (a *Archive) hasCopiesFor(ctx context.Context, cut *Cut, copies []Copy) (bo
 	return len(lacking) == 0, nil
 }
 
-// periods sets c.Periods and c.Problem.
+// periods computes c.Periods, the spans of time that can be restored, and c.Problem, why the newest restore point (cut)
+// cannot be. The spans run from the first cut for which every shard has a base copy to the newest cut that can be
+// planned. They are split where no cuts were recorded for more than maxPause, and where changes are missing.
 func (a *Archive) periods(ctx context.Context, c *Contents) error {
 	times, err := a.cutObjects(ctx)
 	if err != nil || len(times) == 0 {
@@ -112,11 +116,12 @@ func (a *Archive) periods(ctx context.Context, c *Contents) error {
 		failure = cmp.Or(failure, err)
 		return ok
 	}
-	// Once there are copies for a moment, there are for all later ones.
+	// A binary search works: if a cut has base copies, all later cuts do.
 	first := sort.Search(len(times), func(i int) bool {
 		cuts := read(i)
 		return len(cuts) > 0 && possible(&cuts[len(cuts)-1])
 	})
+	// An object is named after its first cut, so this time is after all cuts in the last object.
 	newest, earlier, err := a.PlanAt(ctx, times[len(times)-1].Add(2*cutsPeriod))
 	if err != nil {
 		c.Problem = err.Error()

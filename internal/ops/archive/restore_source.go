@@ -14,7 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/definitions"
 )
 
-// rebuilt is the state of a plan as a source of backups.
+// rebuilt is the state that a restore has rebuilt from the archive. It is a [backup.Source], so that it can be saved
+// like a live cluster.
 type rebuilt struct {
 	view    engine.Reader
 	plan    *Plan
@@ -22,7 +23,8 @@ type rebuilt struct {
 	keep    func(database uint8, key []byte) bool
 }
 
-// Look implements backup.Source.
+// Look implements [backup.Source]. It describes the cluster as it was at the restore point, with a single made-up node,
+// "archive", that leads all shards.
 func (r *rebuilt) Look(context.Context) (*backup.Cluster, error) {
 	shards := make([]katakv.ShardID, len(r.plan.Shards))
 	for i, p := range r.plan.Shards {
@@ -34,7 +36,9 @@ func (r *rebuilt) Look(context.Context) (*backup.Cluster, error) {
 	}, nil
 }
 
-// Extras implements backup.Source.
+// Extras implements [backup.Source]. It returns the users, index definitions, function libraries and scripts of the
+// state that was rebuilt from the archive. A restore of selected keys gets none of them. If the scripts exceed
+// [backup.MaxScriptsBytes], all are left out, since clients load them again.
 func (r *rebuilt) Extras(context.Context) (*backup.Extras, error) {
 	extras := &backup.Extras{}
 	if r.keep != nil {
@@ -75,7 +79,8 @@ func (r *rebuilt) Extras(context.Context) (*backup.Extras, error) {
 	return extras, nil
 }
 
-// Open implements backup.Source.
+// Open implements [backup.Source]. It streams shards of the state that was rebuilt from the archive, as a live node
+// would for a backup. A goroutine writes the frames into a pipe, and Close waits until it has stopped using the engine.
 func (r *rebuilt) Open(ctx context.Context, _ string, shards []katakv.ShardID) (io.ReadCloser, error) {
 	in, out := io.Pipe()
 	s := &sending{PipeReader: in}

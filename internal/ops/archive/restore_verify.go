@@ -23,7 +23,7 @@ type Verified struct {
 	Time   time.Time `json:"time"`
 	Moment time.Time `json:"moment"`
 	Shards int       `json:"shards"`
-	// Copies is how many copies were compared with what older ones and the changes behind them lead to.
+	// Copies is how many base copies were compared with the result of replaying changes on an older copy.
 	Copies int `json:"copies"`
 }
 
@@ -42,7 +42,9 @@ func (c *checker) indexes(shard katakv.ShardID, after, before katakv.Index) []ka
 		func(i katakv.Index) bool { return i <= after || i >= before })
 }
 
-// compare compares the shard's state with the copy at its index, if there is one, and reads that whole copy.
+// compare verifies an archive during a replay. If the shard has a base copy at the log index that the replay has
+// reached, the replayed state must have that copy's checksum. compare also downloads the whole copy and discards it, to
+// prove that it is readable. A nil checker, as in a plain restore, does nothing.
 func (c *checker) compare(ctx context.Context, r *rebuilding, shard katakv.ShardID) error {
 	if c == nil || !slices.Contains(c.copies[shard], r.replay.Meta(shard).Applied) {
 		return nil
@@ -72,9 +74,10 @@ func (c *checker) compare(ctx context.Context, r *rebuilding, shard katakv.Shard
 	return nil
 }
 
-// Verify restores the newest moment below the directory dir, and removes it again. Where a shard has several copies, it
-// begins with the last but one, and compares the newest one with what the changes lead to. It stores the result in the
-// archive, for [Archive.LastVerified].
+// Verify tests the archive by carrying out a restore plan in a scratch engine below dir, which it removes again.
+// Whenever the replay passes a base copy, it compares their checksums. A plan from [Archive.PlanVerify] starts at each
+// shard's last copy but one, so that the newest is compared. Verify stores the result in the archive, for
+// [Archive.LastVerified].
 func (a *Archive) Verify(ctx context.Context, p *Plan, dir string, o RestoreOptions) (*Verified, error) {
 	check := &checker{copies: make(map[katakv.ShardID][]katakv.Index)}
 	for _, position := range p.Shards {
@@ -99,11 +102,13 @@ func (a *Archive) Verify(ctx context.Context, p *Plan, dir string, o RestoreOpti
 	return v, nil
 }
 
-// PlanVerify returns the plan for [Archive.Verify] of the cut of another plan. It begins with older copies than that.
+// PlanVerify returns a plan for [Archive.Verify] with the same restore point as p. Where a shard has several base
+// copies, the plan avoids the newest, so that the replay passes it and can be compared with it. If the archive lacks
+// the changes for that, PlanVerify returns p.
 func (a *Archive) PlanVerify(ctx context.Context, p *Plan) (*Plan, error) {
 	older, err := a.plan(ctx, &p.Cut, &p.ClusterMetadata, func(_ copyID, newest bool) bool { return !newest })
 	var missing *MissingError
-	if errors.As(err, &missing) { // the changes behind the older copies are deleted already
+	if errors.As(err, &missing) { // the changes after the older copies are deleted already
 		return p, nil
 	}
 	return older, err

@@ -47,8 +47,9 @@ type roleCache struct {
 	failure          error // of the last renewal
 }
 
-// get returns credentials that are valid at now. While renewals fail, the old ones are used until they expire.
-// rejected says that the store has rejected the current ones.
+// get returns an IAM role's temporary S3 credentials that are valid at now. It renews them when that is due, or if
+// rejected says that the store has rejected them, but at most once per roleRetryInterval. While renewals fail, the old
+// credentials are used until they expire.
 func (c *roleCache) get(source roleSource, now time.Time, rejected bool) (credentials.Value, error) {
 	if (rejected || !now.Before(c.renewAt)) && !now.Before(c.retryAt) {
 		c.retryAt, c.failure = now.Add(roleRetryInterval), c.renew(source, now)
@@ -59,6 +60,8 @@ func (c *roleCache) get(source roleSource, now time.Time, rejected bool) (creden
 	return c.value, nil
 }
 
+// renew fetches new temporary credentials and caches them. It schedules the next renewal at half of their lifetime,
+// which leaves time for retries. After an error the cache is unchanged.
 func (c *roleCache) renew(source roleSource, now time.Time) error {
 	// Not the context of the request that happens to come first: the result is shared.
 	ctx, cancel := context.WithTimeout(context.Background(), roleTimeout)
@@ -80,7 +83,8 @@ type roleError struct{ cause error }
 
 func (e *roleError) Error() string { return "get S3 credentials: " + e.cause.Error() }
 
-// askIssuer sends a request and returns the response's body, also if the status is an error. It follows no redirect,
+// askIssuer sends an HTTP request to an issuer of S3 credentials (STS or the instance metadata service). It returns the
+// response's body, also if the status is an error. It uses the transport directly so that no redirect is followed,
 // which would pass the token on to another server.
 func askIssuer(transport http.RoundTripper, request *http.Request) ([]byte, error) {
 	request.Close = true // renewals are rare

@@ -15,8 +15,9 @@ import (
 
 const metadataVariable = "AWS_EC2_METADATA_SERVICE_ENDPOINT"
 
-// fetchInstanceRole reads the credentials of the machine's role by IMDSv2. The S3 client's own provider is not used,
-// because it falls back to IMDSv1 and to built-in addresses.
+// fetchInstanceRole reads the S3 credentials of the machine's IAM role by IMDSv2, in three requests: a session token
+// that lasts 60 s, the role's name, and its credentials. The S3 client's own provider is not used, because it falls
+// back to IMDSv1 and to built-in addresses.
 func fetchInstanceRole(ctx context.Context) (none credentials.Value, err error) {
 	const rolesPath = credentials.DefaultIAMSecurityCredsPath
 	token, err := askMetadata(ctx, http.MethodPut, credentials.TokenPath, credentials.TokenRequestTTLHeader, "60")

@@ -47,6 +47,8 @@ func newS3(l Location) (*s3, error) {
 	return newS3Over(l, &completeTransport{next: transport, stallTimeout: s3StallTimeout})
 }
 
+// newS3Over returns the S3 store at a location, whose client sends its requests through transport. It does not contact
+// the server.
 func newS3Over(l Location, transport *completeTransport) (*s3, error) {
 	provider := &nodeCredentials{region: namedRegion(l)}
 	s := &s3{credentials: credentials.New(provider), endpoint: l.Endpoint, bucket: l.Bucket, prefix: l.Prefix}
@@ -73,7 +75,9 @@ func namedRegion(l Location) string {
 	return cmp.Or(l.Region, awsRegion.FindString(s3utils.GetRegionFromURL(url.URL{Host: l.Endpoint})))
 }
 
-// signingRegion returns the region of a location, or "" if AWS is to be asked for the bucket's region.
+// signingRegion returns the region for which S3 requests are signed: that of the location, or else of the environment.
+// Without either, it returns "" for AWS's default endpoint, which makes the client look up the bucket's region, and
+// customRegion for other servers.
 func signingRegion(l Location) string {
 	endpoint := url.URL{Host: l.Endpoint}
 	region := cmp.Or(namedRegion(l), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
@@ -123,7 +127,8 @@ func (s *s3) Get(ctx context.Context, name string) (data []byte, err error) {
 	return data, err
 }
 
-// List lists objects, up to a thousand by each request.
+// List implements [Store] with paginated requests of up to a thousand objects each. It fails if the server's listing is
+// not sorted, because callers rely on the order.
 func (s *s3) List(
 	ctx context.Context, prefix, after string, visit func(name string, size int64) bool,
 ) error {
@@ -131,7 +136,9 @@ func (s *s3) List(
 	if after != "" {
 		options.StartAfter = s.prefix + after
 	}
-	begun := false // once visit was called, the listing cannot begin anew
+	// s.do may retry after an error, which would visit objects twice. So once visit was called, errors bypass s.do
+	// through failed.
+	begun := false
 	var failed error
 	err := s.do(func() error {
 		last := options.StartAfter
@@ -144,7 +151,7 @@ func (s *s3) List(
 				return object.Err
 			}
 			if object.Key <= options.StartAfter {
-				continue // some servers do not know where to start
+				continue // some servers ignore StartAfter
 			}
 			if object.Key <= last {
 				failed = fmt.Errorf("the listing is not sorted: the server returned %q after %q", object.Key, last)
@@ -155,7 +162,7 @@ func (s *s3) List(
 				return nil
 			}
 		}
-		failed = ctx.Err() // the client then ends as if there were no more
+		failed = ctx.Err() // on cancellation, the iterator ends as if the listing were complete
 		return nil
 	})
 	return errors.Join(err, s.explain(failed))
@@ -175,7 +182,9 @@ func (s *s3) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// do calls f, and once more with credentials that are read again if the server refuses these: they may have expired.
+// do runs the S3 request f with the retries that the S3 client lacks. It repeats f if the lookup of the bucket's region
+// has failed in transit. If the server rejects the credentials, which may have expired, it reloads them and repeats f
+// once. The error is reworded for the operator.
 func (s *s3) do(f func() error) error {
 	err := f()
 	for attempt := 1; attempt < s3Attempts && isRegionLookup(err); attempt++ {

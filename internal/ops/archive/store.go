@@ -43,7 +43,8 @@ func (l Location) Open() (Store, error) {
 	return newS3(l)
 }
 
-// checkName refuses names that would leave a store's directory, or that a store may change.
+// checkName rejects object names that could escape a store's directory, or that a store may normalize: those with an
+// empty segment, a segment that begins with a dot, a backslash or a NUL.
 func checkName(name string) error {
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" || part[0] == '.' || strings.ContainsAny(part, "\\\x00") {

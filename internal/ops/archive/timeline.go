@@ -13,8 +13,8 @@ import (
 )
 
 // After a rollback, a shard's log indexes are used again for other changes. So the name of each change object and copy
-// ends with its timeline (see [kv.Timelines]), and an Archive shows only the objects along one sequence of timelines of
-// each shard. Names without a timeline are those of timeline 0.
+// ends with its timeline (see [history.Timelines]), and an Archive shows only the objects along one sequence of
+// timelines of each shard. Names without a timeline are those of timeline 0.
 
 // Along returns a view of the archive in which a shard has only the copies and changes that lie on these timelines. For
 // shards that were never named, a view has timeline 0.
@@ -26,8 +26,9 @@ func (a *Archive) Along(shard katakv.ShardID, t history.Timelines) *Archive {
 	return &view
 }
 
-// AlongCut returns a view of the archive with the copies and changes that lead to a cut. If the archive lacks a
-// timeline of the cut, the error is a [*MissingError].
+// AlongCut returns a view of the archive with only the base copies and changes that lead to a cut (a restore point).
+// After a rollback, a shard's log indexes are reused on a new timeline, so the view hides the objects of other
+// timelines. If the archive lacks the record of one of the cut's timelines, the error is a [*MissingError].
 func (a *Archive) AlongCut(ctx context.Context, cut *Cut) (*Archive, error) {
 	view := *a
 	view.timelines = make(map[katakv.ShardID]history.Timelines, len(cut.Shards))
@@ -91,6 +92,8 @@ func (a *Archive) WriteTimeline(ctx context.Context, shard katakv.ShardID, id ka
 	return err
 }
 
+// readTimeline reads the record of a shard's timeline: the list of the timelines that lead to it. Timeline 0, which
+// stands for objects written without timelines, has no stored record.
 func (a *Archive) readTimeline(
 	ctx context.Context, shard katakv.ShardID, id katakv.TimelineID,
 ) (history.Timelines, error) {

@@ -26,7 +26,9 @@ var (
 	errHungUp  = errors.New("the connection was closed without a response")
 )
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip implements [http.RoundTripper] for the S3 client. It buffers the whole response, and cancels the request if
+// no byte moves in either direction for stallTimeout. The client retries failed round trips but not failed reads of a
+// body, so this makes it retry truncated and stalled transfers too.
 func (t *completeTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(request.Context())
 	defer cancel(nil)
@@ -62,7 +64,9 @@ func (t *completeTransport) RoundTrip(request *http.Request) (*http.Response, er
 	return nil, err
 }
 
-// bufferBody replaces the body of a response with a copy in memory.
+// bufferBody reads the whole body of an S3 response into memory, up to maxObjectBytes, so that a truncated download
+// fails the round trip and is retried. It sets the actual length, on which [s3.Get] relies. progress is called whenever
+// bytes arrive.
 func bufferBody(response *http.Response, progress func()) error {
 	defer response.Body.Close()
 	if response.ContentLength > maxObjectBytes {

@@ -9,7 +9,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Try writes, lists, reads and deletes a small object, as a node will have to.
+// Try tests that a node can use the object store as an archive. It writes, lists, reads and deletes a small object,
+// which needs every permission that archiving does. The object's name has the node's id, so that several nodes can test
+// at once.
 func (a *Archive) Try(ctx context.Context, node katakv.NodeID) error {
 	const folder = "try/"
 	name, body := folder+node.String(), []byte("katakv tries whether it can use this store")

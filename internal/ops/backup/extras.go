@@ -44,7 +44,9 @@ func (m *Manifest) Public() *Manifest {
 	return &public
 }
 
-// writeExtras writes users and scripts, after all keys: from then on the cluster may ask for a password.
+// writeExtras restores a backup's users, scripts, function libraries and index definitions. It runs after all keys are
+// written, because with users the cluster may start to require a password. A restore of one database writes only that
+// database's index definitions, moved to the target database.
 func (f *restoreRun) writeExtras(ctx context.Context) error {
 	extras := f.manifest.Extras
 	if f.options.WithoutUsers {

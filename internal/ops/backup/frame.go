@@ -102,8 +102,9 @@ func (f Frame) decode(kind byte, into any) error {
 	return nil
 }
 
-// ReadFrame reads the next frame and checks it. It uses the memory of buffer if that is large enough. At the end of in
-// the error is io.EOF. After any other error the returned frame must not be used.
+// ReadFrame reads the next frame of a backup file or stream, and verifies its length and checksum. It uses the memory
+// of buffer if that is large enough. At the end of in, the error is io.EOF. After any other error the frame's content
+// must not be used. With a checksum mismatch the frame is still returned, so that the caller can skip its length.
 func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	var header [frameHeaderBytes + 1]byte
 	if _, err := io.ReadFull(in, header[:]); err != nil {
@@ -199,7 +200,8 @@ func (f Frame) Records(visit func(Record)) error {
 	return nil
 }
 
-// cut splits off the bytes that follow their length.
+// cut splits a byte string with a uvarint length prefix off the front of data. ok is false if data is malformed or too
+// short.
 func cut(data []byte) (taken, rest []byte, ok bool) {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || size > uint64(len(data)-n) {
@@ -212,8 +214,8 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 // continues reports whether a record is a chunk of a collection other than its first.
 func continues(r *Record) bool { return r.Collects && patch.ChunkContinues(r.Value) }
 
-// continuesCollection reports whether the frame's first record continues a collection. Then the previous frame must be
-// written first.
+// continuesCollection reports whether the frame's first record is a later chunk of a collection that began in an
+// earlier frame. A restore must then write the previous frame first, because chunks must arrive in order.
 func (f Frame) continuesCollection() bool {
 	later, known := false, false
 	_ = f.Records(func(r Record) { // the node that writes the frame reports errors
@@ -222,8 +224,9 @@ func (f Frame) continuesCollection() bool {
 	return later
 }
 
-// withoutOrphans returns the frame without the leading chunks that continue a collection of the previous frame, or nil
-// if it has nothing else. They must not be written if the previous frame is lost.
+// withoutOrphans is for restoring the frame that follows a damaged one. It returns a copy without the leading chunks
+// that continue a collection from the lost frame, or nil if no other record remains. Those chunks must not be written,
+// since the collection would lack elements.
 func (f Frame) withoutOrphans() (Frame, error) {
 	kept := beginFrame(nil, kindRecords)
 	empty := len(kept)

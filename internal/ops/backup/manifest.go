@@ -47,7 +47,8 @@ func formatOfIndexes(all []definitions.Exported) int {
 	return formatBeforeTextRules
 }
 
-// formatFor returns the lowest format for values that need a feature level.
+// formatFor returns the lowest backup format that can hold values of a feature level. A backup declares no higher
+// format than it needs, so that older releases can restore it.
 func formatFor(level katakv.FeatureLevel) int {
 	switch {
 	case level >= feature.JSON:
@@ -111,7 +112,8 @@ func (m *Manifest) encode() ([]byte, error) {
 var ErrUnfinished = errors.New("the backup was interrupted and is incomplete: " +
 	"run katakv backup with the same directory to start over")
 
-// ReadManifest returns the manifest of a complete backup.
+// ReadManifest reads and validates the manifest of the backup in dir. The manifest is written last, so shard files
+// without one mean an interrupted backup: then the error wraps [ErrUnfinished].
 func ReadManifest(dir string) (*Manifest, error) {
 	data, err := os.ReadFile(filepath.Join(dir, manifestName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -134,8 +136,8 @@ func ReadManifest(dir string) (*Manifest, error) {
 	return m, nil
 }
 
-// decodeManifest decodes a manifest. It checks the checksum, the format, the names of files and that they cover all
-// slots.
+// decodeManifest decodes a backup's manifest. It checks the checksum, the format, that file names cannot leave the
+// backup's directory, and that the files cover every slot exactly once.
 func decodeManifest(data []byte) (*Manifest, error) {
 	damaged := errors.New("the manifest is damaged: use another copy of it, or another backup")
 	head := len(fmt.Sprintf(checksumLine, 0))
@@ -143,6 +145,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 		!bytes.Equal(data[:head], fmt.Appendf(nil, checksumLine, crc32.Checksum(data[head:], castagnoli))) {
 		return nil, damaged
 	}
+	// The format is decoded alone first: the other fields of a newer one may not fit this release's types.
 	var version struct{ Format int }
 	if err := json.Unmarshal(data, &version); err != nil {
 		return nil, damaged
@@ -175,7 +178,8 @@ type content struct {
 	foreign  string   // name of a file that does not belong to a backup, if any
 }
 
-// readContent lists a directory. One that does not exist is empty.
+// readContent classifies the files in a backup directory: the manifest, shard files or a half-written manifest, and
+// foreign files. The progress files of restores and lost+found are ignored. A directory that does not exist is empty.
 func readContent(dir string) (content, error) {
 	var c content
 	entries, err := os.ReadDir(dir)

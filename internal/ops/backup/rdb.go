@@ -79,6 +79,9 @@ type export struct {
 	hidden int64 // keys of the database 0 that the plain port does not see
 }
 
+// write writes the RDB file from the nodes' streams of one consistent snapshot: the function libraries, and then the
+// keys of all nodes in parallel. It truncates the file first, since an earlier attempt may have written to it. Errors
+// of the file are marked final, so that the export is not retried.
 func (e *export) write(file *os.File, nodes *streams) error {
 	buffer := bufio.NewWriterSize(file, frameBytes)
 	_, err := file.Seek(0, io.SeekStart)
@@ -125,6 +128,8 @@ func (e *export) receive(one *stream) error {
 	return nil
 }
 
+// receiveShard reads the backup frames of one shard from a node's stream, validates them, and writes their keys to the
+// RDB file. A collection may span frames, so its chunks are assembled across them.
 func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	var collection patch.Assembly
 	for check := (checker{head: head}); !check.ended; {
@@ -149,8 +154,9 @@ func (e *export) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	return nil
 }
 
-// add writes a string, or adds a chunk to the collection and writes that once it is complete. Hash fields that have
-// expired at now are left out.
+// add converts one backup record for the RDB file. A string is written at once. A chunk of a collection is added to the
+// assembly, which is written with its last chunk. Hash fields that have expired at now, in milliseconds since 1970, are
+// left out.
 func (e *export) add(r *Record, collection *patch.Assembly, now int64) error {
 	if command.IsStaging(r.Key) { // a value that an import has not finished
 		return nil
@@ -172,6 +178,9 @@ func (e *export) add(r *Record, collection *patch.Assembly, now int64) error {
 	return e.addKey(r, payload)
 }
 
+// addKey appends a key with its DUMP payload to the RDB file, which the goroutines of all nodes share. A cluster may
+// have two databases 0: the sharded one, and an unsharded one (slot.Single) for the plain port. The file gets the one
+// that plain-port clients see. Keys of the other are only counted.
 func (e *export) addKey(r *Record, payload []byte) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

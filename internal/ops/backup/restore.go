@@ -103,7 +103,10 @@ type RestoreOptions struct {
 	OnTrouble func(error)
 }
 
-// Restore writes the keys of a backup into a cluster. At the end it compares the number of keys.
+// Restore writes the backup in dir into a cluster, or resumes an interrupted restore from its progress file. It first
+// checks that the cluster can hold the data and, unless it resumes, that the target databases are empty. After the keys
+// are written, it verifies their number, and then writes users, scripts, functions and index definitions. Once writing
+// has begun, the counts are returned also with an error.
 func Restore(ctx context.Context, dir string, target Target, options RestoreOptions) (*Written, error) {
 	options.Connections = cmp.Or(options.Connections, DefaultConnections)
 	options.GiveUpAfter = cmp.Or(options.GiveUpAfter, DefaultGiveUpAfter)
@@ -166,7 +169,9 @@ func damaged(file *File, err error) error {
 		file, err)
 }
 
-// checkTarget returns an error if the cluster cannot hold the chosen records.
+// checkTarget returns an error, before a restore writes anything, if the cluster cannot hold the chosen records of a
+// backup: its feature level is too low for the backup's format, a value exceeds its size limit, its memory limits would
+// evict keys, or its clients would not see the backup's unsharded database 0.
 func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 	if choice.One && m.Databases[choice.From] == 0 {
 		return fmt.Errorf("the backup has no keys in database %d", choice.From)
@@ -201,8 +206,10 @@ func checkTarget(m *Manifest, cluster *Cluster, choice Choice) error {
 // estimateError is the fraction, as a divisor, by which the size in a manifest may exceed the size that a limit counts.
 const estimateError = 8
 
-// checkLimits returns an error if the cluster would evict restored keys. A manifest has only the total size, so each
-// database is assumed to have its share by the number of keys.
+// checkLimits returns an error if the target cluster's size limits would evict restored keys. A manifest has only the
+// total size, so each database is assumed to have its share by the number of keys. That is only an estimate, so
+// exceeding a limit is an error only if the limit is also stricter than the one under which the source held the data. A
+// limit that all databases share is also an error if the total exceeds it by more than the estimate's margin.
 func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) error {
 	var total, sourceLimit int64 // of the databases under a limit for all
 	for from := range uint8(placement.AllDatabases) {
@@ -235,8 +242,9 @@ func checkLimits(m *Manifest, limits *placement.DatabaseLimits, choice Choice) e
 // maxExpansion is about how many times larger than in a backup a limit counts a collection of small elements.
 const maxExpansion = 8
 
-// checkSharedLimit returns an error if the source's data had a higher limit than the target's limit of all databases,
-// and may need it. That is usual after an adoption, which raises the limit above the configured maxmemory.
+// checkSharedLimit returns an error if a backup may not fit the target's maxmemory, the limit that all databases share:
+// the source had a higher limit, and the data may need it. That is usual after the adoption of Redis's files, which
+// raises the limit above the configured maxmemory. target and source are the limits in bytes; zero means none.
 func checkSharedLimit(backupBytes, target, source int64) error {
 	if target == 0 || source <= target || backupBytes*maxExpansion <= target {
 		return nil
@@ -266,7 +274,8 @@ func CheckEmpty(ctx context.Context, target Target, choice Choice) error {
 	return nil
 }
 
-// checkCounts compares the number of keys with what was written. Keys with an expiry may be missing.
+// checkCounts verifies after a restore that each target database holds as many keys as were written to it. Keys with a
+// TTL may have expired meanwhile, so the count may be lower by their number.
 func checkCounts(ctx context.Context, target Target, written *Written, choice Choice) error {
 	keys, err := target.Count(ctx)
 	if err != nil {

@@ -90,7 +90,9 @@ func newRestoreRun(dir string, m *Manifest, target Target, cluster *Cluster, opt
 // identity returns a text that no other backup has.
 func (m *Manifest) identity() string { return fmt.Sprintf("%s %d", m.Cluster, m.From.UnixNano()) }
 
-// loadProgress continues an earlier restore if its progress file exists. It reports whether it does.
+// loadProgress resumes an interrupted restore: it loads each file's position and the counts from the progress file, and
+// reports whether there was one. It rejects the progress of another backup, cluster or choice of databases, which would
+// skip keys that were never written.
 func (f *restoreRun) loadProgress() (bool, error) {
 	if f.options.Restart {
 		return false, nil
@@ -119,11 +121,15 @@ func (f *restoreRun) loadProgress() (bool, error) {
 	return true, nil
 }
 
-// run writes all frames that are not written yet.
+// run writes all frames of the backup that are not written yet. One goroutine reads the files, and several senders
+// write the frames to the cluster. The first error cancels all of them. The progress is saved at the end, also after an
+// error, so that the restore can resume.
 func (f *restoreRun) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if err := f.save(); err != nil { // before the first key is written
+	// The progress file must exist before the first key does. Without it, the next run after a crash would reject the
+	// cluster as not empty.
+	if err := f.save(); err != nil {
 		return err
 	}
 	frames := make(chan *pendingFrame)
@@ -139,7 +145,9 @@ func (f *restoreRun) run(ctx context.Context) error {
 	return errors.Join(context.Cause(ctx), f.save())
 }
 
-// readAll reads the frames of all files and sends them to the channel. It reads several files round-robin.
+// readAll reads the frames of all backup files, and sends them to the senders' channel. It reads up to filesAtOnce
+// files round-robin: each holds the keys of one shard, so this keeps several shards of the target busy. Each frame
+// first takes its tokens of the memory semaphore, which its sender releases.
 func (f *restoreRun) readAll(ctx context.Context, frames chan<- *pendingFrame) error {
 	var active []*source
 	defer func() {
@@ -196,7 +204,7 @@ func (f *restoreRun) releaseMemory(p *pendingFrame) {
 	}
 }
 
-// openSource opens a file at the position from which to read on.
+// openSource opens a backup file, and seeks to where the restore starts or resumes in it.
 func (f *restoreRun) openSource(s *source) (err error) {
 	if f.options.SkipDamaged { // then a wrong size does not matter
 		s.in, err = os.Open(filepath.Join(f.dir, s.file.Name))
@@ -213,7 +221,9 @@ func (f *restoreRun) openSource(s *source) (err error) {
 	return nil
 }
 
-// nextFrame returns the next frame that has records, or nil at the end of the file.
+// nextFrame reads a backup file's next frame with records, and appends it to the file's pending frames. It returns nil
+// at the end of the file. If the frame continues a collection, it is linked to its predecessor, which must be written
+// first. With SkipDamaged, a frame with a wrong checksum is skipped, and any other read error ends the file.
 func (f *restoreRun) nextFrame(s *source) (*pendingFrame, error) {
 	for gap := false; ; {
 		frame, err := ReadFrame(s.reader, nil)
@@ -283,7 +293,8 @@ func (f *restoreRun) save() error {
 	return f.saveLocked()
 }
 
-// saveLocked writes the progress file. The caller holds f.mu.
+// saveLocked atomically replaces the progress file, from which an interrupted restore resumes. It stores the offset up
+// to which each backup file is written. The caller holds f.mu.
 func (f *restoreRun) saveLocked() error {
 	p := progress{
 		Format: formatBeforeStreams, Cluster: f.cluster.ID, Backup: f.manifest.identity(), Choice: f.options.Choice,

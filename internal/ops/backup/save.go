@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// maxAttempts is how often a backup is started. Splits, changes of leaders and the loss of a node are over after a
-	// moment.
+	// maxAttempts is how often a backup is started. Splits, leader changes and the loss of a node disturb it only
+	// briefly.
 	maxAttempts = 5
 	// syncBytes is how much is written between two syncs. With more, a node that uses the same disk would wait long for
 	// its log.
@@ -47,7 +47,7 @@ type Cluster struct {
 type Source interface {
 	// Look describes the cluster as it is now.
 	Look(ctx context.Context) (*Cluster, error)
-	// Open lets a node send shards, as [Send] writes them. The stream ends with ctx.
+	// Open requests shards from a node, as [Send] writes them. The stream ends with ctx.
 	Open(ctx context.Context, address string, shards []katakv.ShardID) (io.ReadCloser, error)
 	// Extras returns users and scripts. What it may not read is in LeftOut.
 	Extras(ctx context.Context) (*Extras, error)
@@ -81,7 +81,9 @@ type SaveOptions struct {
 	OnRetry    func(cause error)
 }
 
-// Save writes a backup into a directory, which it creates if necessary. It replaces an interrupted backup there.
+// Save writes a backup of a cluster into a directory, which it creates if necessary and locks. It replaces an
+// interrupted backup there. After a transient failure, such as a split or a leader change, it starts over, up to
+// maxAttempts times.
 func Save(ctx context.Context, dir string, source Source, options SaveOptions) (*Manifest, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the backup directory: %w", err)
@@ -91,7 +93,7 @@ func Save(ctx context.Context, dir string, source Source, options SaveOptions) (
 		return nil, err
 	}
 	defer unlock()
-	// Another attempt does not help against a wrong address or password.
+	// Fail at once for a wrong address or password, where retries would not help. An election is worth retrying.
 	if _, err := source.Look(ctx); err != nil && !errors.Is(err, ErrNoLeader) {
 		return nil, err
 	}
@@ -137,7 +139,9 @@ type attempt struct {
 	manifest *Manifest
 }
 
-// save makes one attempt: it opens the streams of all nodes, and writes the files and the manifest.
+// save makes one attempt at a backup: it opens the streams of all nodes, writes one file for each shard, and then the
+// manifest. The manifest starts with a low format, which rises only if the data needs it, so that older releases can
+// restore as many backups as possible.
 func save(ctx context.Context, dir string, source Source, options *SaveOptions) (*Manifest, error) {
 	began := clock.Wall()
 	cluster, err := source.Look(ctx)
@@ -158,6 +162,7 @@ func save(ctx context.Context, dir string, source Source, options *SaveOptions) 
 	if err != nil {
 		return nil, fmt.Errorf("read users and scripts: %w", err)
 	}
+	// Functions and index definitions come from the snapshot if there is one, so that they match the keys.
 	if s.manifest.Extras = *extras; nodes.consistent {
 		s.manifest.Functions, s.manifest.Indexes = nodes.functions.Functions, nodes.functions.Indexes
 		s.manifest.LeftOut = slices.Concat(extras.LeftOut, nodes.functions.LeftOut)
@@ -182,7 +187,9 @@ func (s *attempt) receive(one *stream) error {
 	return nil
 }
 
-// receiveShard writes the frames of one shard to a file, checks them, and adds the file to the manifest.
+// receiveShard copies the frames of one shard from a node's stream to a new backup file, validates them, and adds the
+// file with its SHA-256 to the manifest. It syncs every syncBytes, because one large sync would stall the log of a node
+// on the same disk. Errors of the local file are marked final, so that only failures of the stream are retried.
 func (s *attempt) receiveShard(in io.Reader, head *Head, buffer []byte) error {
 	entry := File{Name: fmt.Sprintf("shard-%d%s", uint64(head.Shard), shardSuffix), Head: *head}
 	file, err := os.OpenFile(filepath.Join(s.dir, entry.Name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -236,10 +243,12 @@ func (s *attempt) addProgress(records, bytes int64) {
 	}
 }
 
-// finish writes the manifest, which makes the directory a complete backup.
+// finish writes the manifest, which makes the directory a complete backup. It syncs the directory first, so that a
+// crash cannot leave a manifest without its files.
 func (s *attempt) finish() error {
 	m := s.manifest
 	slices.SortFunc(m.Files, func(a, b File) int { return int(a.Slots.First) - int(b.Slots.First) })
+	// The running totals were only for progress reports, and lack the counts by database.
 	m.Counts = Counts{}
 	for i := range m.Files {
 		m.add(&m.Files[i].Counts)
@@ -268,7 +277,9 @@ type checker struct {
 	level katakv.FeatureLevel
 }
 
-// add checks the next frame: first the head, then records, at last the end, whose counts must match the records.
+// add validates the next frame of one shard's backup. The first frame must be the header (head) of the expected shard.
+// Frames of records follow, and are counted. The end frame states the sender's counts, which must match: that detects
+// lost frames, which the checksums of single frames cannot.
 func (c *checker) add(frame Frame) error {
 	switch {
 	case c.ended:

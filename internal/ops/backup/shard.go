@@ -12,7 +12,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
-// Head says which shard follows, and from when its state is.
+// Head is the header of one shard in a backup: which shard follows, and from when its state is.
 type Head struct {
 	Format int            `json:"format"`
 	Shard  katakv.ShardID `json:"shard"`
@@ -99,7 +99,8 @@ func Send(view engine.Reader, shards []katakv.ShardID, now time.Time, emit func(
 	return SendSome(view, shards, now, nil, emit)
 }
 
-// SendSome is Send for the keys for which keep returns true; nil keeps all.
+// SendSome writes shards from one engine snapshot as a backup stream, frame by frame, to emit: a frame that lists the
+// shards, and then the frames of each. It includes only the keys for which keep returns true; nil keeps all.
 func SendSome(
 	view engine.Reader, shards []katakv.ShardID, now time.Time, keep func(database uint8, key []byte) bool,
 	emit func(frame []byte) error,
@@ -126,6 +127,8 @@ type sending struct {
 	emit  func(frame []byte) error
 }
 
+// newSending prepares a node's backup stream. It reads each shard's metadata from its engine snapshot, and builds the
+// shard's header (head): its slots, its applied index, and the lowest backup format that can hold its values.
 func newSending(views []ShardView, now time.Time, emit func(frame []byte) error) (*sending, error) {
 	s := &sending{views: views, metas: make([]layout.Meta, len(views)), heads: make([]Head, len(views)), emit: emit}
 	for i, v := range views {
@@ -157,7 +160,8 @@ func (s *sending) sendShards(keep func(database uint8, key []byte) bool) error {
 	return nil
 }
 
-// sendShard emits the frames of one shard: its head, its records, and its counts.
+// sendShard emits the backup frames of one shard: its header (head), its records in frames of about frameBytes, and an
+// end frame with the counts, by which the receiver checks that nothing is missing. keep, unless nil, filters the keys.
 func sendShard(
 	view engine.Reader, meta *layout.Meta, head *Head, keep func(database uint8, key []byte) bool,
 	emit func(frame []byte) error,
@@ -171,7 +175,7 @@ func sendShard(
 	}
 	counts := Counts{}
 	for records, more := logical.NewExport(view, meta), true; more; {
-		// Most records fit into what is left of a frame's size when the last one begins.
+		// The last record overshoots frameBytes. The spare eighth usually holds it without a reallocation.
 		frame = beginFrame(make([]byte, 0, frameBytes+frameBytes/8), kindRecords)
 		empty := len(frame)
 		more, err = records.Next(func(r *logical.Exported) bool {

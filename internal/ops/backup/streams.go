@@ -17,10 +17,10 @@ import (
 // SnapshotSource is a [Source] that can take consistent snapshots, once its cluster has feature level 11.
 type SnapshotSource interface {
 	Source
-	// TakeSnapshot lets the nodes pin a consistent snapshot of all shards.
+	// TakeSnapshot makes the nodes pin a consistent snapshot of all shards.
 	TakeSnapshot(ctx context.Context) (*Snapshot, error)
-	// OpenSnapshot lets a node send the shards that it has pinned, as [SendSnapshot] writes them. The stream ends with
-	// ctx. nodes is how many nodes send at the same time.
+	// OpenSnapshot requests the shards that a node has pinned, as [SendSnapshot] writes them. The stream ends with ctx.
+	// nodes is how many nodes send at the same time.
 	OpenSnapshot(
 		ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, nodes int,
 	) (io.ReadCloser, error)
@@ -61,8 +61,9 @@ func retry(ctx context.Context, onRetry func(error), attempt func() error) error
 	}
 }
 
-// openStreams opens a consistent snapshot if the cluster can take one, and otherwise a view of each leader's node. The
-// caller must close the streams.
+// openStreams opens one backup stream from each node that leads shards. They come from a consistent snapshot if the
+// cluster can take one, and otherwise from each node's own engine snapshot. It fails unless the announced shards cover
+// every slot exactly once, which a concurrent split can prevent. The caller must close the streams.
 func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &streams{cancel: cancel}
@@ -82,6 +83,9 @@ func openStreams(ctx context.Context, source Source, cluster *Cluster) (*streams
 	return s, nil
 }
 
+// openSnapshot makes the cluster pin a consistent snapshot of all shards, and opens a backup stream from each node that
+// holds a pin. It reads only the start of each stream: the list of shards, and the function libraries and index
+// definitions, which only the node of their shard has.
 func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error {
 	snapshot, err := source.TakeSnapshot(ctx)
 	if err != nil {
@@ -112,6 +116,8 @@ func (s *streams) openSnapshot(ctx context.Context, source SnapshotSource) error
 	return err
 }
 
+// checkCoverage returns an error unless the shards that the nodes have announced cover every slot exactly once. A split
+// while the streams were being opened can leave slots out of the backup, or duplicate them.
 func (s *streams) checkCoverage() error {
 	var heads []Head
 	for _, one := range s.all {
@@ -158,7 +164,8 @@ func (one *stream) readJSON(kind byte, into any) error {
 	return frame.decode(kind, into)
 }
 
-// readHeads reads which shards are in the stream.
+// readHeads reads the first frame of a node's backup stream: the headers (heads) of the shards that follow. A format
+// that is too new for this release is a final error, which is not retried.
 func (one *stream) readHeads() error {
 	if err := one.readJSON(kindView, &one.heads); err != nil {
 		return fmt.Errorf("read the list of shards: %w", err)
@@ -172,8 +179,9 @@ func (one *stream) readHeads() error {
 	return nil
 }
 
-// readSnapshotHeads is readHeads for a snapshot, whose shards must be at the confirmed indexes. It also reads the
-// function libraries.
+// readSnapshotHeads reads the start of a node's stream of a consistent snapshot: the headers (heads) of its shards, and
+// the function libraries. Each shard must be at its log index in indexes, where the snapshot was confirmed. At any
+// other index, the backup would not be consistent.
 func (one *stream) readSnapshotHeads(indexes map[katakv.ShardID]katakv.Index) error {
 	if err := one.readHeads(); err != nil {
 		return err

@@ -47,7 +47,9 @@ func Verify(ctx context.Context, dir string, progress func(Counts)) (*Manifest, 
 	return m, damaged, nil
 }
 
-// verifyFile reads a file and compares it with the manifest. progress is called after each frame.
+// verifyFile reads one shard's backup file, and checks each frame, the frames' order and the counts. It then compares
+// the counts and the SHA-256 with the manifest, which detects an intact file from another backup. progress is called
+// after each frame, with that frame's records and bytes.
 func verifyFile(ctx context.Context, dir string, file *File, progress func(records, bytes int64)) (err error) {
 	in, err := openFile(dir, file)
 	if err != nil {

@@ -56,8 +56,10 @@ func (f Frame) Writes(choice Choice, now int64) ([]command.Operation, Written, e
 	return operations, written, err
 }
 
-// Batches divides the result of [Frame.Writes]. Execute a batch only if all of the one before has succeeded: a shard
-// continues after a command that it has refused, and a last chunk would make a collection with a gap visible.
+// Batches divides the operations of [Frame.Writes] into two batches for a restore. The second has the last chunks of
+// collections, which make them visible, and the first has everything else. Execute the second only if all of the first
+// has succeeded: a shard continues after a command that it has rejected, so a last chunk in the same batch could make a
+// collection with a gap visible.
 func Batches(operations []command.Operation) [][]command.Operation {
 	var first, completing []command.Operation
 	for i := range operations {
@@ -72,7 +74,8 @@ func Batches(operations []command.Operation) [][]command.Operation {
 
 var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")
 
-// set returns the command that writes a record, or a chunk of a collection, into its database.
+// set returns the operation that restores one backup record into its database: SET for a string, with PXAT if it
+// expires, or the operation that adds a chunk to a collection.
 func set(r *Record) (command.Operation, error) {
 	if len(r.Key) > katakv.MaxKeyBytes {
 		return command.Operation{}, fmt.Errorf("a key of %d bytes is too long", len(r.Key))

@@ -66,11 +66,15 @@ func Create(ctx context.Context, ask Ask, options Options) (*Result, error) {
 type step int
 
 const (
-	stepCheck step = iota // nodes of earlier releases refuse it
+	stepCheck step = iota // a dry run; nodes of earlier releases reject it
 	stepPrepare
 	stepActivate
 )
 
+// create creates a cluster from the nodes in options.Peers, or resumes an interrupted creation. It collects their
+// status, chooses the first cluster map, and runs each step as one round of requests: check is a dry run, prepare
+// stores the map, and activate starts the node. A round begins only after all nodes have accepted the previous one, so
+// no node is active before all have prepared.
 func create(ctx context.Context, ask Ask, options Options, steps ...step) (*Result, error) {
 	nodes, err := askAll(ctx, ask, options.Peers)
 	if err != nil {
@@ -85,10 +89,12 @@ func create(ctx context.Context, ask Ask, options Options, steps ...step) (*Resu
 		var peers []string
 		var requests []wire.Message
 		for i := range nodes {
+			// Skip what an earlier attempt has done: an active node needs nothing, and a prepared one only activation.
 			if nodes[i].status.Active || step != stepActivate && !nodes[i].status.Empty {
 				continue
 			}
 			request := &wire.BootstrapRequest{Map: encoded, Activate: step == stepActivate}
+			// A request without a node id is a dry run.
 			if step != stepCheck {
 				request.Node = katakv.NodeID(i + 1)
 			}
@@ -113,7 +119,8 @@ type candidate struct {
 	status *wire.NodeStatus
 }
 
-// askAll asks every node for its status.
+// askAll validates the peer addresses of a new cluster, and requests every node's status. It fails unless all answer: a
+// silent node may already belong to a cluster.
 func askAll(ctx context.Context, ask Ask, peers []string) ([]candidate, error) {
 	if len(peers) == 0 {
 		return nil, errors.New("name at least one node by its peer address")
@@ -141,7 +148,7 @@ func askAll(ctx context.Context, ask Ask, peers []string) ([]candidate, error) {
 	return nodes, nil
 }
 
-// refusal returns an error if a node has refused to prepare or to take part.
+// refusal returns an error unless a node's answer to a bootstrap request is a success.
 func refusal(peer string, answer wire.Message) error {
 	switch reply, ok := answer.(*wire.BootstrapReply); {
 	case !ok:

@@ -12,8 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// decide returns the map to create the cluster with, or to continue with, according to what the nodes reported. It
-// returns an error if these nodes must not become one cluster.
+// decide chooses the cluster map for a cluster creation from the status of all nodes. If all are empty, it plans a new
+// map. Otherwise an earlier creation has begun or finished, and decide returns its map, provided that the nodes and
+// options match it. It returns an error if these nodes must not become one cluster.
 func decide(nodes []candidate, options Options) (*Result, error) {
 	empty, active := 0, 0
 	var member *candidate // any node that belongs to a cluster
@@ -42,6 +43,8 @@ func decide(nodes []candidate, options Options) (*Result, error) {
 			"created, in the same order, or give a new cluster nodes with empty data directories",
 			m.Cluster, len(m.Nodes), len(nodes))
 	}
+	// No node is activated before all have prepared, so the empty one has lost its disk. Under its old id, it could
+	// vote twice in one term.
 	if active > 0 && empty > 0 {
 		return nil, wipedError(nodes, member)
 	}
@@ -89,7 +92,8 @@ func Plan(nodes []placement.Node, options Options) (*placement.Map, error) {
 	return m, m.Validate()
 }
 
-// checkUser returns an error if an existing cluster has no such user, or another password for him.
+// checkUser returns an error if the creation of a cluster asks for an initial user, and the existing cluster map lacks
+// that user or has other passwords for it.
 func checkUser(m *placement.Map, wanted *placement.User) error {
 	if wanted == nil {
 		return nil
@@ -101,7 +105,8 @@ func checkUser(m *placement.Map, wanted *placement.User) error {
 		m.Cluster, wanted.Name)
 }
 
-// plan makes the first map from the status of the nodes.
+// plan returns the first cluster map for nodes that are all empty, from the zones, addresses and feature levels that
+// they reported. It fails if shards on demand were requested and the nodes are too old for that.
 func plan(nodes []candidate, options Options) (*Result, error) {
 	members := make([]placement.Node, len(nodes))
 	for i := range nodes {
@@ -118,7 +123,9 @@ func plan(nodes []candidate, options Options) (*Result, error) {
 	return &Result{Map: m}, nil
 }
 
-// checkMembers checks that all nodes with a cluster belong to the same one, and are named in the order of their ids.
+// checkMembers checks, before a cluster creation is resumed, that all nodes that are not empty belong to the same
+// cluster as member. They must also be listed in the order of their ids, because a node's position in the list
+// determines its id.
 func checkMembers(nodes []candidate, member *candidate) error {
 	for i := range nodes {
 		s := nodes[i].status
@@ -156,7 +163,8 @@ func (e *WipedError) Error() string {
 		e.peer, e.cluster, e.Nodes[0], e.member, e.Nodes[0])
 }
 
-// wipedError returns a [WipedError] if any node is empty.
+// wipedError returns a [WipedError] that names the empty nodes, or nil if there are none. It is for a cluster that is
+// already running, where an empty node has lost its data. member is a node that still has its data.
 func wipedError(nodes []candidate, member *candidate) error {
 	e := &WipedError{cluster: member.status.Cluster, member: member.peer}
 	for i := range nodes {
@@ -171,8 +179,9 @@ func wipedError(nodes []candidate, member *candidate) error {
 	return e
 }
 
-// agreedMap returns the map to continue with. Nodes that have prepared hold the first map, which must be the same on
-// all. Activated nodes may hold newer ones.
+// agreedMap returns the cluster map with which to resume a cluster creation. Nodes that have prepared but are not
+// active hold the first map, which must be the same on all of them. That map is returned, since they must be activated
+// with it. If there is no such node, the result is the newest map of the active nodes.
 func agreedMap(nodes []candidate) (*placement.Map, error) {
 	var first, newest *placement.Map
 	var firstBytes []byte
@@ -209,8 +218,9 @@ func agreedMap(nodes []candidate) (*placement.Map, error) {
 	return first, nil
 }
 
-// CheckSettings returns an error if the options ask for other settings than an existing cluster has. Shards that were
-// created by later splits do not count.
+// CheckSettings returns an error if a repeated cluster creation asks for other settings than the existing cluster has.
+// Options that are zero match anything. The number of shards is that at creation: shards from later splits do not
+// count.
 func CheckSettings(m *placement.Map, options Options) error {
 	current, shards := &m.Settings, 0
 	for i := range m.Shards {

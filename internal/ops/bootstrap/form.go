@@ -46,8 +46,10 @@ func NewFormer(self string, options Options) (*Former, error) {
 	return &Former{options: options, self: i}, nil
 }
 
-// Step asks all peers for their status, and creates the cluster if that is safe. own is this node's status. With
-// [Wait], the error is the reason.
+// Step makes one attempt to bring this node into the cluster of its peer list, and returns what the node does next. own
+// is this node's status. If any peer is active, the node joins or activates. Otherwise only the first peer creates the
+// cluster, and only if every peer answers and none was ever seen active: a silent peer may hold the data of an existing
+// cluster. With [Wait], the error is the reason.
 func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Action, error) {
 	if own.Active {
 		return Done, nil
@@ -84,7 +86,9 @@ func (f *Former) Step(ctx context.Context, ask Ask, own *wire.NodeStatus) (Actio
 	return Done, nil
 }
 
-// follow returns the action of an inactive node that has found an active member.
+// follow returns what a node that is not active does once it has found an active cluster member. An empty node joins as
+// a new member. A node that has prepared for that cluster activates itself, since an active member proves that all
+// nodes have prepared. A node that has prepared for another cluster needs the operator.
 func follow(own *wire.NodeStatus, member candidate) (Action, error) {
 	switch {
 	case own.Empty:
@@ -96,8 +100,9 @@ func follow(own *wire.NodeStatus, member candidate) (Action, error) {
 		"node with an empty data directory; it holds no keys", own.Cluster, member.peer, member.status.Cluster)
 }
 
-// CheckMap returns an error unless a new cluster's map has exactly a node's peers, and the settings and password that
-// the node asks for. So a first peer with an outdated, shorter list cannot form a cluster.
+// CheckMap validates, on a node that forms a cluster from a peer list, the first cluster map that the first peer
+// proposes. The map must have exactly this node's peers, and the settings and password in its own options. So a first
+// peer with an outdated, shorter list cannot form a cluster.
 func CheckMap(m *placement.Map, own Options) error {
 	proposed := make([]string, len(m.Nodes))
 	for i := range m.Nodes {

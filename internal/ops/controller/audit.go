@@ -7,10 +7,10 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// Audit decides whether the replicas of a shard are to be compared now, and puts the shard into [Effects]. wall is the
-// time since 1970. The audit period of the settings is divided into one interval for each shard. Intervals are counted
-// from 1970, so another controller continues where this one stopped. If the clock is changed, an audit may be skipped
-// or repeated.
+// Audit schedules the periodic comparison of replicas' checksums: it adds the shard that is due, if any, to [Effects].
+// wall is the time since 1970. The audit period of the settings is divided into one interval for each shard, and a
+// shard is due when its interval begins. Intervals are counted from 1970, so another controller continues where this
+// one stopped. If the clock is changed, an audit may be skipped or repeated.
 func (c *Controller) Audit(wall time.Duration) {
 	if c.m == nil {
 		return

@@ -86,7 +86,9 @@ func (c *Controller) SetMap(m *placement.Map) {
 	c.watch()
 }
 
-// Tick sets the time, which must not go back, and decides what to do: see [Controller.Effects].
+// Tick advances the controller to the time now, which must not go back, with the current liveness of nodes. It plans
+// the changes of the cluster map that are due, and status requests to the leaders of moving or splitting shards. The
+// caller gets both from [Controller.Effects]. Nothing is planned while a proposal is in flight.
 func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	c.now = now
 	c.recordStart(now)
@@ -95,13 +97,16 @@ func (c *Controller) Tick(now time.Duration, liveness Liveness) {
 	if c.m == nil || c.proposed {
 		return
 	}
+	// Wait for the map with the last accepted changes, or they would be planned again. The timeout covers changes that
+	// produce no new map.
 	if c.m.Epoch >= c.awaitedEpoch || now >= c.awaitUntil {
 		c.propose()
 	}
 	c.askLeaders()
 }
 
-// Answered takes the answer of a shard's leader to a [Question]; nil if there was none.
+// Answered records a shard leader's answer to a [Question] about a move or split, for the next tick to act on. status
+// is nil if the request has failed. Either way, the leader may be asked again.
 func (c *Controller) Answered(shard katakv.ShardID, status *internode.ShardStatus) {
 	w := c.watched[shard]
 	if w == nil {
@@ -128,7 +133,9 @@ func (c *Controller) Effects() Effects {
 	return fx
 }
 
-// propose collects the changes that are due, and has them proposed.
+// propose collects the changes of the cluster map that are due, and puts them into [Effects] as one proposal. Each is
+// planned on the map with the earlier ones applied, and their number is limited, so the order is their priority: node
+// states and cluster-wide settings, moves under way, repairs, and then new moves and splits.
 func (c *Controller) propose() {
 	d := &pendingChanges{m: c.m}
 	c.updateNodeStates(d)
@@ -150,6 +157,7 @@ func (c *Controller) propose() {
 	c.advanceMoves(d)
 	c.moveLeadersAway(d)
 	c.replaceQuarantined(d)
+	// Rebalancing waits for such splits: smaller shards leave less to copy.
 	if !c.splitCoarseShards(d) {
 		c.beginPlanned(d)
 		c.splitShards(d)
@@ -159,8 +167,8 @@ func (c *Controller) propose() {
 	}
 }
 
-// nothingDue reports whether the map needs no change, whichever nodes are alive. Then it is not necessary to look at
-// every shard again.
+// nothingDue reports whether no replica, leader or shard needs a change, whichever nodes are alive. Then the controller
+// skips the planning, which visits every shard.
 func (c *Controller) nothingDue() bool {
 	return c.plannedMoves.idleEpoch == c.m.Epoch && len(c.watched) == 0 && !c.hasQuarantined && !c.m.Settings.AutoSplit
 }
@@ -171,8 +179,9 @@ type pendingChanges struct {
 	changes []placement.Change
 }
 
-// add appends a change and reports whether it did. It leaves out a change that does not fit the map: it will be planned
-// anew for a later map.
+// add appends a change to the proposal, and applies it to d.m, on which later changes are planned. It returns false,
+// and adds nothing, if the proposal is full or the map rejects the change. Such a change is planned again for a later
+// map.
 func (d *pendingChanges) add(change placement.Change) bool {
 	if len(d.changes) == maxChanges {
 		return false

@@ -8,8 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// advanceMoves takes the next step of every move and split whose leader has reported that the previous step is
-// complete.
+// advanceMoves proposes the next step of every replica move and shard split whose leader has reported that the previous
+// step is complete. A move first copies the shard to a learner, then promotes the learner to a voter, and then finishes
+// by removing the replica that leaves. Moves whose target is draining or dead are canceled first.
 func (c *Controller) advanceMoves(d *pendingChanges) {
 	for _, cancel := range placement.PlanCancels(d.m) {
 		d.add(placement.Change{CancelMove: &cancel})
@@ -20,6 +21,7 @@ func (c *Controller) advanceMoves(d *pendingChanges) {
 		if w == nil {
 			continue
 		}
+		// The leader's report counts only if its Raft group has reached the membership that the map asks for.
 		upToDate := w.status.Configured == s.Configured
 		if s.Splitting && upToDate { // only a leader of the new shard can have answered, so the split is complete
 			d.add(placement.Change{FinishSplit: &placement.FinishSplit{Shard: s.ID}})
@@ -37,8 +39,10 @@ func (c *Controller) advanceMoves(d *pendingChanges) {
 	}
 }
 
-// mayPromote reports whether the targets of the shard's move may become voters. ready are the learners that have caught
-// up. Two targets must both be heard, because the shard would depend on the other one if one were lost already.
+// mayPromote reports whether the targets of the shard's move, which are learners, may become voters. All must be in
+// ready, the learners that have caught up. A single target is promoted only if a majority of the new voters is live,
+// and searches do not depend on the replica that leaves. Two targets take a shard from one voter to three. Both must be
+// reachable: if one were lost already, the quorum would depend on the other.
 func (c *Controller) mayPromote(s *placement.Shard, ready []katakv.ReplicaID) bool {
 	targets := s.Targets()
 	if slices.ContainsFunc(targets, func(r placement.Replica) bool { return !slices.Contains(ready, r.ID) }) {

@@ -9,9 +9,12 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// NewLiveness counts which nodes a majority does not hear; dead nodes do not belong to that majority. suspects are the
-// nodes that this node does not hear, heard those that it hears. suspectsOf returns the nodes that a node in heard does
-// not hear.
+// NewLiveness combines the failure detectors of all reachable nodes: a node is Silent if more than half of the nodes
+// suspect it. Nodes that the map declares dead do not count towards the total. So the controller does not act on a
+// network fault that only its own node sees.
+//
+// suspects are the nodes that this node does not hear, and heard those that it hears. suspectsOf returns the suspects
+// of a node in heard.
 func NewLiveness(
 	m *placement.Map, suspects, heard []katakv.NodeID, suspectsOf func(katakv.NodeID) []katakv.NodeID,
 ) Liveness {
@@ -39,8 +42,9 @@ func NewLiveness(
 	return l
 }
 
-// recordSilence records since when this node has not heard others. The majority's view does not count here, since it
-// may change back and forth when many nodes are slow.
+// recordSilence stores the current liveness, and records since when this node has suspected each unreachable peer. That
+// time decides when a peer is declared dead. It follows only this node's failure detector, since the majority's view
+// may flap when many nodes are slow, and would keep restarting the timer.
 func (c *Controller) recordSilence(liveness Liveness) {
 	silentSince := make(map[katakv.NodeID]time.Duration, len(liveness.Suspects))
 	for _, id := range liveness.Suspects {
@@ -53,15 +57,16 @@ func (c *Controller) recordSilence(liveness Liveness) {
 	c.silentSince, c.liveness = silentSince, liveness
 }
 
-// isLive reports whether no majority misses the node at the moment.
+// isLive reports whether the node counts as alive: no majority suspects it at the moment.
 func (c *Controller) isLive(id katakv.NodeID) bool { return !slices.Contains(c.liveness.Silent, id) }
 
-// isHeard reports whether neither this node nor a majority misses the node at the moment.
+// isHeard is stricter than isLive: it reports whether neither a majority nor this node suspects the node at the moment.
 func (c *Controller) isHeard(id katakv.NodeID) bool {
 	return c.isLive(id) && !slices.Contains(c.liveness.Suspects, id)
 }
 
-// countHeard counts the active nodes that are heard. The others may have been discarded without being removed.
+// countHeard counts the active nodes of the map that are reachable. Decisions to grow the cluster use this count,
+// because the map may still list nodes that were discarded without being removed.
 func (c *Controller) countHeard(m *placement.Map) int {
 	heard := 0
 	for i := range m.Nodes {

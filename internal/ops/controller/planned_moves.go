@@ -29,7 +29,8 @@ func (p *plannedMoves) avoid(full []katakv.NodeID) {
 	}
 }
 
-// plan returns the moves that have not begun yet, the most urgent first.
+// plan returns the replica moves that have not begun yet, the most urgent first. It reuses the cached plan until that
+// is used up, or the nodes or settings have changed. It returns nil for a map that is known to be balanced.
 func (p *plannedMoves) plan(m *placement.Map) []placement.BeginMove {
 	if p.idleEpoch == m.Epoch {
 		return nil
@@ -54,7 +55,8 @@ func (c *Controller) beginPlanned(d *pendingChanges) {
 	}
 }
 
-// beginMoves begins as many of the moves as the limits allow, and returns the others.
+// beginMoves proposes to begin as many of the replica moves as the concurrency limits and the live nodes allow. It
+// returns those that must wait. A move that the map rejects is stale, and is dropped.
 func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) (left []placement.BeginMove) {
 	active, limit := countActiveMoves(d.m), cmp.Or(d.m.Settings.Moves, c.limits.Moves)
 	for i, move := range moves {
@@ -75,7 +77,9 @@ func (c *Controller) beginMoves(d *pendingChanges, moves []placement.BeginMove) 
 	return left
 }
 
-// balanceLeaders proposes better leaders, once all replicas are where they belong.
+// balanceLeaders proposes the leader changes that spread leadership evenly. The caller has checked that no replica
+// needs to move. If no leader needs to change either, the map's epoch is recorded as balanced, which skips the planning
+// until the map changes.
 func (c *Controller) balanceLeaders(d *pendingChanges) {
 	if c.plannedMoves.idleEpoch == d.m.Epoch {
 		return
@@ -89,8 +93,8 @@ func (c *Controller) balanceLeaders(d *pendingChanges) {
 	}
 }
 
-// moveLeadersAway proposes other leaders for shards that draining or dead nodes should lead. This does not wait for
-// moves.
+// moveLeadersAway proposes new leaders for the shards whose planned leader is on a draining or dead node. Unlike the
+// balancing of leaders, it does not wait until replica moves have finished. It runs once per epoch of the map.
 func (c *Controller) moveLeadersAway(d *pendingChanges) {
 	if c.plannedMoves.leadersMovedEpoch == d.m.Epoch || !slices.ContainsFunc(d.m.Shards, func(s placement.Shard) bool {
 		return d.m.Node(s.Leader).State != placement.NodeActive
@@ -105,7 +109,9 @@ func (c *Controller) moveLeadersAway(d *pendingChanges) {
 	c.plannedMoves.leadersMovedEpoch = d.m.Epoch
 }
 
-// mayBegin reports whether the limits and the live nodes allow the move now.
+// mayBegin reports whether a replica move may begin now. None of its nodes may be at the limit of concurrent moves, and
+// its targets must be alive. A move without a target removes its source replica at once, so the remaining voters must
+// have a live majority, and searches must not depend on that replica.
 func (c *Controller) mayBegin(m *placement.Map, move *placement.BeginMove, active *activeMoves) bool {
 	if max(active.byNode[move.Source], active.byNode[move.Target], active.byNode[move.SecondTarget]) >=
 		c.limits.NodeMoves {

@@ -30,7 +30,8 @@ func (q Question) Operation() command.Operation {
 	return internode.AwaitShardStatus(q.Shard, q.Configured)
 }
 
-// watch starts or stops watching shards after a new map.
+// watch updates, after a new cluster map, the set of shards whose leaders the controller polls: those with a replica
+// move or a split under way. If a shard's membership has changed in the map, its next poll is due at once.
 func (c *Controller) watch() {
 	for i := range c.m.Shards {
 		s := &c.m.Shards[i]
@@ -49,7 +50,9 @@ func (c *Controller) watch() {
 	}
 }
 
-// askLeaders asks the leader of each watched shard for its status, unless it still owes an answer or was asked lately.
+// askLeaders queues a status request (a long poll) to the leader of each shard with a move or split under way, unless
+// one is in flight or was sent within askInterval. The requests are sorted, so that the order of map iteration does not
+// make the simulator nondeterministic.
 func (c *Controller) askLeaders() {
 	for id, w := range c.watched {
 		if w.asked || c.now < w.nextAsk {

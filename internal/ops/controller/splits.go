@@ -12,9 +12,9 @@ import (
 // automatically.
 func (c *Controller) SetUsage(shards map[katakv.ShardID]placement.Usage) { c.usage = shards }
 
-// splitShards begins the most urgent split, if the settings allow automatic splits. It splits one shard at a time, and
-// only while no replica moves or should move: requests for the new shard wait for a moment, and its replicas may have
-// to move afterwards.
+// splitShards begins the most urgent split of a shard that is too large or too busy, if the settings allow automatic
+// splits. It splits one shard at a time, with SplitPause after each, and only while no replica moves or should move.
+// That is because a split briefly delays requests for the new shard, whose replicas may have to move afterwards.
 func (c *Controller) splitShards(d *pendingChanges) {
 	settings := &d.m.Settings
 	if slices.ContainsFunc(c.m.Shards, func(s placement.Shard) bool { return s.Splitting }) {
@@ -34,15 +34,16 @@ func (c *Controller) splitShards(d *pendingChanges) {
 	}
 }
 
-// splitCoarseShards splits shards that are too coarse for each node to get a fair share, if the settings allow
-// automatic splits. It reports whether such splits are under way: then no other move should begin, since there is less
-// to copy afterwards. It splits nothing while a node with one of these shards is not heard, because its replicas may
-// have to be rebuilt first.
+// splitCoarseShards splits shards that have too many slots for each node to get a fair share, as after nodes have
+// joined, if the settings allow automatic splits. It reports whether splits are under way. Then no replica move should
+// begin, since there is less to copy afterwards. It splits nothing while a node with one of these shards is
+// unreachable, because its replicas may have to be rebuilt first.
 func (c *Controller) splitCoarseShards(d *pendingChanges) bool {
 	if !d.m.Settings.AutoSplit || d.m.Settings.Hold || countActiveMoves(d.m).total > 0 {
 		return false
 	}
-	// A node that joins in place of a lost one is no reason to give up a lone shard.
+	// Two shards are the meta shard and a single data shard. That one stays whole until more nodes are reachable than
+	// it has replicas: a node that only replaces a lost one is no reason to split.
 	if len(d.m.Shards) == 2 && d.m.Growth.Shards && c.countHeard(d.m) <= d.m.Settings.Replicas {
 		return false
 	}

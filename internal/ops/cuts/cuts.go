@@ -46,8 +46,9 @@ type Answer struct {
 	Reply command.Reply
 }
 
-// maxAttempts is how many attempts may be unfinished. If the answer of one shard is lost, the next attempt can begin in
-// time. If a shard has no leader, the others hold back writes in vain less often than each Interval.
+// maxAttempts is how many attempts may be unfinished. With two, the next attempt can begin in time if the answer of one
+// shard is lost. With no more than two, a shard without a leader does not make the others pause their writes in vain
+// every Interval.
 const maxAttempts = 2
 
 // maxStep is how far a clock may go back while the times of cuts still ascend. If it goes back further, it was wrong
@@ -72,11 +73,13 @@ type Attempt struct {
 	failed      bool
 }
 
-// Begin begins an attempt, or returns nil if none is due. now is monotonic.
+// Begin starts an attempt to find a cut, a consistent restore point of all data shards in the map. It returns nil if
+// none is due, too many are unfinished, or the feature level is too low. now is monotonic.
 func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
 	if c.unfinished == maxAttempts || now < c.next || m.FeatureLevel < feature.RestorePoints {
 		return nil
 	}
+	// Keep a steady rate, but do not catch up in a burst after a delay: each attempt pauses writes.
 	c.next = max(c.next+Interval, now+Interval/2)
 	c.unfinished++
 	a := &Attempt{coordinator: c}
@@ -88,11 +91,15 @@ func (c *Coordinator) Begin(now time.Duration, m *placement.Map) *Attempt {
 	return a
 }
 
-// Hold returns the operations of the first round.
+// Hold returns the operations of the first round: each shard's leader pauses writes, and reports its log index.
 func (a *Attempt) Hold() []command.Operation { return a.operations(internode.HoldWrites) }
 
-// Resume takes the answers to the first round, in the order of its operations, and returns the operations of the second
-// one. They must be sent in any case, so that leaders go on at once. wall is the time of day.
+// Resume ends the first round of an attempt at a cut (a consistent restore point), in which each shard's leader has
+// paused writes and reported its log index. answers are in the order of that round's operations, and wall, the
+// wall-clock time, becomes the cut's time.
+//
+// It returns the operations of the second round, in which leaders report their index again and resume writes. Send them
+// even if the first round has failed, so that writes resume at once.
 func (a *Attempt) Resume(answers []Answer, wall time.Time) []command.Operation {
 	for i := range answers {
 		a.cut.Shards[i].Index = answers[i].Index
@@ -109,8 +116,9 @@ func (a *Attempt) Resume(answers []Answer, wall time.Time) []command.Operation {
 	return a.operations(internode.ResumeWrites)
 }
 
-// Cut takes the answers to the second round and ends the attempt. It returns false if there is no cut: a shard could
-// not be asked, has changed since the first round, or has other slots than the map says; or a later attempt was faster.
+// Cut takes the answers to the second round, ends the attempt, and returns the cut: a log index of each shard, which
+// together form a consistent restore point. It returns false if a shard did not answer, has changed since the first
+// round, or has other slots than the map says, or if a later attempt has finished first.
 func (a *Attempt) Cut(answers []Answer) (Cut, bool) {
 	c := a.coordinator
 	c.unfinished--
@@ -127,7 +135,8 @@ func (a *Attempt) Cut(answers []Answer) (Cut, bool) {
 	}
 	if ok {
 		c.found = a.round
-	} else { // what was in the way may come each second as well, such as an entry that tells what has expired
+	} else {
+		// Shift the schedule: the cause may recur every second too, such as a log entry that expires keys.
 		c.next -= Interval / 8
 	}
 	return a.cut, ok

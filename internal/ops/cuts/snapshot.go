@@ -10,9 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// freezes has the freeze of each attempt at a snapshot. A freeze lasts only as long as the three rounds take, so these
-// limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write is still proposed within its
-// deadline. The last attempts put the snapshot first: a cluster that is that slow must still have backups.
+// freezes has, for each attempt at a snapshot, how long the shards may be frozen at most. A freeze lasts only as long
+// as the three rounds take, so these limits matter when links are slow or a shard does not answer. Up to 1.1 s, a write
+// is still proposed within its deadline. The last attempts give the snapshot priority over writes: a cluster that is
+// that slow must still have backups.
 var freezes = [...]internode.SnapshotStep{
 	{Freeze: 400 * time.Millisecond},
 	{Freeze: 800 * time.Millisecond},
@@ -115,7 +116,9 @@ func drainAndCut(
 	return shards, nil
 }
 
-// confirm fills in where the shard is pinned. If that state is not part of a snapshot, it returns why.
+// confirm checks one shard's answers to the last two rounds of a consistent snapshot, and records the node and log
+// index of its state. It returns why the attempt has failed, or "". The index must be the same in both answers: only
+// then was the state current at the instant that all shards share.
 func (p *Pinned) confirm(pinned, confirmed *Answer) (reason string) {
 	p.Index, p.Node = pinned.Index, pinned.Node
 	// The second round answers 1 if the shard had no open participant. Other slots than the map's mean a split, whose

@@ -69,7 +69,8 @@ func WriteFile(ctx context.Context, name string, snapshots Snapshots, config key
 	return f, err
 }
 
-// reportIndexes tells the user that the search indexes are not exported, and returns the list of what is left out.
+// reportIndexes warns the user of each search index of the source, since the RDB file does not include them, and
+// returns those warnings.
 func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []string) {
 	indexes, err := searchindex.Read(ctx, config.Source)
 	if err != nil {
@@ -83,6 +84,9 @@ func reportIndexes(ctx context.Context, config *keycopy.Config) (leftOut []strin
 	return leftOut
 }
 
+// writeSnapshot writes a consistent snapshot of the cluster to out in RDB format, and reports progress and omissions
+// through config. If there is no source of snapshots, or a node's HTTP port cannot be reached, the error is a
+// [NoSnapshotError], on which the caller falls back to reading the keys one by one.
 func writeSnapshot(ctx context.Context, out *os.File, snapshots Snapshots, config *keycopy.Config) (File, error) {
 	source, err := snapshots()
 	if err != nil {

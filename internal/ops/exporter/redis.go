@@ -23,7 +23,9 @@ type redisTarget struct {
 	lacksDocuments bool
 }
 
-// ToRedis writes to a Redis or Valkey server of version 5.0 or later.
+// ToRedis connects to the target of an export, a standalone Redis or Valkey master of version 5.0 or later. It detects
+// what the server lacks, so that commands can be adapted: exact expiry times, newer stream commands, and JSON
+// documents.
 func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 	info, err := s.ReadInfo(ctx)
 	switch {
@@ -38,6 +40,7 @@ func ToRedis(ctx context.Context, s remote.Server) (keycopy.Target, error) {
 	}
 	pool := remote.NewPool(s, keycopy.Workers)
 	probe := pool.Run(ctx, 0, dump.DocumentProbe)[0]
+	// An error reply is a valid result of the probe. Only a failed connection is fatal.
 	if probe.Err != nil && !remote.IsReply(probe.Err) {
 		return nil, probe.Err
 	}
@@ -51,13 +54,17 @@ func (s *redisTarget) Name() string      { return "the Redis" }
 func (s *redisTarget) ExactExpiry() bool { return s.exact }
 func (s *redisTarget) Durable() bool     { return false }
 
+// Run executes commands on the target Redis as one pipeline, and returns one result for each. It adapts them to what
+// the server supports. Newer stream commands are translated. The RESTORE of a JSON document on a server without JSON
+// fails with [dump.ErrNoDocuments].
 func (s *redisTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
 	commands = slices.Clone(commands)
 	var refused []int
 	for i, args := range commands {
 		switch {
 		case s.lacksDocuments && restoresDocument(args):
-			// The unknown command also aborts a surrounding MULTI.
+			// Send a command that the server rejects, rather than none. That keeps the replies aligned, and aborts a
+			// surrounding MULTI.
 			commands[i], refused = []any{"JSON.SET"}, append(refused, i)
 		case s.lacksNack:
 			commands[i] = forOlderStreams(args)
@@ -93,6 +100,8 @@ func (s *redisTarget) Transact(ctx context.Context, database int, commands [][]a
 	return s.TransactAll(ctx, database, [][][]any{commands})[0]
 }
 
+// TransactAll executes each list of commands in its own MULTI/EXEC on the target Redis, all in one pipeline. It returns
+// one error, or nil, for each transaction.
 func (s *redisTarget) TransactAll(ctx context.Context, database int, transactions [][][]any) []error {
 	var all [][]any
 	for _, commands := range transactions {
@@ -106,7 +115,8 @@ func (s *redisTarget) TransactAll(ctx context.Context, database int, transaction
 	return results
 }
 
-// outcome returns the error of a transaction from the replies to MULTI, the commands and EXEC.
+// outcome returns the error of a Redis transaction from the replies to MULTI, the commands and EXEC. An error inside
+// EXEC's reply is joined with [remote.ErrPartial], because Redis does not roll back the other commands.
 func outcome(replies []remote.Result) error {
 	if err := remote.FirstError(replies); err != nil {
 		return err
@@ -140,6 +150,8 @@ func (s *redisTarget) Count(ctx context.Context, database int) (int64, error) {
 	return reply.Value.Int, reply.Err
 }
 
+// Processes returns the run_id of the target Redis by its address, and reports whether it differs from known, the
+// previous result. Then the server has restarted, and may have lost exported keys.
 func (s *redisTarget) Processes(ctx context.Context, known map[string]string) (map[string]string, bool, error) {
 	info, err := s.pool.Section(ctx, "server")
 	if err != nil {
@@ -149,8 +161,9 @@ func (s *redisTarget) Processes(ctx context.Context, known map[string]string) (m
 	return now, len(known) > 0 && !maps.Equal(now, known), nil
 }
 
-// forOlderStreams translates a command of the change feed or of a large stream for a server without XNACK and
-// XIDMPRECORD. The result matches [rdb.Stream.Older].
+// forOlderStreams translates a stream command, from the change feed or the copy of a large stream, for a server without
+// XNACK and XIDMPRECORD. Commands for idempotency state become a harmless XLEN. XNACK becomes an XCLAIM that gives the
+// pending entry to a consumer with an empty name. The result matches [rdb.Stream.Older].
 func forOlderStreams(args []any) []any {
 	name, _ := args[0].(string)
 	if word, ok := args[0].([]byte); ok {

@@ -30,6 +30,8 @@ type scanner struct {
 	progress keycopy.Progress
 }
 
+// write writes an RDB file when no consistent snapshot is available: the function libraries, and then the keys of each
+// database, which it lists with SCAN and reads one by one.
 func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 	if s.conn, err = s.config.Source.Dial(ctx); err != nil {
 		return err
@@ -57,7 +59,7 @@ func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 		err := s.conn.Select(ctx, database)
 		if s.config.Source.Database == remote.AllDatabases && remote.HasPrefix(err, "ERR") &&
 			strings.HasSuffix(err.Error(), "DB index is out of range") {
-			break // the directive databases allows no more
+			break // the server's setting "databases" ends before this number
 		}
 		if err != nil {
 			return err
@@ -70,7 +72,9 @@ func (s *scanner) write(ctx context.Context, out *bufio.Writer) (err error) {
 	return cmp.Or(s.file.Close(), out.Flush())
 }
 
-// add writes one page of keys, in pipelines that shrink while values are large.
+// add reads the values of one SCAN page of keys, and writes them to the RDB file at the configured rate. The reads are
+// pipelined. A pipeline's length follows from the largest recent value, so that the node holds about pipelineBytes of
+// replies at most.
 func (s *scanner) add(ctx context.Context, database int, keys []string) (err error) {
 	for len(keys) > 0 && err == nil {
 		n := max(1, min(len(keys), pipelineKeys, pipelineBytes/max(s.largest, 1)))
@@ -80,14 +84,14 @@ func (s *scanner) add(ctx context.Context, database int, keys []string) (err err
 		if err := cmp.Or(err, s.conn.Flush(ctx)); err != nil {
 			return err
 		}
-		s.largest /= 2
+		s.largest /= 2 // decays, so that pipelines grow again after a large value
 		for _, key := range keys[:n] {
 			v, err := s.reader.Receive(ctx, s.conn, key)
 			if err != nil {
 				return err
 			}
 			if v.Payload == nil {
-				continue // it is gone
+				continue // the key was deleted, or has expired, since SCAN
 			}
 			s.largest = max(s.largest, len(v.Payload))
 			s.progress.Keys++

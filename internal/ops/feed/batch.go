@@ -13,14 +13,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command/kata"
 )
 
-// batchBytes is the size from which a batch takes no further transaction, and maxBatchBytes that from which it takes no
-// further change of one: a batch becomes one entry of a shard's log. Tests lower them.
+// A batch becomes one entry of a shard's log, so its size is limited. From batchBytes on it takes no further
+// transaction, and at maxBatchBytes it ends even within a transaction. Tests lower both.
 var batchBytes, maxBatchBytes = 1 << 20, 8 << 20
 
 // maxValueBytes is the longest value that an entry gets. Readers can get longer ones with the key.
 const maxValueBytes = katakv.DefaultMaxValueBytes
 
-// batch has the entries that are added to a stream at once, and the position behind them.
+// batch has the entries that are appended to a stream at once, and the feed position after them.
 type batch struct {
 	entries  cdc.FeedEntries
 	position session.Position
@@ -36,9 +36,12 @@ func (b *batch) add(fields ...string) {
 	b.entries = b.entries.Append(texts...)
 }
 
-// fill adds the changes in some pages to a batch, until it is full. It returns those that are left.
+// fill converts pages of changes into entries for a CDC stream, and adds them to the batch until it is full. It
+// advances the batch's position past them, and returns the pages that are left. A transaction here is the changes of
+// one log entry. Its entries must be adjacent in the stream, so one that the previous batch has left unfinished is
+// continued before any other shard's changes.
 func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLevel) (rest []Page, err error) {
-	if b.begun != (begun{}) { // the transaction goes on before anything else is told
+	if b.begun != (begun{}) {
 		at := slices.IndexFunc(pages, func(p Page) bool { return p.Shard == b.begun.shard })
 		if at < 0 || pages[at].Next == b.position[b.begun.shard].Next {
 			return nil, nil // the shard did not answer
@@ -73,7 +76,8 @@ func (s *Stream) fill(b *batch, pages []Page, c Cluster, level katakv.FeatureLev
 	return nil, nil
 }
 
-// takeTransaction returns the first changes of a list that took effect together, and the rest.
+// takeTransaction splits off the leading changes that have the same log index, and so took effect atomically. It
+// returns them decoded, and the rest of the list.
 func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.KeyChanges, err error) {
 	err = list.Each(func(c *cdc.KeyChange) bool {
 		if len(changes) > 0 && changes[0].Index != c.Index {
@@ -86,9 +90,9 @@ func takeTransaction(list cdc.KeyChanges) (changes []cdc.KeyChange, rest cdc.Key
 	return changes, list, err
 }
 
-// addTransaction adds changes that took effect together to the batch, except the first delivered ones, which the stream
-// has already. whole is false if the batch fills up before the last change. Then b.begun records where the next batch
-// continues.
+// addTransaction adds the changes of one log entry to a batch for a CDC stream. It skips the first delivered ones,
+// which the stream has already. whole is false if the batch fills up before the last change. Then the batch records
+// where the next one continues.
 func (s *Stream) addTransaction(
 	b *batch, shard katakv.ShardID, changes []cdc.KeyChange, delivered int, c Cluster, level katakv.FeatureLevel,
 ) (whole bool, err error) {
@@ -98,6 +102,7 @@ func (s *Stream) addTransaction(
 			Split(b.position, &changes[i])
 		}
 	}
+	// Splits only extend the position. Writes to CDC streams are dropped, or each append would cause another.
 	changes = slices.DeleteFunc(changes, func(change cdc.KeyChange) bool {
 		return change.Effect == cdc.ShardSplit ||
 			change.Effect != cdc.KeysFlushed && cdc.FeedStreamOf(s.own, change.Database, change.Key) != nil
@@ -115,7 +120,9 @@ func (s *Stream) addTransaction(
 	return true, nil
 }
 
-// addChange adds the entry of one change.
+// addChange adds the entry for one change to a batch for a CDC stream, with the fields that docs/cdc.md lists.
+// transaction identifies the change's log entry, and part is its place in that entry, such as "2/3". The internal
+// database slot.Single, the plain port's own database 0, appears as database 0 with the field single.
 func (s *Stream) addChange(
 	b *batch, change *cdc.KeyChange, transaction, part string, c Cluster, level katakv.FeatureLevel,
 ) error {
@@ -155,7 +162,9 @@ func (s *Stream) addChange(
 	return nil
 }
 
-// valueOf returns the value that a change has given to a key, if the stream gets values and it can still be read.
+// valueOf returns the value that a change has given to a key, for its entry in a CDC stream, and whether the value is
+// available. If the change does not carry the value and the stream wants values, it reads the key. That result counts
+// only if the key still has the change's revision: otherwise it is the value of a later write.
 func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster, level katakv.FeatureLevel) (string, bool, error) {
 	switch {
 	case change.HasValue:
@@ -170,10 +179,10 @@ func (s *Stream) valueOf(change *cdc.KeyChange, c Cluster, level katakv.FeatureL
 	op.DB = change.Database
 	reply := &c.Ask([]command.Operation{op}, katakv.Consistency{})[0].Reply
 	if reply.Kind == command.ReplyError {
-		if reply.Err.Status() == 503 { // a moment later it may work
+		if reply.Err.Status() == 503 { // a transient failure: the step is retried
 			return "", false, reply.Err
 		}
-		return "", false, nil // the key has something else by now, or is damaged
+		return "", false, nil // the key has another type by now, or is damaged
 	}
 	record, found, err := kata.DecodeRecord(reply)
 	if err != nil || !found || record.Revision != change.Revision {

@@ -17,12 +17,12 @@ const (
 	// pageBytes is how much is read at a time, from all shards together. minShardBytes is the least for one shard.
 	pageBytes, minShardBytes = 1 << 20, 16 << 10
 
-	// CheckInterval is how often a Reader makes sure that the node still hears of new changes. If that fails for
-	// patience, another node should go on.
+	// CheckInterval is how often a Reader verifies that the replicas that it reads are up to date. If that fails for
+	// patience, Read returns an error, so that the caller can switch to another node.
 	CheckInterval, patience = 10 * time.Second, 30 * time.Second
 )
 
-// ErrGone means that the changes behind the position are not kept any more.
+// ErrGone means that the changes after the position are no longer retained.
 var ErrGone = errors.New("the changes after this position are no longer retained")
 
 // ErrAbandoned means that the position is on a timeline that the cluster has abandoned: the reader has seen changes
@@ -53,7 +53,7 @@ type Page struct {
 	cdc.Page
 }
 
-// place returns the place before an index of the page, or at its end.
+// place returns the feed position in the page's shard at which the log index next is read next.
 func (p *Page) place(next katakv.Index) session.Place {
 	return session.Place{Next: next, Timeline: p.Timeline}
 }
@@ -66,7 +66,7 @@ type Reader struct {
 	// OneShot is for a caller that stops once it has caught up: each Read then sees everything that was written before
 	// it. Otherwise changes may arrive a little later.
 	OneShot bool
-	// Pages are the changes that were read last. The caller moves the position behind them; see [Reader.Passed].
+	// Pages are the changes that were read last. The caller advances the position past them; see [Reader.Passed].
 	Pages []Page
 	// Checked is when all shards have last answered with a recent state.
 	Checked time.Duration
@@ -82,8 +82,13 @@ type databaseKey struct {
 	key      string
 }
 
-// Read reads the next changes of all shards. more is set if there are further ones already. Errors are ErrAbandoned,
-// ErrGone or a *katakv.Error; then the position is as before. ErrGone means that no shard has reported ErrAbandoned.
+// Read fetches the next page of changes from each shard into r.Pages, for CDC. It does not advance the position. more
+// is set if further changes are available already. Errors are ErrAbandoned, ErrGone or a *katakv.Error. ErrGone means
+// that no shard has reported ErrAbandoned.
+//
+// It normally reads any replica, which could be partitioned and look idle. So every CheckInterval it requires bounded
+// staleness. A failing shard yields an empty page, and becomes an error only when no check has succeeded for 30 s. A
+// one-shot reader, or one that stops at a cut, must miss nothing: it uses strong reads, and fails at once.
 func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
 	if r.Query.Timelines = m.FeatureLevel >= feature.Timelines; !r.Query.Timelines && r.Position.HasTimelines() {
 		return false, errLevelTooLow
@@ -145,7 +150,7 @@ func (r *Reader) Read(c Cluster, m *placement.Map, now time.Duration) (more bool
 	return more, nil
 }
 
-// Passed moves the position behind a page.
+// Passed advances the reader's position past a page.
 func (r *Reader) Passed(p *Page) { r.Position[p.Shard] = p.place(p.Next) }
 
 // Split adds the new shard of a change with the effect ShardSplit to a position. The new shard needs no timeline
@@ -156,7 +161,7 @@ func Split(position session.Position, c *cdc.KeyChange) {
 	}
 }
 
-// ask sends the query to some shards, for the changes behind the reader's position.
+// ask sends the query to some shards, for the changes after the reader's position.
 func (r *Reader) ask(c Cluster, shards []katakv.ShardID, level katakv.Consistency) []Answer {
 	operations := make([]command.Operation, len(shards))
 	for i, shard := range shards {
@@ -166,8 +171,9 @@ func (r *Reader) ask(c Cluster, shards []katakv.ShardID, level katakv.Consistenc
 	return c.Ask(operations, level)
 }
 
-// askConfirmed is ask, but repeats the query as a strong read where a replica does not know the reader's position. That
-// replica may only be lagging.
+// askConfirmed requests the next changes of some shards at a consistency level. Where a replica's log does not lead to
+// the reader's position, it repeats the request as a strong read. Only that tells a lagging replica from a rollback of
+// the cluster.
 func (r *Reader) askConfirmed(c Cluster, shards []katakv.ShardID, level katakv.Consistency) []Answer {
 	answers, strong := r.ask(c, shards, level), katakv.Consistency{}
 	if level == strong {
@@ -188,8 +194,8 @@ func (r *Reader) askConfirmed(c Cluster, shards []katakv.ShardID, level katakv.C
 	return answers
 }
 
-// isForeign reports whether the log of the replica that has answered does not lead to a place. Without timelines that
-// shows only while the log is shorter.
+// isForeign reports whether a feed position is unknown to the replica that has answered: it is on another timeline, or
+// beyond the replica's applied index. Without timelines, a rollback shows only while the log is shorter than before.
 func isForeign(place session.Place, answer *Answer) bool {
 	page, err := changesIn(&answer.Reply)
 	return err == nil && (page.Foreign || place.Next > answer.Index+1)
@@ -206,7 +212,9 @@ func changesIn(reply *command.Reply) (cdc.Page, *katakv.Error) {
 	return page, nil
 }
 
-// recordLatest records the last revision of each key in the pages whose value must be read. Earlier values are gone.
+// recordLatest records the last revision in r.Pages of each key whose change came without its value. Such a value must
+// be read from the key, and that is worthwhile only for the last change: the earlier values are overwritten. See
+// [Reader.HasLatest].
 func (r *Reader) recordLatest() error {
 	r.latest = make(map[databaseKey]katakv.Revision)
 	for i := range r.Pages {
@@ -229,8 +237,9 @@ func (r *Reader) HasLatest(c *cdc.KeyChange) bool {
 	return r.latest[databaseKey{c.Database, string(c.Key)}] == c.Revision
 }
 
-// Begin sets the position behind everything that was written until now. If it fails with katakv.CodeTryAgain, it may
-// succeed a moment later: the shards may just have heard that they are to keep changes.
+// Begin sets the position to the current end of every shard's change log, by strong reads, so that the reader gets only
+// later changes. After katakv.CodeTryAgain, a retry may succeed: the shards may only just be starting their change
+// logs, or one is being split.
 func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 	shards := m.DataShards()
 	r.Position, r.Query.Timelines = session.Position{}, m.FeatureLevel >= feature.Timelines
@@ -247,7 +256,8 @@ func (r *Reader) Begin(c Cluster, m *placement.Map) *katakv.Error {
 		position[shards[i]] = session.Place{Next: page.Next, Timeline: page.Timeline}
 		pages = append(pages, page)
 	}
-	// During a split, answers may be from before and behind it. Then a slot belongs to two shards, or to none.
+	// During a split, some answers may be from before it and some from after it. Then a slot belongs to two shards or
+	// to none, and the feed would repeat or miss its changes.
 	slices.SortFunc(pages, func(a, b cdc.Page) int { return int(a.Slots.First) - int(b.Slots.First) })
 	next, fits := 0, true
 	for i := range pages {

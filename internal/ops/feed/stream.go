@@ -30,7 +30,7 @@ const (
 // Stream adds the changes of all shards to a Redis stream.
 type Stream struct {
 	definition cdc.FeedStream
-	// own are the streams that the cluster fills. Their changes are not told: a stream would feed itself.
+	// own are all CDC streams that the cluster fills. Their changes are not delivered: a stream would feed itself.
 	own    []cdc.FeedStream
 	reader Reader
 	// rest are the pages that are not in the stream yet. more is set if the shards have further changes.
@@ -45,7 +45,7 @@ type Stream struct {
 	kept     session.Position // that is in stored
 }
 
-// begun is a transaction that was too large for one batch: of its changes, told are in the stream.
+// begun is a transaction that was too large for one batch: its shard, and how many of its changes are in the stream.
 type begun struct {
 	shard katakv.ShardID
 	told  int
@@ -56,10 +56,13 @@ func NewStream(definition *cdc.FeedStream, all []cdc.FeedStream) *Stream {
 	return &Stream{definition: *definition, own: all, reader: Reader{Query: definition.Query}}
 }
 
-// Step adds the next changes to the stream. more is set if there are further ones already. After an error the next call
-// begins with what the stream has.
+// Step appends the next batch of the cluster's changes to the CDC stream, together with the feed position after them.
+// more is set if further changes are available already. The first call, and the one after an error, resumes at the
+// position that the stream stores. If changes are no longer retained or were rolled back, Step appends a gap entry, and
+// continues from the present.
 func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool, err error) {
 	if !s.known {
+		// An empty append writes nothing, and returns the stored position.
 		position, _, err := s.append(c, &cdc.FeedAppend{})
 		if err != nil {
 			return false, err
@@ -77,7 +80,7 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 		if errors.Is(err, ErrAbandoned) {
 			return true, s.begin(c, m, now, gapAbandoned)
 		}
-		if err != nil { // some shard has not answered for long: go on with the others
+		if err != nil { // a shard has not answered for long: the next step continues with the others
 			s.known = false
 			return false, err
 		}
@@ -88,6 +91,8 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 		s.known = false
 		return false, err
 	}
+	// Without entries, the position is still stored now and then, so that a node that takes over does not start at
+	// changes that are no longer retained.
 	if len(b.entries) > 0 || now-s.storedAt >= storeInterval && s.ahead(b.position) {
 		err = s.store(c, &b, m.Cluster, now)
 	} else {
@@ -96,7 +101,9 @@ func (s *Stream) Step(c Cluster, m *placement.Map, now time.Duration) (more bool
 	return s.more || len(s.rest) > 0, err
 }
 
-// resume continues at the position that the stream has. It returns why that is impossible, or "".
+// resume sets the reader to the feed position that the CDC stream stores. It returns "", or the reason for a gap entry
+// if that is impossible. If the last batch ended within a transaction, stored has two more words: the shard, and how
+// many of the transaction's changes are delivered.
 func (s *Stream) resume(stored string, cluster katakv.ClusterID) (reason string) {
 	s.stored, s.known = stored, true
 	if stored == "" {
@@ -116,7 +123,8 @@ func (s *Stream) resume(stored string, cluster katakv.ClusterID) (reason string)
 	return ""
 }
 
-// begin continues behind everything that was written until now, and says so in the stream.
+// begin restarts a CDC stream at the present, when it is new or cannot continue at its position. It appends a gap entry
+// with the reason, which tells consumers that changes may be missing before it.
 func (s *Stream) begin(c Cluster, m *placement.Map, now time.Duration, reason string) error {
 	s.known = false // until the stream has the new position
 	next := Reader{Query: s.definition.Query}
@@ -130,8 +138,9 @@ func (s *Stream) begin(c Cluster, m *placement.Map, now time.Duration, reason st
 	return s.store(c, &b, m.Cluster, now)
 }
 
-// ahead reports whether a position is further than the stored one by more than what the streams themselves have written
-// since: else idle streams would write for ever.
+// ahead reports whether a feed position has advanced enough to be worth storing without entries. Storing a position is
+// itself a log entry, so an advance of one entry for each CDC stream does not count. Otherwise idle streams would keep
+// each other writing forever.
 func (s *Stream) ahead(position session.Position) bool {
 	entries := 0
 	for shard, place := range position {
@@ -140,8 +149,9 @@ func (s *Stream) ahead(position session.Position) bool {
 	return entries > len(s.own)
 }
 
-// store adds a batch to the stream. If another node has written to it meanwhile, the next Step begins with what the
-// stream has.
+// store appends a batch to the CDC stream, atomically with the feed position after it. The append is a compare-and-set
+// on the stored position, so each change is added once even if several nodes write the stream. If the append fails or
+// loses that race, the next [Stream.Step] reloads the position from the stream.
 func (s *Stream) store(c Cluster, b *batch, cluster katakv.ClusterID, now time.Duration) error {
 	text := b.position.Text(cluster)
 	if b.begun != (begun{}) {
@@ -157,7 +167,9 @@ func (s *Stream) store(c Cluster, b *batch, cluster katakv.ClusterID, now time.D
 	return err
 }
 
-// append sends an append for the stream.
+// append executes a conditional append on the CDC stream's key. It returns the feed position that the stream stores,
+// and whether the append took effect. After an error reply the outcome may be unknown, so the cached position is
+// invalidated.
 func (s *Stream) append(c Cluster, a *cdc.FeedAppend) (position string, done bool, err error) {
 	a.Database, a.Key = s.definition.Database, s.definition.Key
 	reply := &c.Ask([]command.Operation{a.Operation()}, katakv.Consistency{})[0].Reply

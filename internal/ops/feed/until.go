@@ -15,7 +15,9 @@ func (r *Reader) StopAt(cut cuts.Cut) {
 	}
 }
 
-// clip removes the changes after an index from a page that starts at a place.
+// clip truncates a page of one shard's changes after the log index last, for a reader that stops at a cut. from is the
+// position at which the page was read. The page's end never moves before from, so that the reader does not go
+// backwards.
 func clip(page *cdc.Page, from session.Place, last katakv.Index) {
 	if page.Next <= last+1 {
 		return
@@ -36,7 +38,9 @@ func clip(page *cdc.Page, from session.Place, last katakv.Index) {
 	}
 }
 
-// BeginAt sets the position to a cut. Like [Reader.Begin], it may succeed later after katakv.CodeTryAgain.
+// BeginAt sets the position to just after a cut, a consistent point of all shards, and makes the reader stop there
+// until [Reader.StopAt] names a later cut. A cut has only log indexes, so BeginAt asks each shard for the timeline of
+// its index. As with [Reader.Begin], a retry may succeed after katakv.CodeTryAgain.
 func (r *Reader) BeginAt(c Cluster, cut cuts.Cut) *katakv.Error {
 	position := session.Position{}
 	for i, answer := range c.Ask(cut.Locate(), katakv.Consistency{}) {

@@ -18,15 +18,15 @@ import (
 // if the store takes 80 ms for each.
 const maxWriters = 8
 
-// pruneInterval is how often objects are deleted that are older than is kept.
+// pruneInterval is how often objects beyond the retention period are deleted.
 const pruneInterval = 6 * time.Hour
 
 // Source is the node whose shards are archived.
 type Source interface {
 	// Led returns the shards with keys that this node leads.
 	Led() []Shard
-	// View returns a view of the node's engine, or nil if the node stops. While clients write, each view costs them
-	// time: it is for copies.
+	// View returns a snapshot of the node's engine, or nil if the node stops. Each snapshot slows clients' writes, so
+	// use it sparingly, as for base copies.
 	View() engine.Snapshot
 	// Reader returns the node's engine as it changes.
 	Reader() engine.Reader
@@ -65,7 +65,7 @@ type Archiver struct {
 	mu struct {
 		sync.Mutex
 		shards map[katakv.ShardID]*shard // nil at first
-		// looked is when the shards were last looked at. Writes are scheduled by it, so that delays do not add up.
+		// looked is when the led shards were last polled. Writes are scheduled from it, so that delays do not add up.
 		looked time.Duration
 		loss   loss
 	}
@@ -94,7 +94,7 @@ func New(cfg Config) *Archiver {
 	}
 }
 
-// timelines returns the timelines of a shard up to what this node has applied.
+// timelines returns a shard's metadata and its timelines, up to the index that this node has applied.
 func timelines(r engine.Reader, shard katakv.ShardID) (layout.Meta, history.Timelines, error) {
 	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
@@ -113,7 +113,9 @@ func (a *Archiver) view(shard katakv.ShardID) (*archive.Archive, error) {
 // now returns the time since the archiver was made.
 func (a *Archiver) now() time.Duration { return clock.Monotonic() - a.began }
 
-// Run archives until the context ends.
+// Run archives the shards that this node leads until the context ends, and then waits for its workers. Each tick
+// refreshes the set of shards. Workers are dispatched after each tick, and also whenever one ends, so that a shard that
+// waits for a free worker need not wait for the next tick.
 func (a *Archiver) Run(ctx context.Context) {
 	defer a.workers.Wait()
 	ticks := clock.NewTicker(lookInterval)
@@ -133,7 +135,8 @@ func (a *Archiver) Run(ctx context.Context) {
 	}
 }
 
-// look records which shards the node leads now. It forgets all others, since their new leaders archive them.
+// look replaces the archiver's set of shards by those that the node leads now, with their applied indexes. It keeps the
+// state of known shards, and forgets the others, since their new leaders archive them.
 func (a *Archiver) look(led []Shard) {
 	now := clock.Wall()
 	a.mu.Lock()
@@ -147,6 +150,7 @@ func (a *Archiver) look(led []Shard) {
 			s = &shard{id: l.ID, complete: now}
 		}
 		s.applied = l.Applied
+		// The archive has everything of an idle shard, so its lag must not grow although nothing is written.
 		if s.loaded && s.next > s.applied && s.connected() {
 			s.complete = now
 		}
@@ -154,12 +158,14 @@ func (a *Archiver) look(led []Shard) {
 	}
 }
 
-// dispatch starts writers and a copier for shards that need them, up to the concurrency limits.
+// dispatch starts background workers for the shards that need them, as far as the concurrency limits allow. A writer
+// uploads a shard's new changes, or checks that the store has lost nothing, and a shard has one at a time. The single
+// copier uploads a base copy (a snapshot of the shard), or deletes expired objects.
 func (a *Archiver) dispatch(ctx context.Context) {
 	now, wall := a.now(), clock.Wall()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, s := range a.mu.shards { // in any order, so that none starves
+	for _, s := range a.mu.shards { // the map's random order keeps any shard from starving
 		switch looked := a.mu.looked; {
 		case s.writing:
 		case s.wantsCheck(now):
@@ -177,6 +183,7 @@ func (a *Archiver) dispatch(ctx context.Context) {
 }
 
 // begin runs f on a new goroutine that holds a token of semaphore. It returns false, without waiting, if none is free.
+// When f ends, the goroutine wakes [Archiver.Run] to dispatch more work.
 func (a *Archiver) begin(semaphore chan struct{}, f func()) bool {
 	select {
 	case semaphore <- struct{}{}:

@@ -33,8 +33,9 @@ type loss struct {
 	until time.Duration
 }
 
-// ReportLoss logs and counts that objects have disappeared, and makes [Archiver.Progress] say so for a while. whole is
-// when they were last known to be there.
+// ReportLoss logs and counts that objects have disappeared from the archive, and makes [Archiver.Progress] report that
+// for lossNotice. whole is when the objects were last known to exist. Of overlapping losses, the earliest such time is
+// reported.
 func (a *Archiver) ReportLoss(err error, whole time.Time) {
 	a.cfg.Logger.Error("objects have disappeared from the archive, and earlier restore points may be lost. "+
 		"New base copies are being written. Check the bucket's lifecycle rules and other writers", "error", err)
@@ -47,8 +48,9 @@ func (a *Archiver) ReportLoss(err error, whole time.Time) {
 	a.mu.loss.until = a.now() + lossNotice
 }
 
-// check checks that the store still has what the archiver believes it has of a shard. If not, the archiver forgets
-// that, asks the store again, and stores what is missing.
+// check verifies that the object store still has a shard's base copy and the changes after it: by a cheap probe, or by
+// a full audit when one is due. If objects are lost, it reports that and resets the shard's state. The next writer then
+// lists the store again, and uploads what is missing.
 func (a *Archiver) check(ctx context.Context, s *shard) {
 	now, began := a.now(), clock.Wall()
 	a.mu.Lock()
@@ -78,7 +80,9 @@ func (a *Archiver) check(ctx context.Context, s *shard) {
 	}
 }
 
-// lookFor probes or audits the copy of a shard and the changes from there to next.
+// lookFor checks that the store has a shard's base copy at the log index copied, and the changes from there to next-1.
+// With audit it looks for every object, and otherwise only for the first ones. The error wraps [archive.ErrLost] if any
+// is missing.
 func (a *Archiver) lookFor(ctx context.Context, shard katakv.ShardID, copied, next katakv.Index, audit bool) error {
 	view, err := a.view(shard)
 	if err != nil {

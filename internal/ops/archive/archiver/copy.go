@@ -15,9 +15,11 @@ import (
 
 var errNoTimeline = errors.New("the shard's leader has not started its timeline yet")
 
-// copy copies a shard, and waits after a failure so that the next one does not follow at once.
+// copy uploads a new base copy (a snapshot) of a shard to the archive, and records the outcome in the shard's state.
+// After a failure it sleeps while it still holds the copier's token, which delays the retry.
 func (a *Archiver) copy(ctx context.Context, s *shard) {
 	a.mu.Lock()
+	// Changes that are uploaded during the copy count towards the next one.
 	written := s.written
 	a.mu.Unlock()
 	c, err := a.copyShard(ctx, s)
@@ -42,7 +44,8 @@ func (a *Archiver) copy(ctx context.Context, s *shard) {
 	}
 }
 
-// removeOld deletes what is older than the archive is to be kept.
+// removeOld deletes a shard's archived objects that are beyond the retention period. A failure is only logged: the next
+// pruning deletes them.
 func (a *Archiver) removeOld(ctx context.Context, shard katakv.ShardID) {
 	view, err := a.view(shard)
 	if err == nil {
@@ -54,6 +57,9 @@ func (a *Archiver) removeOld(ctx context.Context, shard katakv.ShardID) {
 	}
 }
 
+// copyShard uploads a base copy of a shard from one snapshot of the engine, and returns its description. It reads the
+// shard twice, at a limited rate: for the checksum that verifications compare, and for the chunks. The description is
+// stored last, and makes the copy visible to restores.
 func (a *Archiver) copyShard(ctx context.Context, s *shard) (c *archive.Copy, err error) {
 	began := clock.Wall().UTC()
 	view := a.cfg.Source.View()
@@ -115,7 +121,8 @@ type pacedView struct {
 	bytesPerSecond int
 }
 
-// Scan implements [engine.Reader].
+// Scan implements [engine.Reader] with a rate limit, so that a base copy for the archive does not starve clients of the
+// disk. It sleeps after every scanBytes, and fails if the context ends.
 func (v *pacedView) Scan(span engine.Span, visit func(key, value []byte) bool) error {
 	read, stopped := 0, error(nil)
 	err := v.Snapshot.Scan(span, func(key, value []byte) bool {

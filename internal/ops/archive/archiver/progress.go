@@ -11,19 +11,21 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Progress is how far the archive has come with the shards that a node leads.
+// Progress is the archive's lag and health for the shards that a node leads.
 type Progress struct {
 	// Complete is until when the archive has all of their changes.
 	Complete time.Time
-	// Problem is what keeps the archive from having more; empty: nothing is known that does.
+	// Problem is what keeps the archive from catching up; empty: no problem is known.
 	Problem string
-	// Passes is set if the problem is over in a moment, unless the store does not answer.
+	// Passes is set if the problem ends by itself shortly, provided that the store answers.
 	Passes bool
 	// Losses counts how often objects were found to have disappeared from the store.
 	Losses int64
 }
 
-// Progress returns how far the archive has come with the shard that is the farthest behind.
+// Progress returns the archive's lag and health for the shards that this node leads. Complete is that of the shard that
+// is farthest behind. Problem is the first of these that applies: the error of the failing shard that is farthest
+// behind, a recent loss of objects, an unfinished first listing of the store, or missing base copies.
 func (a *Archiver) Progress() Progress {
 	p, failed, unknown, uncopied := Progress{Complete: clock.Wall()}, time.Time{}, 0, 0
 	a.mu.Lock()
@@ -39,7 +41,7 @@ func (a *Archiver) Progress() Progress {
 			uncopied++
 		}
 		err := cmp.Or(s.writeProblem, s.checkProblem)
-		if err == nil && !s.connected() { // else there is an older copy
+		if err == nil && !s.connected() { // a failed copy matters only if no older one is usable
 			err = s.copyProblem
 		}
 		if err != nil && (p.Problem == "" || s.complete.Before(failed)) {

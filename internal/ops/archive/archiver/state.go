@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// lookInterval is how often the archiver looks for new entries, and the pause after a first failure.
+	// lookInterval is how often the archiver polls for new entries, and the pause after a first failure.
 	lookInterval = time.Second
 
 	// maxSmallObjects is how many small change objects are written before they are merged into one.
@@ -79,8 +79,10 @@ func (s *state) from() katakv.Index {
 	return s.next
 }
 
-// found records what the store has: a copy, and the change objects that continue it up to next. Without a copy they
-// begin at since. kept is the first index of the shard's history: only objects from there on can still be merged.
+// found initializes a shard's state from a listing of the store: the newest base copy c, and the change objects that
+// continue it from the log index since up to next-1. c is zero if there is no copy. kept is the first index that the
+// shard's local change log still has. A merge reads that log again, so only objects from kept on can be merged. If kept
+// is after next, the archive has a gap.
 func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kept katakv.Index) {
 	*s = state{loaded: true, copied: c, since: since, next: next, final: max(since, min(kept, next))}
 	for _, p := range objects {
@@ -95,7 +97,9 @@ func (s *state) found(c copied, objects []archive.ChangeObject, since, next, kep
 	}
 }
 
-// wrote records that p is stored. It returns the objects that p replaces, which may be deleted.
+// wrote records that the change object p was uploaded. If p starts among archived changes, it is a merge of small
+// objects, and wrote returns those that it replaces, which may be deleted. Otherwise p extends the archive, and waits
+// for a later merge.
 func (s *state) wrote(p archive.ChangeObject) (replaced []archive.ChangeObject) {
 	if p.First < s.next {
 		return s.merged(p)
@@ -126,8 +130,9 @@ func (s *state) merged(p archive.ChangeObject) (replaced []archive.ChangeObject)
 	return replaced
 }
 
-// addSmall adds an object to those that wait for a merge. A merge never spans timelines, and never replaces an object
-// that another timeline needs.
+// addSmall adds a change object to the run of small ones that will be merged into one. A merge never spans timelines,
+// so an object on a new timeline starts a new run. An object that another timeline also needs must never be replaced,
+// so the run restarts after it.
 func (s *state) addSmall(p archive.ChangeObject) {
 	switch {
 	case p.Shared():
@@ -139,7 +144,8 @@ func (s *state) addSmall(p archive.ChangeObject) {
 	}
 }
 
-// settle cancels the merge of the small objects once they have finalBytes together.
+// settle cancels the pending merge of a shard's small change objects once they have finalBytes together. They stay as
+// they are, so that the shard need not keep their changes in its local change log for the merge.
 func (s *state) settle() {
 	size := int64(0)
 	for _, p := range s.small {
@@ -150,7 +156,9 @@ func (s *state) settle() {
 	}
 }
 
-// lost records that the history begins at an index behind the one that was to be read.
+// lost records that the shard's local change log was trimmed: it now begins at kept, after the index that the archiver
+// wanted to read. The pending merge is canceled, since it would read the trimmed changes. If unarchived changes were
+// trimmed too, archiving resumes at kept, after a gap.
 func (s *state) lost(kept katakv.Index) {
 	s.small, s.final = nil, kept
 	if kept > s.next { // changes are missing in the archive
@@ -158,10 +166,13 @@ func (s *state) lost(kept katakv.Index) {
 	}
 }
 
-// connected reports whether there is a copy that the change objects continue without a gap.
+// connected reports whether the shard can be restored from the archive: there is a base copy, and the change objects
+// continue it without a gap.
 func (s *state) connected() bool { return s.copied.index != 0 && s.copied.index+1 >= s.since }
 
-// wantsCopy reports whether the shard is to be copied now.
+// wantsCopy reports whether a shard needs a new base copy (a snapshot) in the archive now. It does if no copy is
+// usable. It also does if the changes since the last copy have outgrown that copy, or span maxCopyAge, which bounds
+// what a restore must replay.
 func (s *state) wantsCopy(now time.Time) bool {
 	c := &s.copied
 	switch {

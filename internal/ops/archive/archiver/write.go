@@ -23,8 +23,9 @@ const (
 
 var errStopping = errors.New("the node is stopping")
 
-// write stores change objects of a shard until the archive has caught up, but at most maxInRow of them. looked is when
-// the archiver last looked at the shards.
+// write is the worker that uploads a shard's new changes. It stores change objects until the archive has caught up, but
+// at most maxInRow, and schedules the next run. It logs only the first of a series of failures, and the recovery.
+// looked is when the archiver last polled the shards that the node leads.
 func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	more, err := true, error(nil)
 	for n := 0; more && err == nil && n < maxInRow; n++ {
@@ -32,7 +33,7 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	}
 	a.mu.Lock()
 	failures := s.failures
-	// Looks come a little early or late: the one that is nearest to the end of the interval must not be missed.
+	// Polls come a little early or late. Half a poll interval of slack keeps the one that is due from being missed.
 	s.ended(looked+a.cfg.Every-lookInterval/2, a.now(), err)
 	s.writing, s.writeProblem = false, err
 	a.mu.Unlock()
@@ -45,8 +46,9 @@ func (a *Archiver) write(ctx context.Context, s *shard, looked time.Duration) {
 	}
 }
 
-// writeObject stores the next change object of a shard, which may be a merge of earlier ones. The first call only loads
-// the state from the store. more reports whether another call should follow at once.
+// writeObject reads the next range of a shard's local change log, and uploads it as one change object. When enough
+// small objects exist, the range starts at the first of them, so that the new object merges and replaces them. The
+// first call only loads the shard's state from the store. more reports whether another call should follow at once.
 func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -97,11 +99,12 @@ func (a *Archiver) writeObject(ctx context.Context, s *shard) (more bool, err er
 		s.complete = taken
 	}
 	a.mu.Unlock()
+	// The local change log may be trimmed only before the objects that await a merge, which reads it again.
 	if trimmed > final {
 		a.cfg.Source.Stored(s.id, trimmed)
 	}
 	if err := a.cfg.Archive.RemoveChangeObjects(ctx, replaced); err != nil {
-		// They do no harm, and go with all that is older than is kept.
+		// The replaced objects do no harm, and pruning deletes them when they expire.
 		a.cfg.Logger.Debug("cannot compact small objects in the archive", "shard", uint64(s.id), "error", err)
 	}
 	return more, nil
@@ -113,7 +116,8 @@ func (a *Archiver) logGap(shard katakv.ShardID, kept katakv.Index) {
 		"shard", uint64(shard), "until", uint64(kept-1))
 }
 
-// recordTimeline stores the record of one of a shard's timelines, unless that was done last.
+// recordTimeline uploads the record of a shard's timeline id: the list of the timelines that lead to it. A restore on
+// that timeline needs the record to select its objects. Nothing is uploaded if the last record stored was the same.
 func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t history.Timelines, id katakv.TimelineID) error {
 	a.mu.Lock()
 	recorded := s.timeline == id
@@ -130,7 +134,9 @@ func (a *Archiver) recordTimeline(ctx context.Context, s *shard, t history.Timel
 	return nil
 }
 
-// loadState lists what the store has of a shard, on the timelines that lead to its present state.
+// loadState finds where archiving of a shard must resume, when this node has begun to lead it or objects were lost. It
+// lists the store for the newest complete base copy and the change objects that continue it, on the timelines that lead
+// to the shard's present state. It also uploads the record of the current timeline, which restores need.
 func (a *Archiver) loadState(ctx context.Context, s *shard) error {
 	began := clock.Wall()
 	meta, t, err := timelines(a.cfg.Source.Reader(), s.id)
@@ -169,7 +175,8 @@ func (a *Archiver) loadState(ctx context.Context, s *shard) error {
 	return nil
 }
 
-// newestCopy returns the newest copy of a shard, or the zero value if there is none or that one lacks a chunk.
+// newestCopy returns a shard's newest base copy in the archive. It returns the zero value if there is none or that one
+// lacks a chunk, which makes the archiver upload a new copy.
 func newestCopy(ctx context.Context, view *archive.Archive, shard katakv.ShardID) (copied, error) {
 	copies, err := view.Copies(ctx, shard)
 	if err != nil || len(copies) == 0 {
