@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/ops/recovery"
@@ -130,7 +131,7 @@ func continuesFrom(s *recovery.Shard, self katakv.NodeID) bool {
 // checkPosition returns an error if a replica's last log position contradicts the recovery plan, because the node has
 // run since it was inspected. The plan might then discard newer writes. If the shard continues from this replica, its
 // log may have grown, though not up to the start of the new log, but must not have shrunk. Any other replica must not
-// be ahead of the chosen one, by term and index.
+// be ahead of the chosen one, by term and index, unless the plan has seen it there and passed it over as quarantined.
 func checkPosition(r *recovery.Replica, self katakv.NodeID, plan *recovery.Plan) error {
 	known := r.Shard == katakv.MetaShard
 	for i := range plan.Shards {
@@ -144,7 +145,10 @@ func checkPosition(r *recovery.Replica, self katakv.NodeID, plan *recovery.Plan)
 			best = cmp.Or(cmp.Compare(s.Copies[0].Term, r.Term), cmp.Compare(s.Copies[0].Index, r.Index))
 		}
 		continued := continuesFrom(s, self) && s.Copies[0].Shard == r.Shard
-		if best < 0 && !continued || best > 0 && continued || r.Index >= s.Index {
+		inspected := slices.ContainsFunc(s.Copies, func(c recovery.Copy) bool {
+			return c.Node == self && c.Shard == r.Shard && c.Term == r.Term && c.Index == r.Index
+		})
+		if best < 0 && !continued && !inspected || best > 0 && continued || r.Index >= s.Index {
 			return errHasRun(r, self)
 		}
 	}

@@ -260,3 +260,28 @@ func TestPlanIsOutOfDate(t *testing.T) {
 		}
 	}
 }
+
+// TestQuarantinedSurvivorWithLongerLog applies a plan that passes over the longest log, because its replica is quarantined.
+func TestQuarantinedSurvivorWithLongerLog(t *testing.T) {
+	m := newMap(t)
+	m.Shard(1).Replicas[0].Quarantined = true // on node 1
+	entry := writer(t, m)
+	node := func(id katakv.NodeID, entries uint64) string {
+		u := raftlog.Update{Shard: 1, Replica: katakv.ReplicaID(5 + id)}
+		for i := range entries {
+			u.Entries = append(u.Entries, entry(first+i, 2, "a", "1"))
+		}
+		return newSurvivor(t, id, m, u)
+	}
+	quarantined := node(1, 3)
+	p := decide(t, quarantined, node(2, 2))
+	if got := p.Shards[1].Node; got != 2 {
+		t.Fatalf("the shard continues on node %v, want n2", got)
+	}
+	if _, err := survivor.Apply(quarantined, p, fatal(t)); err != nil {
+		t.Errorf("as it was inspected: got %v, want no error", err)
+	}
+	if _, err := survivor.Apply(node(1, 4), p, fatal(t)); err == nil || !strings.Contains(err.Error(), "has run since") {
+		t.Errorf("with a further entry: got %v, want that it has run since", err)
+	}
+}
