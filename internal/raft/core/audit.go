@@ -8,7 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv"
 )
 
-// Audited reports the checksum that Effects.Audits of an earlier pass asked for.
+// Audited passes a replica the checksum of its state at index, which was computed outside the core for Effects.Audits
+// of an earlier pass.
 func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.AuditSum) {
 	if m := c.members[shard]; m != nil && m.ID() == sum.Replica { // else it was destroyed meanwhile
 		m.Audit.SetChecksum(index, sum)
@@ -16,7 +17,8 @@ func (c *Core) Audited(shard katakv.ShardID, index katakv.Index, sum internode.A
 	}
 }
 
-// Measured reports what Effects.Measures of an earlier pass asked for.
+// Measured passes a replica the database sizes that were counted outside the core for Effects.Measures of an earlier
+// pass.
 func (c *Core) Measured(measured *kv.Measured) {
 	if m := c.members[measured.Shard]; m != nil {
 		m.Measured(measured)
@@ -24,8 +26,9 @@ func (c *Core) Measured(measured *kv.Measured) {
 	}
 }
 
-// takeFindings returns the map changes that follow from the audits of this pass, and earlier ones that the map still
-// lacks.
+// takeFindings returns and clears the findings: the cluster map changes that record audit results, such as which
+// replicas' checksums differ and must be quarantined. They come from the verdicts of this pass, and from earlier
+// verdicts that the map still lacks.
 func (c *Core) takeFindings() []placement.Change {
 	for i := range c.out.Verdicts {
 		v := &c.out.Verdicts[i]
@@ -47,13 +50,15 @@ func findingOf(v *replica.Verdict) *placement.RecordAudit {
 	return &placement.RecordAudit{Shard: v.Shard, Differ: v.Differ, Undecided: v.Undecided}
 }
 
-// reportAudit adds the finding of a member to the next effects. It drops the finding if the map already has it or this
+// reportAudit queues a leader's latest audit result as a cluster map change for the next effects. Tick calls it
+// periodically, so a change that is lost is requested again. It drops the result if the map already has it or this
 // replica no longer leads.
 func (c *Core) reportAudit(m *member) {
 	if m.finding == nil {
 		return
 	}
 	change := placement.Change{RecordAudit: m.finding}
+	// This is a dry run: Apply returns a new map, and fails if the change is not needed.
 	if _, err := c.clusterMap.Apply(change); err != nil || !m.Leadership().Leads {
 		m.finding = nil
 		return

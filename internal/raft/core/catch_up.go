@@ -2,7 +2,8 @@ package core
 
 import "github.com/katakv/katakv"
 
-// NotSent reports that the transport has refused a frame of the last pass. Earlier frames may still arrive.
+// NotSent reports that the transport has refused a frame of the last pass, for example because its queue is full. The
+// replicas whose Raft messages were in the frame then treat those as lost. Earlier frames may still arrive.
 func (c *Core) NotSent(f Frame) {
 	for i := range f.Message.Items {
 		item := &f.Message.Items[i]
@@ -13,9 +14,10 @@ func (c *Core) NotSent(f Frame) {
 	}
 }
 
-// lendWindows divides the memory for log entries among the replicas in proportion to what they hold, though none gets
-// less than an equal share. A follower of a busy shard then catches up from the log, and not from a snapshot of the
-// whole shard, while the other shards leave their shares unused. Until the next tick, those shares may be used twice.
+// lendWindows lets busy replicas borrow memory for their windows, the log entries that they keep in memory for
+// followers. It divides the core's budget in proportion to what each replica holds now, though none gets less than an
+// equal share. A follower of a busy shard then catches up from the log, and not from a snapshot of the whole shard,
+// while the other shards leave their shares unused. Until the next tick, those shares may be used twice.
 func (c *Core) lendWindows() {
 	total := 0
 	for _, m := range c.ordered {
@@ -28,11 +30,13 @@ func (c *Core) lendWindows() {
 	}
 }
 
-// metaWindowSlots is for how many slots the meta shard counts when the memory for log entries is divided.
+// metaWindowSlots is the weight, in slots, of the meta shard, which owns none, when the memory for log entries is
+// divided.
 const metaWindowSlots = katakv.SlotCount / 16
 
-// budgetWindows returns the memory for the log entries of this core's replicas. The node's cores divide theirs by
-// slots, so that a lone shard gets nearly all of it.
+// budgetWindows returns how much memory this core's replicas may use together for log entries that followers may still
+// need. The node's cores pool their budgets, and each gets a share in proportion to the slots of its shards. So a
+// node's only shard gets nearly all of the memory, not just that of one core.
 func (c *Core) budgetWindows() int {
 	if c.clusterMap == nil || c.cfg.Cores <= 1 {
 		return c.cfg.WindowBytes

@@ -22,16 +22,18 @@ type wallClocks struct {
 	alarmed bool
 }
 
-// SetTime sets the time that the clocks show. Call it before AddReplicas, and then between the events of a pass and the
-// pass itself: entries are stamped with this time, and the ages of replies are measured by it. It does not advance
-// Raft's timers; see [Core.Tick].
+// SetTime sets the core's current time, since a core reads no clock itself. Call it before AddReplicas, and then
+// between the events of a pass and the pass itself: entries are stamped with this time, and the ages of replies are
+// measured by it. It does not advance Raft's timers; see [Core.Tick].
 func (c *Core) SetTime(now replica.Time) {
 	if now.Monotonic < c.now.Monotonic {
 		invariant.Check(false, "monotonic time goes back from %v to %v", c.now.Monotonic, now.Monotonic)
 	}
+	// Keys expire by the wall clock that a majority of nodes agrees on, which replaces a wrong local one.
 	c.now = now.Judged(c.clocks.judged, c.clocks.ahead)
 	c.now.Holding = c.clocks.holding
 	c.alarm(now.WallAhead() - c.now.WallAhead())
+	// While the node loads Redis's files, a zero wall clock keeps the shards' clocks from starting, so no key expires.
 	if now.LoadTime != 0 {
 		c.now.Wall, c.now.Latest = 0, 0
 	}
@@ -43,12 +45,15 @@ func (c *Core) SetTime(now replica.Time) {
 func (c *Core) SetClockAgreement(judged replica.ClockAgreement, ahead time.Duration) {
 	c.clocks.judged, c.clocks.ahead = judged, ahead
 	for _, m := range c.ordered {
+		// A read lease has its own copy of the agreement, by which its readers decide whether keys may have expired.
 		m.Lease.ResetReadLease()
 		c.markDirty(m)
 	}
 }
 
-// SetHolding sets [replica.Time.Holding].
+// SetHolding sets whether some node's wall clock has leapt ahead, and that node keeps using its earlier time for now
+// (see [replica.Time.Holding]). Each replica records from which index its entries are written under that earlier time,
+// so that a later clock step can preserve their TTLs.
 func (c *Core) SetHolding(holding bool) {
 	c.clocks.holding, c.now.Holding = holding, holding
 	if holding {
@@ -58,7 +63,8 @@ func (c *Core) SetHolding(holding bool) {
 	}
 }
 
-// alarm warns once when the node's wall clock becomes wrong by more than wallAlarm.
+// alarm logs a warning when the node's wall clock begins to differ from the cluster's time by more than wallAlarm.
+// wrong is the difference, positive if the node is ahead. It warns again only after the clock was right in between.
 func (c *Core) alarm(wrong time.Duration) {
 	was := c.clocks.alarmed
 	c.clocks.alarmed = wrong.Abs() > wallAlarm

@@ -63,8 +63,8 @@ type Config struct {
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may last. Before it, the
-	// node's replicas neither vote nor campaign.
+	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may still be in force.
+	// Before it, the node's replicas neither vote nor campaign.
 	QuietUntil time.Duration
 	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
 	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
@@ -99,7 +99,7 @@ type member struct {
 	*replica.Replica
 	// dirty is set while the replica is in Core.dirty, to be served by the next round.
 	dirty bool
-	// resting is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip resting
+	// resting is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip such
 	// replicas, which are most of those on an idle node.
 	resting bool
 	// named is set while the map names this replica as a voter on this node that may lead. Only then does it answer
@@ -109,7 +109,7 @@ type member struct {
 	short bool
 	// preferred is the node that should lead the shard.
 	preferred katakv.NodeID
-	// lastLeader is the last known leader, and silent the number of ticks since it was heard.
+	// lastLeader is the last known leader, and silent the number of ticks since its last append or heartbeat.
 	lastLeader katakv.ReplicaID
 	silent     int
 	// campaignDelay is how many ticks beyond an election timeout the leader must be silent before the next campaign.
@@ -185,9 +185,9 @@ type Core struct {
 
 	ticks      uint64
 	evacuating bool
-	// stalled is set while writes to the log's disk make no progress.
+	// stalled is set while writes to the Raft log's disk make no progress.
 	stalled bool
-	// suspects are the nodes that are believed to be dead or cut off.
+	// suspects are the nodes that are believed to be dead or unreachable.
 	suspects map[katakv.NodeID]bool
 	// stopping are the nodes that are about to stop.
 	stopping map[katakv.NodeID]bool
@@ -204,7 +204,7 @@ type Core struct {
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
 	grants   grants
-	// usages are the sizes of all shards, if they share a limit.
+	// usages are the sizes of all shards, if all databases share one memory limit.
 	usages []quota.Usage
 }
 
@@ -252,7 +252,8 @@ func (c *Core) AddReplicas(shards []katakv.ShardID, recovered []raftlog.Recovere
 	return nil
 }
 
-// addReplica opens the replica of a shard that the engine holds.
+// addReplica starts the replica of a shard from its state in the engine, and from what the Raft log held for it at
+// startup, if anything. It registers the replica with the core, so that the next pass serves it.
 func (c *Core) addReplica(shard katakv.ShardID) error {
 	machine, err := kv.Open(c.cfg.Engine, shard)
 	if err != nil {
@@ -286,6 +287,7 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	if err != nil {
 		return err
 	}
+	// What stays in recovered are logs without a running replica: see forgetOrphans.
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})
@@ -299,8 +301,9 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	return nil
 }
 
-// maySnapshot reports whether a replica may take a snapshot to send. It counts those that are taken but not yet handed
-// over for sending, since many replicas may take one in the same pass.
+// maySnapshot reports whether a leader may take another Raft snapshot for a follower within Config.MaxSnapshots.
+// Besides the running streams, it counts snapshots that are taken but not yet handed over for sending, since many
+// replicas may take one in the same pass.
 func (c *Core) maySnapshot() bool {
 	n := c.streams + len(c.out.Sends)
 	for _, m := range c.ordered {
@@ -311,7 +314,7 @@ func (c *Core) maySnapshot() bool {
 	return n < c.cfg.MaxSnapshots
 }
 
-// markDirty lets the next round serve a replica that has work.
+// markDirty schedules a replica for the next round of a pass, which serves only replicas that may have work.
 func (c *Core) markDirty(m *member) {
 	m.resting = false
 	if !m.dirty {
@@ -320,8 +323,8 @@ func (c *Core) markDirty(m *member) {
 	}
 }
 
-// Submit takes a request, and the effects of a later pass return its completion. The core keeps the request until then.
-// If req.Cancels is set, Submit cancels that request instead.
+// Submit passes a request to this node's replica of its shard. The core keeps the request until the effects of a later
+// pass return its completion. If req.Cancels is set, Submit cancels that earlier request instead.
 func (c *Core) Submit(req *replica.Request) {
 	m, ok := c.members[req.Shard]
 	if req.Cancels != nil {
@@ -331,6 +334,7 @@ func (c *Core) Submit(req *replica.Request) {
 		}
 		return
 	}
+	// A learner or a quarantined replica, or one that is being removed, must not serve follower reads.
 	if !ok || (req.Read.Anywhere() && !m.named) {
 		c.out.Completions = append(c.out.Completions, replica.Completion{
 			Request: req,
@@ -347,7 +351,7 @@ func (c *Core) Submit(req *replica.Request) {
 	c.markDirty(m)
 }
 
-// ResumeWrites ends the time for which the leader of a shard holds back writes.
+// ResumeWrites ends the short pause in which the leader of a shard proposes no writes while a restore point is taken.
 func (c *Core) ResumeWrites(shard katakv.ShardID) {
 	if m := c.members[shard]; m != nil {
 		m.Pause.ResumeWrites()
@@ -355,7 +359,8 @@ func (c *Core) ResumeWrites(shard katakv.ShardID) {
 	}
 }
 
-// ReportWritten sets whether passes report the keys that leaders here write, in Effects.Written.
+// ReportWritten sets whether passes report the keys that leaders here write, in Effects.Written. Client-side caching
+// needs those reports to invalidate keys.
 func (c *Core) ReportWritten(wanted bool) {
 	c.reportsWritten = wanted
 	for _, m := range c.ordered {
@@ -364,8 +369,8 @@ func (c *Core) ReportWritten(wanted bool) {
 	}
 }
 
-// Receive takes Raft messages from a peer node. It drops messages for replicas that are not here, and those whose
-// sending replica is not on that node.
+// Receive passes the Raft messages from a peer node to their replicas. It drops messages for replicas that are not
+// here, and those whose sending replica is not on that node according to the cluster map.
 func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 	for i := range batch.Items {
 		item := &batch.Items[i]
@@ -373,7 +378,8 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 		if !ok || c.nodeOf[katakv.ReplicaID(item.Message.GetFrom())] != from {
 			continue
 		}
-		// The message may say that its sender leads no more. If the shard is vacant then, it gets a new leader.
+		// A leader that steps down announces that with a revocation, which Raft never sees. If no election is under way
+		// yet, the designated successor campaigns without waiting for an election timeout.
 		if revokes, vacant := m.Election.Revokes(item.Message); revokes {
 			if vacant {
 				c.campaignAtOnce(m, katakv.ReplicaID(item.Message.GetFrom()))
@@ -388,7 +394,8 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 	}
 }
 
-// LogDurable reports that all log batches up to seq are on disk.
+// LogDurable reports that all log batches up to seq are synced. It releases the Raft messages that had to wait for
+// that, such as acknowledgements of appends and votes.
 func (c *Core) LogDurable(seq uint64) {
 	if seq > c.seq {
 		invariant.Check(false, "log batch %d is durable, but only %d were issued", seq, c.seq)
@@ -404,7 +411,8 @@ func (c *Core) LogDurable(seq uint64) {
 	c.awaiting = c.awaiting[n:]
 }
 
-// deliver gives replicas the responses that waited for the disk. It skips replicas that were destroyed since.
+// deliver gives replicas the Raft responses that waited for a log sync, to be sent or handled now. It skips replicas
+// that were destroyed since, even if their shard has a new replica here.
 func (c *Core) deliver(waiting []replica.Awaiting) {
 	for i := range waiting {
 		a := &waiting[i]
@@ -425,8 +433,9 @@ func (c *Core) PeerUnreachable(node katakv.NodeID) {
 	}
 }
 
-// SnapshotReceived takes a staged snapshot that a peer sent for one of this core's replicas. The core owns staged from
-// here on, and aborts it if it cannot be used.
+// SnapshotReceived passes a Raft snapshot, which a peer has sent and which is staged on disk, to its replica. The core
+// owns staged from here on. It aborts the snapshot if the replica is not here, the sending replica is not on that node,
+// or another local replica still holds some of the snapshot's slots, as before it has applied a split.
 func (c *Core) SnapshotReceived(
 	from katakv.NodeID, shard katakv.ShardID, message *raftpb.Message, staged replica.Installation,
 ) {
@@ -440,7 +449,8 @@ func (c *Core) SnapshotReceived(
 	c.markDirty(m)
 }
 
-// SnapshotInstalled reports that a snapshot from Effects.Installs is durable in the engine.
+// SnapshotInstalled reports that a Raft snapshot from Effects.Installs is durable in the engine, so that its replica
+// continues from that state. If the cluster map has removed the replica meanwhile, it is destroyed now.
 func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 	m := c.members[shard]
 	c.markDirty(m)
@@ -449,9 +459,11 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 		return err
 	}
 	c.replicasChanged()
+	// The snapshot may be from after a split that this replica has missed. The replica of the split-off shard could not
+	// be created while this one held its slots, or had no state yet.
 	c.freed = c.freed || before != nil && (first || *before != *m.Slots())
 	if c.superseded(shard, m.ID()) {
-		return c.follow() // follow kept the replica while the snapshot was being installed
+		return c.follow() // a replica is not destroyed while it installs a snapshot
 	}
 	return nil
 }
@@ -477,6 +489,7 @@ func (c *Core) Pass() (Effects, error) {
 	if c.failed != nil {
 		return Effects{}, c.failed
 	}
+	// A round can cause more work. What is left after maxRounds sets Effects.More, so that new events get their turn.
 	for round := 0; round < maxRounds && len(c.dirty) > 0 && !c.out.Exhausted; round++ {
 		if err := c.round(); err != nil {
 			return Effects{}, err

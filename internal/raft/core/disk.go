@@ -11,8 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/space"
 )
 
-// SetDisk sets the status of the disk of a node, perhaps this one. A node whose disk is nearly full leads a shard only
-// if no node with space can. It still follows as long as possible.
+// SetDisk records whether the disk of a node, perhaps this one, is nearly full, and how much of its reserve is left. A
+// node whose disk is nearly full leads a shard only if no node with space can. Its replicas remain followers as long as
+// possible.
 func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	if status.NearlyFull {
 		c.reserves[node] = status.Reserve
@@ -25,7 +26,7 @@ func (c *Core) SetDisk(node katakv.NodeID, status space.Status) {
 	c.fullChanged = true
 	c.full[node] = status.NearlyFull
 	if c.clusterMap != nil {
-		c.locate() // with other limits on histories and databases
+		c.locate() // the size limits of change logs and databases depend on full disks
 	}
 }
 
@@ -34,9 +35,9 @@ func (c *Core) onFullDisk(s *placement.Shard) bool {
 	return slices.ContainsFunc(s.Replicas, func(r placement.Replica) bool { return c.full[r.Node] })
 }
 
-// historyBytes returns how large the history of a shard may become. If the disk of a node that has it is nearly full,
-// that is the least that is allowed: readers that fall behind, as when an archive cannot be written, must not take the
-// last space from clients' writes.
+// historyBytes returns the size limit of a shard's change log. If a replica's disk is nearly full, that is the lowest
+// limit allowed: readers that fall behind, as when an archive cannot be written, must not take the last space from
+// clients' writes.
 func (c *Core) historyBytes(s *placement.Shard) uint64 {
 	limit := c.clusterMap.HistoryBytesOf(s)
 	if c.onFullDisk(s) {
@@ -66,8 +67,9 @@ func (c *Core) refusal(req *replica.Request) *katakv.Error {
 	return req.WriteRefusal
 }
 
-// writeRefusal returns why a standby or read-only cluster refuses the writes of a request, or nil. Changes of the
-// cluster map are always accepted, and so are the steps that end transactions: until then nobody can read their keys.
+// writeRefusal returns the error with which a standby or read-only cluster rejects the writes of a request, or nil.
+// Changes of the cluster map and the cluster's own internal writes are always accepted. So are the steps that end
+// cross-shard transactions, whose keys would otherwise stay locked, even for reads.
 func (c *Core) writeRefusal(req *replica.Request) *katakv.Error {
 	closed := c.clusterMap != nil && c.clusterMap.Settings.Closed()
 	if !closed || req.Shard == katakv.MetaShard || !req.Writes() || req.EndsTransactions() || req.Internal() {
@@ -80,7 +82,8 @@ func (c *Core) writeRefusal(req *replica.Request) *katakv.Error {
 	return katakv.Errorf(katakv.CodeClosed, "the cluster is read-only: run 'katakv set read-only=false'")
 }
 
-// UpdateShortages lets the leaders of shards that are short of disk space continue. Call it with each tick.
+// UpdateShortages refreshes the write throttle of each shard that is short of disk space, and schedules the leaders
+// whose throttled writes can continue. Call it with each tick.
 func (c *Core) UpdateShortages() {
 	for _, m := range c.ordered {
 		if c.updateShortage(m); m.short && m.HasWork() {
@@ -89,7 +92,8 @@ func (c *Core) UpdateShortages() {
 	}
 }
 
-// updateShortage tells a member whether its shard is short of disk space.
+// updateShortage sets or clears the restrictions on writes that a leader applies while its shard is short of disk
+// space.
 func (c *Core) updateShortage(m *member) {
 	if len(c.reserves) == 0 && !m.short {
 		return
@@ -99,8 +103,9 @@ func (c *Core) updateShortage(m *member) {
 	m.SetShortage(shortage)
 }
 
-// shortageOf returns the shortage of a shard that this core leads, or nil if the shard accepts all writes. Changes of
-// the cluster map are never restricted: they are tiny, and adding a node is one way out.
+// shortageOf returns the restrictions on writes for a shard that this core leads and whose voters are short of disk
+// space: a rate limit, and the error for commands that add data. It returns nil if the shard accepts all writes.
+// Changes of the cluster map are never restricted: they are tiny, and adding a node is one remedy.
 func (c *Core) shortageOf(m *member) *kv.Shortage {
 	if m.Shard() == katakv.MetaShard || c.clusterMap == nil || !m.Leadership().Leads {
 		return nil
@@ -119,11 +124,12 @@ func (c *Core) shortageOf(m *member) *kv.Shortage {
 			withSpace++
 		}
 	}
-	// Writes may go on while the replicas with space form a quorum: the shard survives when the others have to stop. A
-	// leader that is about to transfer its shard accepts them too, as a follower would.
+	// Writes may continue while the replicas with space form a quorum: the shard survives when the others have to stop.
+	// A leader that is about to transfer its shard accepts them too, as a follower would.
 	if len(reserves) == 0 || withSpace > len(voters)/2 && (c.hasSpace(m.ID()) || c.shouldLeaveFullDisk(m)) {
 		return nil
 	}
+	// The shards of a node share what is left on its disk.
 	shardsPerNode := max(len(c.clusterMap.Shards)*len(voters)/len(c.clusterMap.Nodes), 1)
 	return &kv.Shortage{
 		Allowance: space.Allow(reserves, shardsPerNode),

@@ -13,7 +13,8 @@ import (
 // Effects is what the caller must do after a pass. It belongs to the caller. It is passed by value, since one write
 // takes several passes on each node, and allocating it for each would be a quarter of the bytes that a write allocates.
 type Effects struct {
-	// Where these ask for a call of a replica, call the core: Measured, ResumeWrites, SnapshotInstalled or Audited.
+	// Where the comments of these effects name a method of a replica, call the core's method instead: Measured,
+	// ResumeWrites, SnapshotInstalled or Audited.
 	replica.Effects
 	// Log must be made durable, and then reported with LogDurable(LogSeq); nil: there is nothing to write.
 	Log    *raftlog.Batch
@@ -34,7 +35,7 @@ type Effects struct {
 	Map []byte
 	// Findings are the map changes that follow from Verdicts. They are repeated until the map has them.
 	Findings []placement.Change
-	// Troubles are those of the shards led here for which they have changed.
+	// Troubles has a report for each shard led here whose lagging voters or long-held locks have changed.
 	Troubles []Trouble
 	// More means that another pass should follow at once, since work is left.
 	More bool
@@ -52,7 +53,9 @@ type SnapshotSend struct {
 	replica.SnapshotSend
 }
 
-// effects turns the output of the replicas into effects, and clears it.
+// effects ends a pass: it turns the output of all replicas into the I/O that the caller must do, and clears that
+// output. The log updates become one numbered batch, and the Raft messages one frame for each peer and class of
+// connection.
 func (c *Core) effects() Effects {
 	findings := c.takeFindings()
 	fx := Effects{
@@ -92,7 +95,8 @@ func (c *Core) effects() Effects {
 // maxReusedCompletions keeps one burst of requests from holding memory for good.
 const maxReusedCompletions = 1024
 
-// Reuse gives the memory of [Effects.Completions] back for the next pass, once nothing refers to it.
+// Reuse returns the slice [Effects.Completions] to the core, so that the next pass need not allocate one. Call it once
+// nothing refers to the slice.
 func (c *Core) Reuse(completions []replica.Completion) {
 	if c.out.Completions == nil && cap(completions) <= maxReusedCompletions {
 		clear(completions)
@@ -111,8 +115,8 @@ type outbox struct {
 	log, control []wire.RaftItem
 }
 
-// isControl reports whether messages of a type are small and urgent. They travel on another connection than log
-// entries.
+// isControl reports whether Raft messages of a type are small and urgent, like heartbeats and votes. They travel on
+// another connection than appends, so that large log entries cannot delay them.
 func isControl(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp:
@@ -122,6 +126,8 @@ func isControl(t raftpb.MessageType) bool {
 	}
 }
 
+// add queues a Raft message for a node, with either its control messages or its log messages. Each group becomes one
+// frame, on its own connection.
 func (o *outboxes) add(node katakv.NodeID, m replica.Outgoing) {
 	if node == 0 {
 		return // the map no longer has this member
@@ -141,6 +147,8 @@ func (o *outboxes) add(node katakv.NodeID, m replica.Outgoing) {
 	}
 }
 
+// frames empties the outboxes into at most two frames for each node: one with control messages such as heartbeats and
+// votes, and one with appends and their responses.
 func (o *outboxes) frames() []Frame {
 	var frames []Frame
 	for i := range o.boxes {
@@ -151,6 +159,7 @@ func (o *outboxes) frames() []Frame {
 		if len(b.log) > 0 {
 			frames = append(frames, Frame{To: b.node, Message: &wire.RaftBatch{Items: b.log}})
 		}
+		// The frames own these slices now, so their memory must not be reused.
 		b.control, b.log = nil, nil
 	}
 	return frames

@@ -33,9 +33,11 @@ func (p *grants) Suspects(member katakv.ReplicaID) bool {
 // Quiet reports whether lease grants from an earlier run of this node may still last.
 func (p *grants) Quiet() bool { return p.core.now.Monotonic < p.core.cfg.QuietUntil }
 
-// SetGrants sets the lease grants of other nodes. Call it before SetTime. The core keeps the map, which must not change
-// any more. A new session means that the other node was cut off or has restarted, so leaders here check their followers
-// there.
+// SetGrants sets the lease grants that other nodes have given to this one. Call it before SetTime. The core keeps the
+// map, which must not change any more.
+//
+// A grant in a new session means that the other node was unreachable or has restarted. Quiesced leaders with a follower
+// on that node are woken, so that they check that follower again.
 func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
 	before := c.grants.received
 	c.grants.received = received
@@ -49,14 +51,15 @@ func (c *Core) SetGrants(received map[katakv.NodeID]replica.Grant) {
 	}
 }
 
-// BeginGrant records that this node has begun a session of lease grants to another one. Replicas that follow a leader
-// on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
+// BeginGrant records that this node has begun a session, an unbroken series of lease grants, to another node. Replicas
+// that follow a leader on that node then neither vote nor campaign. Call BeginGrant before the grant is sent.
 func (c *Core) BeginGrant(node katakv.NodeID, session wire.Session) {
 	c.grants.given[node] = session
 }
 
-// EndGrant reports that the lease grant to a node has ended, together with its session. If suspect is set, the node may
-// be dead, and the shards that it led get other leaders.
+// EndGrant reports that this node's lease grant to another node has ended, together with its session. Replicas that
+// follow a leader on that node may vote and campaign again. If suspect is set, the node may be dead, and elections for
+// the shards that it led begin at once.
 func (c *Core) EndGrant(node katakv.NodeID, suspect bool) {
 	// Only from here on may replicas vote against that node's leaders. This event may arrive late, which only prolongs
 	// the grant. It must never come while a lease can still rely on the grant.

@@ -2,8 +2,8 @@ package core
 
 import "github.com/katakv/katakv"
 
-// HistoryRead reports that everybody has read a shard's history of changes up to an index, exclusively, so that the
-// shard's leader may delete that part. Elsewhere it has no effect. The next Pass returns an error of the engine.
+// HistoryRead reports that no reader needs a shard's change log below the index next any more, so that the shard's
+// leader may trim it. It has no effect on a follower. If the engine fails, the next Pass returns that error.
 func (c *Core) HistoryRead(shard katakv.ShardID, next katakv.Index) {
 	m := c.members[shard]
 	if m == nil {

@@ -26,15 +26,15 @@ func (c *Core) backlogged(shard katakv.ShardID) bool {
 	return c.cfg.Indexes != nil && c.cfg.Indexes.Backlogged(shard)
 }
 
-// BacklogEnded lets the writes continue that waited for a shard's indexes.
+// BacklogEnded resumes the writes to a shard that were held back because its search indexes lagged too far behind.
 func (c *Core) BacklogEnded(shard katakv.ShardID) {
 	if m := c.members[shard]; m != nil {
 		c.markDirty(m)
 	}
 }
 
-// SetReindexing sets the shards whose search indexes a node, perhaps this one, is rebuilding. It could not answer their
-// searches, so it leads them only if no better node can.
+// SetReindexing sets the shards whose search indexes a node, perhaps this one, is rebuilding. That node could not
+// answer their searches, so it leads them only if no better node can.
 func (c *Core) SetReindexing(node katakv.NodeID, shards []katakv.ShardID) {
 	c.reindexing[node] = shards
 }
@@ -43,8 +43,9 @@ func (c *Core) isIndexed(node katakv.NodeID, m *member) bool {
 	return !slices.Contains(c.reindexing[node], m.Shard())
 }
 
-// indexedSuccessors returns the members to which this leader should hand over because it is rebuilding indexes. It
-// leaves out those that would hand the shard back.
+// indexedSuccessors returns the voters to which a leader should transfer its shard because this node is rebuilding the
+// shard's search indexes; nil if it is not. It leaves out voters that would transfer the shard back (they are
+// rebuilding too, slow or short of disk space), and those that need a snapshot.
 func (c *Core) indexedSuccessors(m *member) []katakv.ReplicaID {
 	if c.isIndexed(c.cfg.Self, m) {
 		return nil

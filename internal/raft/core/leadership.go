@@ -44,6 +44,8 @@ const (
 // Tick advances Raft's timers by one tick, and moves leaderships to the nodes that should have them.
 func (c *Core) Tick() {
 	c.ticks++
+	// Ticks normally skip idle replicas. But even an idle shard may need another leader: when this node shuts down,
+	// stalls or has just started, when a disk fills up, and at the periodic check for the preferred leader.
 	all := c.evacuating || c.stalled || c.fullChanged || c.ticks <= startTicks || c.ticks%balanceTicks == 0
 	c.fullChanged = false
 	c.lendWindows()
@@ -65,8 +67,8 @@ func (c *Core) Tick() {
 	}
 }
 
-// Idle reports whether ticks have nothing to do. It also finds the work that time alone brings to a resting replica,
-// such as an expired key, and leaves that to the next pass.
+// Idle reports whether ticks have nothing to do, so that an idle node may tick less often. As a side effect, it
+// schedules for the next pass any work that time alone has brought to an idle replica, such as an expired key.
 func (c *Core) Idle() bool {
 	idle := !c.evacuating && !c.stalled && len(c.reserves) == 0 && len(c.awaiting) == 0
 	for _, m := range c.ordered {
@@ -78,7 +80,10 @@ func (c *Core) Idle() bool {
 	return idle && !c.HasWork()
 }
 
-// adjustLeadership starts a campaign or a transfer if another replica should lead the shard, or if it has no leader.
+// adjustLeadership takes at most one step per tick to give a shard the right leader: a campaign if the shard has no
+// live leader, or a leadership transfer if this replica leads and another should. The cases are in order of urgency. A
+// leader that must leave (removed replica, full disk, shutdown, stalled log) comes first, then elections, and last the
+// periodic moves: off a slow node, off one that rebuilds search indexes, and to the map's preferred node.
 func (c *Core) adjustLeadership(m *member) {
 	known := m.Leadership()
 	// While this replica withholds its vote, the leader may be idle and send nothing. It does not count as silent,
@@ -114,13 +119,14 @@ func (c *Core) adjustLeadership(m *member) {
 	}
 }
 
-// returnLeadership transfers a shard to the node that should lead it. If the leadership soon comes back, as from a node
-// that stalls again and again, the next attempt waits longer each time, since every transfer interrupts writes to the
-// shard.
+// returnLeadership transfers a shard's leadership to the node that the cluster map prefers. If the leadership soon
+// comes back, as from a node that stalls repeatedly, further attempts back off exponentially, since every transfer
+// interrupts writes to the shard.
 func (c *Core) returnLeadership(m *member) {
 	if c.ticks < m.returnLeadershipAt || !m.Handover.TransferTo(c.replicaAt(m.preferred, m.Shard())) {
 		return
 	}
+	// The last transfer was long ago, so the backoff starts over.
 	if c.ticks > m.returnLeadershipAt+calmTicks {
 		m.returnedLeadership = 0
 	}
@@ -141,7 +147,7 @@ func (c *Core) mustHandOver(m *member) bool {
 	return c.retiring[m.ID()] || !slices.Contains(m.Voters(), m.ID())
 }
 
-// Wake ends the rest of a replica. If it leads, it checks its followers again.
+// Wake makes ticks serve an idle replica again. A quiesced leader resumes its heartbeats.
 func (m *member) Wake() {
 	m.resting = false
 	m.Replica.Wake()
@@ -154,10 +160,12 @@ func (m *member) heard(t raftpb.MessageType) {
 	}
 }
 
-// campaignIfNext campaigns if this replica is the designated successor of the last leader. All members agree on that
-// one: it is the first of [Core.successors].
+// campaignIfNext starts an election if this replica is the designated successor of the last leader, the first of
+// [Core.successors]. Members normally agree on that one, which avoids split votes. Each unsuccessful campaign doubles
+// the wait before the next.
 func (c *Core) campaignIfNext(m *member) {
 	next := c.successors(m, m.lastLeader)
+	// A candidate that has won the pre-vote gets time for the real votes, which a new campaign would void.
 	if len(next) == 0 || next[0] != m.ID() || m.Election.IsCandidate() && c.ticks < m.campaigned+succeedTicks {
 		return
 	}
@@ -174,9 +182,12 @@ func (c *Core) firstCampaignDelay(m *member) int {
 	return succeedTicks
 }
 
-// Suspect reports that a node may be dead. Each shard that it leads gets another leader now, if a majority of the
-// members suspects the node too. A false suspicion does no harm: an election is safe at any time, and a node that its
-// followers still hear keeps its leaderships.
+// Suspect reports that the failure detector suspects a node to be dead. Each shard that the node leads gets another
+// leader now, if a majority of the members suspects the node too. Leaders here stop sending entries to the node, and
+// check that they still have a quorum.
+//
+// A false suspicion does no harm: an election is safe at any time, and a node that its followers still hear keeps its
+// leaderships.
 func (c *Core) Suspect(node katakv.NodeID) {
 	c.suspects[node] = true
 	for _, p := range c.replicasOn[node] {
@@ -191,6 +202,7 @@ func (c *Core) Suspect(node katakv.NodeID) {
 			m.CheckMajority()
 			c.markDirty(m)
 		}
+		// A follower that is still bound by its lease grant to the node must not elect another leader before EndGrant.
 		if known.Leads || m.lastLeader != p.Replica || m.Election.WithholdsVote() {
 			continue
 		}
@@ -229,8 +241,8 @@ func (c *Core) replicaAt(node katakv.NodeID, shard katakv.ShardID) katakv.Replic
 	return 0
 }
 
-// Evacuate begins to transfer all leaderships to other nodes, before a planned stop. It cannot be undone. Announce the
-// stop to the other nodes first; see [Core.SetStopping].
+// Evacuate begins to transfer all leaderships to other nodes, before a graceful shutdown. It cannot be undone. Announce
+// the shutdown to the other nodes first, or they may transfer leaderships back; see [Core.SetStopping].
 func (c *Core) Evacuate() {
 	c.evacuating = true
 	for _, m := range c.ordered {
@@ -250,10 +262,12 @@ func (c *Core) SetStopping(node katakv.NodeID, stopping bool) {
 // ineligible reports whether a node should not become leader of any shard now.
 func (c *Core) ineligible(node katakv.NodeID) bool { return c.suspects[node] || c.stopping[node] }
 
-// successors returns the voters that may lead a shard after replica last, by ascending id. The order of the nodes
-// differs from shard to shard, so the shards of a node that stops are spread over several others. If some of the voters
-// are on disks with space, only those are returned. Among the rest, the same goes for nodes that are not slow, and then
-// for those that have their search indexes.
+// successors returns the voters that may take over a shard from the leader last, by ascending replica id. It leaves out
+// replicas that are leaving or quarantined, and those on suspected or stopping nodes. The order of the nodes differs
+// from shard to shard, so the shards of a node that stops are spread over several others.
+//
+// Three preferences then narrow the list, each only if some voter meets it: a disk with space, a node that is not slow,
+// and complete search indexes.
 func (c *Core) successors(m *member, last katakv.ReplicaID) []katakv.ReplicaID {
 	var all []katakv.ReplicaID
 	for _, id := range m.Voters() {

@@ -16,20 +16,21 @@ import (
 
 // SetMap sets the cluster map. It creates the learners that the map has on this node and that are missing, and destroys
 // the replicas that the map no longer has here. The map must be durable: a restart with an older map would miss the
-// destroyed replicas. The next Pass returns an error of the engine.
+// destroyed replicas. If the engine fails, the next Pass returns that error.
 func (c *Core) SetMap(m *placement.Map) {
 	previous := c.clusterMap
 	c.clusterMap = m
 	err := c.follow()
 	if err == nil {
-		err = c.dropStrays(previous) // the snapshot that left them may have arrived before this map
+		err = c.dropStrays(previous) // the snapshot that left stray data may have arrived before this map
 	}
 	if err != nil && c.failed == nil {
 		c.failed = err
 	}
 }
 
-// follow destroys and creates replicas until this core has those that the map names.
+// follow reconciles this core's replicas with the cluster map. It destroys those that the map has removed from this
+// node, creates the missing ones, and passes each replica its members and settings from the map.
 func (c *Core) follow() error {
 	for _, m := range slices.Clone(c.ordered) {
 		if !c.superseded(m.Shard(), m.ID()) {
@@ -50,9 +51,10 @@ func (c *Core) follow() error {
 	return nil
 }
 
-// superseded reports whether the map has removed a replica from this node. It has if it does not name the replica here,
-// unless the map is older than the replica: then NextReplica is not above its id. Ids are never reused.
+// superseded reports whether the cluster map has removed a replica from this node, so that its data may be deleted.
+// Replica ids are never reused, so a removal is final.
 func (c *Core) superseded(shard katakv.ShardID, id katakv.ReplicaID) bool {
+	// The map has not assigned this id yet: it is older than the replica, and says nothing about it.
 	if id >= c.clusterMap.NextReplica {
 		return false
 	}
@@ -86,10 +88,13 @@ func (c *Core) Forget(gone []raftlog.ReplicaKey) {
 	}
 }
 
-// makeMissing creates the replicas that the map has on this node and that have never existed here. They start empty.
-// These are learners that do not have to leave, and voters that a split should have made. The latter are created even
-// if they have to leave the shard, since their votes may be needed until they have left. Any other missing voter has
-// lost the record of its votes, and must never be created again with the same id.
+// makeMissing creates, without state, the replicas that the cluster map places on this node and that have never existed
+// here. There are two kinds: learners, unless they are already leaving, and voters of a shard that came from a split
+// which this node has missed. Such voters are created even if they are leaving, since their votes may be needed until
+// they have left.
+//
+// Any other missing voter has lost the record of its votes and could vote twice, so it must never be created again with
+// the same id.
 func (c *Core) makeMissing() error {
 	for i := range c.clusterMap.Shards {
 		s := &c.clusterMap.Shards[i]
@@ -106,12 +111,15 @@ func (c *Core) makeMissing() error {
 	return nil
 }
 
-// makeEmpty creates a replica without state, unless it has to wait; see [inventory.MayMake] and [Core.StartReplicas].
+// makeEmpty creates and starts a replica without state, which its leader then fills with a snapshot. It does nothing
+// yet while another local replica holds, or may come to hold, the shard's slots; see [inventory.MayMake] and
+// [Core.StartReplicas].
 func (c *Core) makeEmpty(s *placement.Shard, here placement.Replica) error {
 	metas, err := inventory.ListMetas(c.cfg.Engine)
 	if err != nil || !inventory.MayMake(metas, c.clusterMap, s) {
 		return err
 	}
+	// A voter that once had state may have acknowledged entries. Empty, it could help elect a leader that lacks them.
 	if !here.Learner && c.lost(s.ID, here.ID) {
 		return errors.New("replica state is missing, but its log exists: let the node rejoin as a new one")
 	}
@@ -124,7 +132,8 @@ func (c *Core) makeEmpty(s *placement.Shard, here placement.Replica) error {
 // owns reports whether this core serves a shard.
 func (c *Core) owns(shard katakv.ShardID) bool { return c.cfg.Owns == nil || c.cfg.Owns(shard) }
 
-// forgetOrphans drops the logs of replicas whose state was deleted just before a crash.
+// forgetOrphans drops the recovered Raft logs of replicas that the cluster map has removed from this node. Such a log
+// is left over if the node crashed after deleting the replica's state and before dropping its log.
 func (c *Core) forgetOrphans() {
 	c.recovered = slices.DeleteFunc(c.recovered, func(r raftlog.RecoveredReplica) bool {
 		if !c.superseded(r.Shard, r.Replica) {
@@ -135,8 +144,9 @@ func (c *Core) forgetOrphans() {
 	})
 }
 
-// locate updates, from the map, where the members of this core's shards are, and which members and leader each shard
-// should have.
+// locate rebuilds what the core derives from the cluster map: the node of each member of its shards, and each shard's
+// preferred leader. It also passes each replica its desired members, pending split and cluster settings, and
+// quarantines a replica that an audit has found corrupt.
 func (c *Core) locate() {
 	clear(c.nodeOf)
 	clear(c.replicasOn)
@@ -144,6 +154,7 @@ func (c *Core) locate() {
 	splits, feeds := splitsOf(c.clusterMap), kv.FeedStreams(c.clusterMap)
 	limits, evictable := c.clusterMap.DatabaseLimits(), c.clusterMap.EvictableDatabases()
 	for _, m := range c.ordered {
+		// A read lease names the nodes of the voters, which come from the map.
 		m.Lease.ResetReadLease()
 		c.markDirty(m)
 		m.named = false
@@ -169,6 +180,7 @@ func (c *Core) locate() {
 		wanted.FeatureLevel = c.clusterMap.FeatureLevel
 		wanted.Events, wanted.Feeds = c.clusterMap.Settings.KeyspaceEvents.Wanted(), feeds
 		wanted.Limits, wanted.Journals = limits, c.clusterMap.Settings.Feed
+		// To evict for disk space, a leader must also track the databases that have an eviction policy but no limit.
 		if c.onFullDisk(s) {
 			wanted.Limits = evictable
 		}
@@ -192,7 +204,8 @@ func membersOf(s *placement.Shard) replica.Members {
 	return m
 }
 
-// shareWindows divides the memory for log entries evenly among the replicas.
+// shareWindows divides the memory for log entries that followers may still need evenly among the replicas. Call it
+// after the set of replicas has changed.
 func (c *Core) shareWindows() {
 	c.windowBudget = c.budgetWindows()
 	share := c.windowBytes()

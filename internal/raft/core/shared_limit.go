@@ -5,13 +5,15 @@ import (
 	"github.com/katakv/katakv/internal/store/quota"
 )
 
-// NeedsUsages reports whether the core needs [Core.SetUsages]: all databases share a limit.
+// NeedsUsages reports whether the core needs [Core.SetUsages]: all databases share one memory limit.
 func (c *Core) NeedsUsages() bool {
 	return c.clusterMap != nil && c.clusterMap.Settings.Limits[placement.AllDatabases].MaxBytes > 0
 }
 
-// SetUsages sets what the shards of the cluster hold. It keeps the slice, which must not change afterwards.
+// SetUsages passes the sizes of all shards of the cluster to the replicas. Leaders decide by them whether to evict keys
+// for a memory limit that all databases share. The core keeps the slice, which must not change afterwards.
 func (c *Core) SetUsages(all []quota.Usage) {
+	// The slices are immutable, so the same slice means that nothing has changed.
 	if len(all) == len(c.usages) && (len(all) == 0 || &all[0] == &c.usages[0]) {
 		return
 	}

@@ -22,8 +22,9 @@ import (
 // alone does not show that a replica had a state. Every replica with a state has an entry or a snapshot mark in the
 // log, which it wrote with its first message.
 
-// StartReplicas starts replicas that splits have made, once they are durable, and creates those whose slots have become
-// free. It skips shards of other cores.
+// StartReplicas starts the replicas of new shards that splits have created in the engine, once that is durable. It
+// skips shards of other cores. It then reconciles the core with the cluster map, which creates the replicas that had to
+// wait until another local replica gave up their slots.
 func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	for _, shard := range shards {
 		if !c.owns(shard) || c.members[shard] != nil {
@@ -32,6 +33,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 		if err := c.addReplica(shard); err != nil {
 			return fmt.Errorf("start %v after its split: %w", shard, err)
 		}
+		// Zero would mean that no split has made the replica.
 		c.members[shard].splitTick = max(c.ticks, 1)
 	}
 	c.shareWindows()
@@ -45,6 +47,7 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 		return err
 	}
 	for _, shard := range shards {
+		// A new shard has no leader, and its requests wait, so the preferred one skips the election timeout.
 		if m := c.members[shard]; m != nil && m.preferred == c.cfg.Self {
 			m.Election.Campaign()
 		}
@@ -52,8 +55,8 @@ func (c *Core) StartReplicas(shards []katakv.ShardID) error {
 	return nil
 }
 
-// lost reports whether the log shows that a replica without state had one: it has entries or a snapshot mark. A vote
-// alone does not count.
+// lost reports whether a replica that has no state in the engine once had one: its recovered Raft log has entries or a
+// snapshot mark. A vote alone does not count, since a replica may vote before it has any state.
 func (c *Core) lost(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 	for i := range c.recovered {
 		if r := &c.recovered[i]; r.Shard == shard && r.Replica == replica {
@@ -63,9 +66,9 @@ func (c *Core) lost(shard katakv.ShardID, replica katakv.ReplicaID) bool {
 	return false
 }
 
-// dropStrays deletes leftover data of shards that were split off and then moved away, while this node still had an
-// older state of the shard from which they were split. It skips shards that were already elsewhere in the map checked,
-// unless that is nil.
+// dropStrays deletes leftover keys that no local replica owns. They belong to shards that were split off and then moved
+// to other nodes, while this node still had a state of the parent shard from before the split. checked is an earlier
+// cluster map, or nil: shards that were already elsewhere in it are skipped.
 func (c *Core) dropStrays(checked *placement.Map) error {
 	elsewhere := func(s *placement.Shard) bool {
 		if s == nil || s.Parent == 0 {
@@ -89,6 +92,7 @@ func (c *Core) dropStrays(checked *placement.Map) error {
 		return err
 	}
 	for _, s := range shards {
+		// The test for creating a replica also proves that no local replica holds these slots, or is about to.
 		if !inventory.MayMake(metas, c.clusterMap, s) {
 			continue
 		}
@@ -99,7 +103,8 @@ func (c *Core) dropStrays(checked *placement.Map) error {
 	return nil
 }
 
-// splitsOf returns how the shards that are being split are to be divided, by the id of the old shard.
+// splitsOf returns the splits that are under way in a cluster map, by the id of the parent shard. Each names the new
+// shard, its first slot, and for every replica of the parent the new replica to create on the same node.
 func splitsOf(m *placement.Map) map[katakv.ShardID]*layout.Split {
 	splits := make(map[katakv.ShardID]*layout.Split)
 	for i := range m.Shards {

@@ -6,12 +6,14 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Trouble is what the leader of a shard, on this node, has to say of it. In a shard without any, all but Shard is zero.
+// Trouble is a leader's report of problems in its shard, for gossip and operators. If there are none, all fields but
+// Shard are zero.
 type Trouble struct {
 	Shard katakv.ShardID
 	// Lagging are the nodes whose voters lack log entries.
 	Lagging []katakv.NodeID
-	// LockedSince is since when a transaction locks keys, if that is long: see [replica.Replica.LockedSince].
+	// LockedSince is when a transaction that has held its locks unusually long was first seen: see
+	// [replica.Replica.LockedSince].
 	LockedSince int64
 }
 
@@ -25,7 +27,9 @@ type troubleReport struct {
 // any reports whether there is any trouble.
 func (t *troubleReport) any() bool { return len(t.lagging) > 0 || t.lockedSince != 0 }
 
-// reportTrouble reports the trouble of a shard, if this replica leads it and something has changed.
+// reportTrouble adds a [Trouble] to the next effects if this replica leads, and its lagging voters or long-held
+// transaction locks have changed since the last report. The first call in a term always reports, so that a report from
+// an earlier term is replaced.
 func (c *Core) reportTrouble(m *member) {
 	known := m.Leadership()
 	if !known.Leads {

@@ -10,7 +10,7 @@ const (
 	// number of probes in the firm period of a lease grant, so that one late wake-up counts like one lost probe.
 	delayFactor = 6
 	// longestTimeout bounds the extended timeout: a node that hangs must be replaced even if others are delayed. On two
-	// processors that thirty threads wanted, one value of 8 MiB kept a core busy for up to 8 s.
+	// CPUs that thirty threads wanted, one value of 8 MiB kept a core busy for up to 8 s.
 	longestTimeout = 10 * time.Second
 	// delayMemory is for how long a delay counts at least; at most it is twice that.
 	delayMemory = 10 * time.Second
@@ -19,13 +19,13 @@ const (
 	// as for the snapshot or live migration of a virtual machine, delays one Tick. CPU starvation delays most.
 	recurrences = 6
 	// starvedDelay is the recurring delay from which the process counts as starved. Even its longest delay is then
-	// taken for starvation.
+	// attributed to starvation.
 	starvedDelay = DefaultTimeout / delayFactor
 	// outlierFactor is how many times the recurring delay counts at most on a process that is only busy.
 	outlierFactor = 3
 )
 
-// delays records how late this process was recently. If it keeps waiting for a processor, its peers probably do so too,
+// delays records how late this process was recently. If it keeps waiting for a CPU, its peers probably do so too,
 // because they run on the same machine or do the same work. They are alive, and another leader that is just as slow
 // would not help. An isolated pause says nothing about the peers.
 type delays struct {
@@ -45,7 +45,8 @@ func (l *longestDelays) add(delay time.Duration) {
 	}
 }
 
-// record records the delay of a Tick.
+// record records how much later than scheduled a Tick runs, as a measure of CPU starvation. The longest delays are kept
+// for the current and the previous period of delayMemory, so old ones age out.
 func (s *delays) record(now time.Duration) {
 	if now-s.since >= delayMemory {
 		s.since, s.current, s.recent = now, longestDelays{}, s.current
@@ -59,8 +60,11 @@ func (s *delays) record(now time.Duration) {
 // longest returns the longest recent delay, whatever its cause.
 func (s *delays) longest() time.Duration { return s.recent[recurrences-1] }
 
-// expected returns the longest recent delay that a lack of CPU time explains.
+// expected returns the longest recent delay that CPU starvation explains, by which timeouts are extended. Starvation
+// delays many Ticks. An isolated pause delays only one and must not slow down failure detection, so outliers are capped
+// unless the process is clearly starved.
 func (s *delays) expected() time.Duration {
+	// The shortest of the longest delays: that many Ticks were at least this late.
 	recurring := s.recent[0]
 	if recurring >= starvedDelay {
 		return s.longest()
@@ -74,7 +78,8 @@ func (w *Watch) ExtendIfDelayed(limit time.Duration) time.Duration {
 	return max(limit, min(delayFactor*w.delays.expected(), longestTimeout))
 }
 
-// ExcuseDelay says that the Tick at now may be late by up to delay on purpose. That does not count as a delay.
+// ExcuseDelay declares that the Tick at now may be late by up to delay on purpose, because an idle node has slowed its
+// timers. That lateness counts neither as CPU starvation nor as a pause.
 func (w *Watch) ExcuseDelay(now, delay time.Duration) {
 	w.delays.due = max(w.delays.due, min(now, w.delays.due+delay))
 }

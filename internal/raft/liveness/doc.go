@@ -16,8 +16,8 @@
 // GossipReceived). So gossip is sent again only to nodes that missed it.
 //
 // A process that was paused has received nothing meanwhile. It restarts the timeouts of all others before it suspects
-// any. A process that keeps waiting for a processor uses a longer timeout: on an overloaded machine all nodes answer
-// late, although they are alive. Isolated pauses do not extend the timeout.
+// any. A process that keeps waiting for a CPU uses a longer timeout: on an overloaded machine all nodes answer late,
+// although they are alive. Isolated pauses do not extend the timeout.
 //
 // The answer to a probe carries a lease grant: the answering node will not vote against leaders on the probing node for
 // as long as its timeout. Leases rely only on the first FirmGrant of that time. A refused connection ends the rest.

@@ -22,9 +22,9 @@ type gossipState struct {
 	received  uint64        // the version of the peer's gossip that this node has
 }
 
-// SetGossipVersion says that there is new gossip to send to all nodes, or only to some that need it. Versions must
-// rise, also over restarts. Each of the nodes is in Effects.SendGossipTo, again and again, until it confirms the
-// version.
+// SetGossipVersion announces a new version of this node's gossip, to be sent to the nodes in only, or to all if only is
+// nil. Each of those nodes is listed in Effects.SendGossipTo repeatedly, until its answer to a probe confirms the
+// version. Versions must rise, also across restarts.
 func (w *Watch) SetGossipVersion(now time.Duration, version uint64, only []katakv.NodeID) {
 	w.gossipVersion = max(w.gossipVersion, version)
 	for _, p := range w.peers {
@@ -43,15 +43,17 @@ func (w *Watch) GossipReceived(from katakv.NodeID, version uint64) {
 	}
 }
 
-// Connected says that messages reach a peer from now on. Earlier ones may have been lost.
+// Connected reports that a connection to a peer was established. Gossip that the peer has not confirmed is sent again,
+// since earlier messages may have been lost.
 func (w *Watch) Connected(now time.Duration, node katakv.NodeID) {
 	if p := w.peer(node); p != nil && p.gossip.confirmed < p.gossip.wanted {
 		w.sendGossip(now, p)
 	}
 }
 
-// gossipConfirmed handles the version of this node's gossip that a peer has, and sends it again if that is old. It
-// reports whether the peer has all that it needs.
+// gossipConfirmed records which version of this node's gossip a peer has, according to its answer to a probe. It
+// reports whether that version is recent enough. If not, it sends the gossip again, at most once in
+// gossipRetryInterval, since the last one may still be on its way.
 func (w *Watch) gossipConfirmed(now time.Duration, p *peer, version uint64) bool {
 	p.gossip.confirmed = version
 	if version >= p.gossip.wanted {

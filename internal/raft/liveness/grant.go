@@ -44,7 +44,9 @@ type grantGiven struct {
 	suspectAt time.Duration
 }
 
-// renewGrant extends the grant to a peer, or begins a new one. It is called for each probe.
+// renewGrant extends this node's lease grant to a peer, during which replicas here do not vote against leaders on that
+// peer. It is called for each probe of a partner. If no grant is in force, it begins a new session (an unbroken series
+// of grants) and notifies the cores.
 func (w *Watch) renewGrant(now time.Duration, p *peer) {
 	// Invariant: a session has no gaps. An expired grant is never extended, even if no Tick has ended it yet. A leader
 	// takes the same session as proof that this node was never free to vote since its acknowledgement.
@@ -78,8 +80,10 @@ func (w *Watch) endGrant(p *peer, suspect bool) {
 	w.out.GrantChanges = append(w.out.GrantChanges, GrantChange{Node: p.node, Suspect: suspect})
 }
 
-// checkGrantExpiry ends the grant to a peer when its time is over. A delayed process cannot tell a dead peer from
-// probes that it has not handled yet, so it suspects the peer only later.
+// checkGrantExpiry ends this node's lease grant to a peer once it has expired, which means that the peer has stopped
+// probing. The cores then replace the leaders on that peer. But if this process was just delayed itself, the peer's
+// probes may be waiting unread: the grant still ends, and the peer is suspected only if no probe has been handled by
+// w.recovered.
 func (w *Watch) checkGrantExpiry(now time.Duration, p *peer) {
 	if p.given.session != (wire.Session{}) && now >= p.given.until {
 		delayed := now < w.recovered
@@ -103,8 +107,8 @@ func LongestFirm(firm bool) time.Duration {
 	return 0
 }
 
-// acceptGrant stores the lease grant in a peer's answer, unless a later or longer one is known. It replaces the map,
-// which readers share.
+// acceptGrant stores the lease grant in a peer's answer to a probe, unless a later or longer one is known. Leaders on
+// this node compute their leases from these grants. The map is copied on write, because readers use it without a lock.
 func (w *Watch) acceptGrant(p *peer, m *wire.ProbeAnswer) {
 	if m.Grant <= 0 {
 		return

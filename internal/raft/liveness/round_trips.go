@@ -20,7 +20,8 @@ type roundTrips struct {
 
 func (r *roundTrips) add(took time.Duration) { r.total, r.count = r.total+took, r.count+1 }
 
-// TakeRoundTrips returns the round trips since the previous call, for each partner that is not suspected.
+// TakeRoundTrips returns the mean round-trip time of probes since the previous call, for the detection of slow nodes,
+// and resets the sums. It covers each partner (a peer that is probed regularly) that is not suspected.
 func (w *Watch) TakeRoundTrips() (trips []RoundTrip) {
 	for _, p := range w.peers {
 		if p.partner && !p.suspect {

@@ -17,8 +17,9 @@ const (
 	// RestInterval replaces ProbeInterval while no client reads from this node's replicas. Leases expire then; the next
 	// read asks a majority instead, and frequent probes resume. More than seven such intervals fit into DefaultTimeout.
 	RestInterval = 3 * ProbeInterval
-	// restForPartner is by how much each partner lengthens the interval of a node that rests, so that such nodes cost
-	// little also in large clusters; longestRest is the limit, of which more than three fit into DefaultTimeout.
+	// restForPartner is by how much each partner lengthens the probe interval of a node without reads, so that such
+	// nodes cost little also in large clusters; longestRest is the limit, of which more than three fit into
+	// DefaultTimeout.
 	restForPartner = 8 * time.Millisecond
 	longestRest    = 2 * RestInterval
 	// DefaultTimeout is how long a node may be silent before it is suspected: no answers from it, or no probes to nodes
@@ -26,8 +27,8 @@ const (
 	// takes writes again within 1.5 s. The timeout is longer if this process was delayed itself, see delays.
 	DefaultTimeout = 900 * time.Millisecond
 	// farInterval is the time between two probes to nodes that are not partners and of which nothing is awaited: one of
-	// them each time, so that the number of nodes does not matter. They show each other's clocks, and find cuts between
-	// two nodes that no partner of either has noticed.
+	// them each time, so that the number of nodes does not matter. They show each other's clocks, and find network
+	// partitions between two nodes that no partner of either has noticed.
 	farInterval = 240 * time.Millisecond
 	// pauseLimit is the time between two Ticks from which the process assumes that it was paused, and restarts all
 	// timeouts. A busy machine delays ticks by less than that.
@@ -112,10 +113,9 @@ func New(cfg Config) *Watch {
 	return &Watch{cfg: cfg}
 }
 
-// SetPeers sets the nodes to watch. New nodes get the whole timeout; verdicts about the others stay. A node that is no
-// longer named stays while it holds a lease grant of this node, until the next call after that. Partners are the nodes
-// with which this one shares shards: leases and elections depend on fast probes to them. The others are asked when
-// there is a reason, see [Watch.Ask].
+// SetPeers sets the nodes to watch, after a change of the cluster map. Partners are those with which this node shares
+// shards: leases and elections depend on frequent probes to them. The others are probed only when there is a reason,
+// see [Watch.Ask]. New nodes get the whole timeout, and known ones keep their state.
 func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	peers := make([]*peer, 0, len(nodes))
 	for _, id := range nodes {
@@ -127,6 +127,8 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 		w.setPartner(now, p, slices.Contains(partners, id))
 		peers = append(peers, p)
 	}
+	// A removed node stays while this node's lease grant to it is in force, so that the grant expires normally and the
+	// cores learn of that. The first call after the expiry drops it.
 	for _, p := range w.peers {
 		if p.given.session != (wire.Session{}) && !slices.Contains(nodes, p.node) {
 			peers = append(peers, p)
@@ -137,6 +139,9 @@ func (w *Watch) SetPeers(now time.Duration, nodes, partners []katakv.NodeID) {
 	w.dropGrantsOfRemoved()
 }
 
+// setPartner sets whether a peer is a partner, which is probed in every interval. A new partner's timeout restarts,
+// since it was rarely probed before. A former partner is probed until it answers once more, so that a failure just
+// before the change is still detected.
 func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 	switch {
 	case partner && !p.partner:
@@ -150,8 +155,9 @@ func (w *Watch) setPartner(now time.Duration, p *peer, partner bool) {
 	p.partner = partner
 }
 
-// Ask probes nodes until they answer, because somebody suspects them or one that they watch. If they do not answer,
-// they are suspected here, too.
+// Ask starts to probe nodes that get no regular probes, until they answer. The caller has a reason to doubt them:
+// another node suspects them, or one of their partners has failed. Those that do not answer within the timeout are
+// suspected.
 func (w *Watch) Ask(now time.Duration, nodes []katakv.NodeID) {
 	for _, id := range nodes {
 		if p := w.peer(id); p != nil {
@@ -178,7 +184,8 @@ func (w *Watch) peer(id katakv.NodeID) *peer {
 	return w.peers[at]
 }
 
-// SetResting says whether nobody needs this node's leases, so that probes may be rare.
+// SetResting sets whether no client reads from this node's replicas. Leases are not needed then, so probes may be less
+// frequent.
 func (w *Watch) SetResting(resting bool) { w.resting = resting }
 
 // Tick ends expired lease grants, suspects nodes that have been silent for too long, and sends probes when they are
@@ -187,6 +194,7 @@ func (w *Watch) Tick(now time.Duration) {
 	w.detectOwnPause(now)
 	w.delays.record(now)
 	w.lastTick = now
+	// The next Tick measures against this time how late it runs.
 	defer func() { w.delays.due = w.Next() }()
 	timeout := w.timeout()
 	for _, p := range w.peers {
@@ -208,7 +216,8 @@ func (w *Watch) Tick(now time.Duration) {
 	}
 }
 
-// interval returns the time between two probes to a partner.
+// interval returns the time between two probes to a partner. It is short while clients read, since the answers renew
+// the leaders' leases. Otherwise it is longer, and grows with the number of partners to bound an idle node's traffic.
 func (w *Watch) interval() time.Duration {
 	if !w.resting {
 		return ProbeInterval
@@ -222,7 +231,8 @@ func (w *Watch) interval() time.Duration {
 	return min(max(RestInterval, partners*restForPartner), longestRest)
 }
 
-// askNextRoundRobin schedules a probe to the next peer that gets no regular ones, once in each farInterval.
+// askNextRoundRobin starts probing the next peer that gets no regular probes, once in each farInterval. So all pairs of
+// nodes eventually compare clocks and detect a partition between them, at a cost that does not grow with the cluster.
 func (w *Watch) askNextRoundRobin(now time.Duration) {
 	if now < w.nextFar {
 		return
@@ -240,6 +250,7 @@ func (w *Watch) askNextRoundRobin(now time.Duration) {
 // detectOwnPause checks whether this process was delayed or paused since the last Tick. Peers that were silent
 // meanwhile are not to blame: it postpones their suspicion, and after a long pause restarts their timeouts.
 func (w *Watch) detectOwnPause(now time.Duration) {
+	// The second term leaves out time that was planned: a longer probe interval, or an excused delay.
 	gap := min(now-w.lastTick, now-w.delays.due+ProbeInterval)
 	if w.lastTick == 0 || gap <= lateTick {
 		return
@@ -267,7 +278,9 @@ func (w *Watch) Next() time.Duration {
 	return next
 }
 
-// Probe answers a peer's probe. It ignores probes of an earlier process of the peer.
+// Probe answers a peer's probe. The answer confirms the version of the peer's gossip that this node has. For a partner,
+// a peer that is probed regularly, it also renews the lease grant: this node will not vote against leaders there for a
+// while. Probes from before the peer's last restart are ignored.
 func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 	p := w.peer(from)
 	if p == nil || m.Boot < p.boot {
@@ -287,9 +300,12 @@ func (w *Watch) Probe(now time.Duration, from katakv.NodeID, m *wire.Probe) {
 	w.out.Frames = append(w.out.Frames, Frame{To: from, Message: answer})
 }
 
-// Answer handles a peer's answer to one of our probes.
+// Answer handles a peer's answer to a probe of this node. The answer proves the peer alive, and may carry a lease grant
+// and confirm this node's gossip.
 func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswer) {
 	p := w.peer(from)
+	// Stale answers prove nothing: those to or from an earlier process, and those to a probe that was sent before the
+	// peer was last suspected or refused a connection.
 	if p == nil || m.Boot != w.cfg.Boot || m.Sent < p.lostAt || m.Sent > now || m.Session.Boot < p.boot {
 		return
 	}
@@ -302,6 +318,7 @@ func (w *Watch) Answer(now time.Duration, from katakv.NodeID, m *wire.ProbeAnswe
 	p.trips.add(now - m.Sent)
 	w.setSuspect(p, false)
 	w.acceptGrant(p, m)
+	// A peer without regular probes is probed until it has confirmed the latest gossip.
 	p.asked = !w.gossipConfirmed(now, p, m.GossipVersion)
 }
 
@@ -317,7 +334,9 @@ func (w *Watch) recordBoot(p *peer, boot katakv.BootID) {
 	p.boot = boot
 }
 
-// Refused says that a node refuses connections at its address. The node may be unknown here.
+// Refused reports that a TCP connection to a node was refused, which usually means that its process has ended. The node
+// is suspected at once, without the timeout, and the lease grant to it ends as early as is safe. Unknown nodes are
+// ignored.
 func (w *Watch) Refused(now time.Duration, node katakv.NodeID) {
 	if p := w.peer(node); p != nil {
 		p.lostAt, p.lastAnswered = now, 0
@@ -333,7 +352,8 @@ func (w *Watch) setSuspect(p *peer, suspect bool) {
 	}
 }
 
-// PeerStates returns the suspected nodes, and those of the others that have answered a probe.
+// PeerStates returns the nodes that are suspected to be dead, and the unsuspected ones that have answered a probe. A
+// node that is new and has not answered yet is in neither list.
 func (w *Watch) PeerStates() (suspects, heard []katakv.NodeID) {
 	for _, p := range w.peers {
 		switch {

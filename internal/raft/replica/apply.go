@@ -29,7 +29,8 @@ type committed struct {
 	large     largeEntry
 }
 
-// add adds a message with entries, and reports whether everything must be applied now.
+// add buffers a Raft message with committed entries, which a follower applies in batches. It reports whether the buffer
+// must be applied now: it is large enough, or has a membership change or a split.
 func (c *committed) add(m *raftpb.Message) bool {
 	urgent := false
 	c.messages = append(c.messages, m)
@@ -48,8 +49,9 @@ func (c *committed) take() []*raftpb.Message {
 	return messages
 }
 
-// handleApply takes committed entries from Raft. It applies them to w, or lets them wait if this replica follows and
-// nobody needs them.
+// handleApply receives committed entries from Raft. A follower buffers them, since applying several at a time is
+// cheaper. They are applied to w at once if this replica leads, if clients wait for the outcome of its own proposals,
+// or if a read waits for a later index.
 func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 	if r.committed.add(m) || r.raft.leads || len(r.writes.proposals.numbered) > 0 ||
 		r.reads.pending.waiting(r.raft.applied()) {
@@ -58,13 +60,15 @@ func (r *Replica) handleApply(m *raftpb.Message, w *kv.Writer) error {
 	return nil
 }
 
-// applyWaiting applies all committed entries to w. Callers are answered by Finish, after the engine has committed.
+// applyWaiting applies all buffered committed entries to w. Requests are answered only by Finish, after the engine has
+// committed w.
 func (r *Replica) applyWaiting(w *kv.Writer) error {
 	messages := r.committed.take()
 	if len(messages) > 0 {
 		// Readers outside the core use no engine snapshot. They detect a concurrent change only by the read lease, so
 		// it must be gone before the engine can show any of these entries. Finish publishes the next one.
 		r.Lease.withdrawReadLease()
+		// Clients read from the leader, so only there is it worth caching the new values.
 		w.ExpectReads(r.raft.leads && r.cfg.now().LoadTime == 0)
 	}
 	for _, m := range messages {
@@ -78,7 +82,9 @@ func (r *Replica) applyWaiting(w *kv.Writer) error {
 	return nil
 }
 
-// applyEntry applies one entry to w, and prepares the answers of the proposals whose fate it decides.
+// applyEntry applies one committed Raft entry to w. It also resolves this replica's own proposals up to that entry: the
+// one that is this entry gets its replies, and those that were overwritten get an error. Splits, audits and clock steps
+// are entries too, and take effect here.
 func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	index, term := katakv.Index(e.GetIndex()), katakv.Term(e.GetTerm())
 	if e.GetType() != raftpb.EntryNormal {
@@ -101,6 +107,7 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	if err != nil {
 		return err
 	}
+	// The entry was a split. Blocked clients retry, since their keys may be in the new shard now.
 	if r.raft.slots() != slots {
 		r.Lease.ResetReadLease() // the old read lease would allow reads of slots that another shard has now
 		r.writes.answered = r.writes.refuseWaits(
@@ -134,8 +141,9 @@ func (r *Replica) applyEntry(e *raftpb.Entry, w *kv.Writer) error {
 	return nil
 }
 
-// Finish ends a pass; the core calls it after it has committed the writer. It answers callers, runs reads, tells Raft
-// what was applied and drops old log entries from memory.
+// Finish ends a pass; the core calls it after it has committed the writer, so the engine shows all applied entries. It
+// releases the replies to writes, runs the reads that are ready, reports the applied entries to Raft, drops old log
+// entries from memory and publishes the read lease.
 func (r *Replica) Finish(out *Output) {
 	out.Completions = append(out.Completions, r.writes.answered...)
 	clear(r.writes.answered)
@@ -156,7 +164,7 @@ func (r *Replica) Finish(out *Output) {
 	r.committed.responses = r.committed.responses[:0]
 	r.writes.beginEvaluating()
 	r.writes.followLimits(out)
-	// During an installation nobody can say what the engine holds, so reads wait.
+	// While a Raft snapshot is being installed, the engine may hold the old state or the new one, so reads wait.
 	if !r.Snapshots.installing {
 		r.reads.run(out)
 	}
@@ -172,8 +180,9 @@ func (r *Replica) Finish(out *Output) {
 	r.Lease.publishReadLease(&r.clocks.keys)
 }
 
-// trimWindow keeps the window within its budget. It keeps the entries after snapshots a little longer, so that their
-// receivers can continue with the log. Entries that all members have may take only a small part of the budget.
+// trimWindow drops applied entries from the window, the part of the log that is kept in memory for followers, to keep
+// it within its budget. Entries that the receiver of a snapshot needs next may stay up to windowSlack times the budget,
+// or it would need another snapshot. Entries that all members already have may take only a small part of the budget.
 func (r *Replica) trimWindow() {
 	limit := r.raft.applied()
 	if needed := r.Snapshots.neededAfter(); r.raft.window.bytes < windowSlack*r.cfg.WindowBytes {

@@ -55,9 +55,10 @@ type Auditor struct {
 	lastVerdict internode.Verdict
 }
 
-// begin takes a snapshot of the state at index, whose entry marks an audit.
+// begin starts this replica's part of an audit when the entry that marks it is applied. It takes an engine snapshot of
+// the state at index, whose checksum is computed outside the core and compared with those of the other replicas.
 func (a *Auditor) begin(index katakv.Index, w *kv.Writer) error {
-	// The engine must hold exactly what is applied.
+	// All replicas must checksum the same state, so the snapshot must contain every entry up to this one.
 	if err := w.Commit(); err != nil {
 		return fmt.Errorf("commit pending writes before an audit: %w", err)
 	}
@@ -86,7 +87,8 @@ func (a *Auditor) closeView() {
 	}
 }
 
-// handOut hands out the state whose checksum is wanted, and a new verdict.
+// handOut moves the audit's pending results to out: the engine snapshot whose checksum is to be computed outside the
+// core, and a leader's new verdict on the checksums.
 func (a *Auditor) handOut(out *Output) {
 	if a.view != nil {
 		out.Audits = append(out.Audits, Audit{Shard: a.raft.shard, Replica: a.raft.id, Index: a.index, View: a.view})
@@ -113,8 +115,8 @@ func (a *Auditor) recordChecksum(index katakv.Index, sum internode.AuditSum) {
 	}
 }
 
-// updateVerdict derives the verdict from the checksums, if this replica leads, and keeps it for Finish if it has
-// changed.
+// updateVerdict compares the checksums that the leader has collected for the current audit: whether all have arrived,
+// and which replicas differ. It queues the verdict for Finish only if it has changed.
 func (a *Auditor) updateVerdict() {
 	if !a.raft.leads || a.index == 0 {
 		return
@@ -128,7 +130,8 @@ func (a *Auditor) updateVerdict() {
 	}
 }
 
-// report returns what this replica knows of the newest audit.
+// report returns the checksums of the newest audit that this replica has, in the order of the voters, so that the
+// result does not depend on map order.
 func (a *Auditor) report() internode.AuditReport {
 	report := internode.AuditReport{Index: a.index, Voters: a.voters}
 	for _, id := range report.Voters {
@@ -147,7 +150,9 @@ const (
 	sumContextBytes = len(sumMark) + 16
 )
 
-// sendChecksum sends the checksum of this replica's state to the leader, if there is one.
+// sendChecksum sends a follower's checksum for the current audit to the leader, if it has both. Raft has no message
+// type for that, so the checksum travels in the context of a MsgReadIndexResp, which [Auditor.handleChecksum]
+// intercepts.
 func (a *Auditor) sendChecksum() {
 	sum, ok := a.sums[a.raft.id]
 	if !ok || a.raft.leads || a.raft.leader == 0 {
@@ -161,7 +166,9 @@ func (a *Auditor) sendChecksum() {
 	a.raft.send(raftpb.MsgReadIndexResp, uint64(a.raft.leader), &raftpb.Message{Context: context})
 }
 
-// handleChecksum handles m if it contains a member's checksum, and reports whether it did.
+// handleChecksum records a member's audit checksum if m carries one, and reports whether it did. Checksums share the
+// message type MsgReadIndexResp with real read index responses, and are recognized by the prefix of their context. An
+// extra byte after the index and the checksum means that the member's search indexes were damaged.
 func (a *Auditor) handleChecksum(m *raftpb.Message) bool {
 	context := m.GetContext()
 	if len(context) < sumContextBytes || string(context[:len(sumMark)]) != sumMark {

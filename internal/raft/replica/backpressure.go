@@ -17,7 +17,10 @@ func (w *writePath) hasAdmitted() bool {
 	return len(queue) > 0 && (!w.backlogged() || slices.ContainsFunc(queue, exemptFromBackpressure))
 }
 
-// admitted moves the requests that may be evaluated to the front of the queue, and returns them.
+// admitted returns the queued requests that may be evaluated now, which are a prefix of the queue. Normally that is all
+// of them. Under backpressure (lagging search indexes, or the throttle of a nearly full disk), new writes wait. Reads,
+// and the steps that end transactions and so release locks, are then moved to the front, and both groups keep their
+// order.
 func (w *writePath) admitted() []*Request {
 	queue := w.proposals.queue
 	if !w.backlogged() {

@@ -27,8 +27,7 @@ type Time struct {
 	LoadTime int64
 }
 
-// WallAhead returns by how much the wall clock is ahead of the monotonic clock. It changes when somebody sets the wall
-// clock.
+// WallAhead returns by how much the wall clock is ahead of the monotonic clock. It changes when the wall clock is set.
 func (t Time) WallAhead() time.Duration {
 	return time.Duration(t.Wall)*time.Millisecond - t.Monotonic
 }
@@ -50,9 +49,10 @@ const (
 // trusted reports whether shards may set their time to the chosen clock.
 func (w ClockAgreement) trusted() bool { return w == ClocksAgree || w == ClocksAlone }
 
-// Judged returns t corrected by the comparison of the nodes' wall clocks. ahead is the offset of the chosen wall clock
-// from the monotonic clock. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If
-// the clocks differ, ahead belongs to the latest one, and Latest is set from it.
+// Judged returns t corrected by the comparison of the nodes' wall clocks, so that one node's wrong clock does not
+// expire keys. ahead is the offset of the chosen wall clock from this node's monotonic clock. If the agreement is
+// trusted, and this node's clock is off by more than WallStep, Wall becomes the chosen time. If no majority agrees,
+// ahead belongs to the latest of the clocks, and only Latest is set from it.
 func (t Time) Judged(agreement ClockAgreement, ahead time.Duration) Time {
 	t.Agreement, t.Latest = agreement, 0
 	wrong := (t.WallAhead() - ahead).Abs() > WallStep
@@ -86,7 +86,8 @@ type clocks struct {
 	stepped *layout.ClockStep
 }
 
-// record stores the shard's clocks after an entry was applied.
+// record stores the shard's two clocks (for request ids and for key expiry) after an entry was applied, with the
+// monotonic time. The timestamps of later entries are measured from there.
 func (c *clocks) record(meta *layout.Meta, now Time) {
 	c.requests.record(meta.Clock, now)
 	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
@@ -95,7 +96,10 @@ func (c *clocks) record(meta *layout.Meta, now Time) {
 	c.recordHold(meta.Applied, now)
 }
 
-// recordHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
+// recordHold maintains heldFrom: the first index that was written while nodes kept their earlier time after a forward
+// leap of the wall clock (see [Time.Holding]). If the shard later follows the leap, the expiry times written from that
+// index on move with it, which preserves their TTLs. index is that of the entry that is being applied, or of the next
+// one.
 func (c *clocks) recordHold(index katakv.Index, now Time) {
 	switch {
 	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
@@ -166,7 +170,8 @@ func (p *pace) record(clock int64, now Time) {
 // beginTerm must be called when a leadership begins.
 func (p *pace) beginTerm() { p.last, p.own = p.seen, false }
 
-// stamp returns the stamp of an entry that is proposed now. Stamps of one leadership never decrease.
+// stamp returns the timestamp of an entry that is proposed now, and makes it the reference for the next one. Stamps of
+// one leadership never decrease.
 func (p *pace) stamp(now Time) int64 {
 	if next := p.next(now); next > p.last.clock { // otherwise keep last, until a full millisecond has passed since
 		p.last, p.own = moment{next, now.Monotonic}, true
@@ -174,8 +179,12 @@ func (p *pace) stamp(now Time) int64 {
 	return p.last.clock
 }
 
-// next returns the stamp of an entry that would be proposed now.
+// next returns the timestamp, in milliseconds, that an entry would get if it were proposed now. That is the wall clock,
+// limited so that the shard's clock runs at half to twice the speed of the monotonic clock: a wrong wall clock then
+// neither stops it nor expires everything at once. Only the clock for key expiry may jump ahead, and only to a trusted
+// time: one that a majority of nodes agrees on, or that of a node that is alone.
 func (p *pace) next(now Time) int64 {
+	// The shard's first stamp has nothing to be measured from.
 	if p.last.clock == 0 {
 		return max(now.Wall, now.Latest)
 	}
@@ -191,6 +200,7 @@ func (p *pace) next(now Time) int64 {
 	case !p.leaps || !now.Agreement.trusted():
 		return min(max(now.Wall, slowest), fastest)
 	case p.steps && now.Wall > current && isStep(now.Wall-current):
+		// A large jump is left to a clock step, an entry of its own that can preserve TTLs.
 		return current
 	}
 	return max(now.Wall, slowest)
@@ -210,8 +220,9 @@ func (p *pace) highest(now Time) int64 {
 	return max(p.next(now), now.Wall)
 }
 
-// alarm returns a warning when the wall clock begins to differ too much from the last stamp, otherwise "". It does not
-// warn if a majority of nodes shows the same time: the shard then only had no entries for that long.
+// alarm returns a warning when this node's wall clock begins to differ from the shard's last timestamp by more than
+// clockAlarm, otherwise "". It warns only while the nodes' clocks disagree. If a majority shows the same time, the
+// difference only means that the shard had no entries for that long.
 func (p *pace) alarm(now Time) string {
 	apart := now.Wall - p.last.clock
 	was := p.alarmed

@@ -28,7 +28,7 @@ const (
 	earliestWall = 1_735_689_600_000
 )
 
-// clockState is what a clock step is decided by.
+// clockState holds the inputs from which a clock step is computed.
 type clockState struct {
 	// last is the shard's latest step.
 	last layout.ClockStep
@@ -41,10 +41,16 @@ type clockState struct {
 // isStep reports whether two times differ by more than [StepTolerance].
 func isStep(distance int64) bool { return max(distance, -distance) > StepTolerance.Milliseconds() }
 
-// step returns the shard's latest step after an entry at index that moves its time to the nodes' time.
+// step computes the clock step for the entry at index, which makes the shard's expiry clock jump to the nodes' wall
+// clock. The result replaces the shard's last step. Its Shift is added to the expiry times of the records written since
+// index From, so that their TTLs are preserved.
+//
+// A jump back always shifts. A jump forward shifts only if it corrects a clock: the nodes had held back a leap, or it
+// undoes a recent jump back. Any other jump forward is treated as downtime, in which keys must expire.
 func (c *clockState) step(index katakv.Index) layout.ClockStep {
 	distance, tolerance := c.wall-c.current, StepTolerance.Milliseconds()
 	next := layout.ClockStep{Index: index, From: index, Time: c.wall, Distance: distance}
+	// undoable is the total of the recent jumps back that a jump forward may still undo, and latest the last of them.
 	undoable, latest := c.last.Undoable, c.last.Undoable
 	if c.current >= c.last.Time+undoWindow {
 		undoable = 0
@@ -86,7 +92,8 @@ type proposedStep struct {
 	at moment
 }
 
-// wantedStep returns the step that would move the shard's time to the nodes' time, if they are far apart.
+// wantedStep returns the clock step that would make the shard's expiry clock jump to the nodes' wall clock. wanted is
+// true if the two differ by more than StepTolerance, and the wall clock is trusted and not implausibly early.
 func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 	keys := &w.clocks.keys
 	if !w.evaluable || !keys.steps || keys.last.clock == 0 || w.raft.slots() == nil {
@@ -99,6 +106,7 @@ func (w *writePath) wantedStep() (step layout.ClockStep, wanted bool) {
 	}
 	state := clockState{last: w.raft.state.Meta().Step, current: current, wall: now.Wall, heldFrom: w.clocks.heldFrom}
 	index := w.raft.nextIndex()
+	// A standby's expiry times are those of its primary cluster, and must not be shifted.
 	if step = state.step(index); step.Index == index && step.Shift != 0 && w.evaluator.IsFollowing() {
 		step.Shift, step.Undoable, step.Pending = 0, 0, false
 	}
@@ -112,7 +120,10 @@ func (w *writePath) wantsShift() bool {
 	return wanted && step.Shift != 0 && step != w.raft.state.Meta().Step
 }
 
-// dueStep returns the clock step that this leader should propose now, and the time that it sets.
+// dueStep returns the clock step, a jump of the shard's expiry clock, that this leader should propose now, and the time
+// that it sets. There are two kinds: a new jump, or the last step again with Pending cleared, once all stored expiry
+// times have been rewritten for it. A new jump that shifts expiry times waits until that rewrite is over and no
+// transaction holds locks.
 func (w *writePath) dueStep() (step layout.ClockStep, at moment, due bool) {
 	last := &w.raft.state.Meta().Step
 	step, due = w.wantedStep()
@@ -141,7 +152,10 @@ func (w *writePath) proposeStep() {
 	}
 }
 
-// steppedClock must be called when the clock step at index has been applied. Whatever holds a time is renewed.
+// steppedClock must be called when the entry at index, a jump of the shard's expiry clock, has been applied. It
+// discards what was derived from the old time: the read lease, the evaluator and, after a jump back, the access
+// statistics. If the jump corrects a wrong wall clock, it is reported to the node, and the leader that proposed it logs
+// a warning.
 func (w *writePath) steppedClock(index katakv.Index) {
 	step, proposed := w.raft.state.Meta().Step, w.stepping
 	w.lease.ResetReadLease()
@@ -149,6 +163,7 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	if proposed.index == index && proposed.at.clock != 0 {
 		w.clocks.keys.restart(proposed.at) // the time that the entry took to commit has passed, too
 	}
+	// The entry has left an earlier step in place, for example to end the rewrite of its expiry times.
 	if step.Index != index {
 		return
 	}
@@ -166,10 +181,12 @@ func (w *writePath) steppedClock(index katakv.Index) {
 	}
 }
 
-// RecordHeldLeap must be called when [Time.Holding] becomes set. It tells the leap from downtime if the shard is idle.
+// RecordHeldLeap must be called when [Time.Holding] becomes set. An idle shard applies no entry at which it could
+// notice the held leap, and would later treat it as downtime.
 func (r *Replica) RecordHeldLeap() { r.clocks.recordHold(r.raft.applied()+1, r.cfg.now()) }
 
-// countingTime returns the time by which this leader counts keys without an entry.
+// countingTime returns the time against which this leader tests expiry when it counts keys, as for DBSIZE, without
+// proposing an entry.
 func (w *writePath) countingTime() int64 {
 	if step, wanted := w.wantedStep(); wanted && step.Distance > 0 && step.Shift == 0 {
 		return step.Time // the keys that expired during downtime are left out before the step is applied

@@ -19,7 +19,8 @@ func (r *Replica) Destroy(out *Output) error {
 	return kv.Destroy(r.cfg.Engine, r.raft.state)
 }
 
-// giveUp answers everything that is pending, and releases snapshots.
+// giveUp shuts the replica down: it refuses all pending requests, and releases the Raft and engine snapshots that it
+// holds. why is part of the error for proposed writes.
 func (r *Replica) giveUp(why string, out *Output) {
 	r.raft.leads = false
 	r.refuseAll(why, out)
@@ -29,7 +30,8 @@ func (r *Replica) giveUp(why string, out *Output) {
 	r.trace.endPass(out)
 }
 
-// refuseAll refuses everything that is pending. why is part of the error for proposed writes.
+// refuseAll withdraws the read lease and fails every pending request. Reads and unproposed writes had no effect, and
+// are sent to another leader. Proposed writes may still commit, so they get CodeUnknown, with why in the message.
 func (r *Replica) refuseAll(why string, out *Output) {
 	r.Lease.withdrawReadLease()
 	r.refuseUnproposed(out)
@@ -40,8 +42,9 @@ func (r *Replica) refuseAll(why string, out *Output) {
 	out.Completions = r.writes.proposals.refuseAll(err, out.Completions)
 }
 
-// refuseUnproposed refuses the requests that certainly have no effect: writes that Raft has not accepted, and reads
-// that only a leader may answer. Proposed writes stay, until the log decides their fate.
+// refuseUnproposed answers with CodeNotLeader the requests that certainly had no effect, so that they are retried on
+// the next leader: writes that are queued or wait for locks, blocked clients, and reads that only a leader may answer.
+// Proposed writes stay until the log decides their outcome.
 func (r *Replica) refuseUnproposed(out *Output) {
 	r.writes.unblock()
 	for _, req := range r.writes.proposals.queue {
@@ -54,9 +57,9 @@ func (r *Replica) refuseUnproposed(out *Output) {
 	r.writes.proposals.queue = nil
 }
 
-// Quarantine marks the state of this replica as damaged, for good. From then on it refuses all requests and sends no
-// snapshots. Its log is still correct: so it votes, acknowledges entries, and leads if it must, until another replica
-// has the same log.
+// Quarantine permanently marks this replica's state as corrupt, after an audit has found that its checksum differs.
+// From then on it refuses all requests and sends no snapshots. Its log is still correct: so it votes, acknowledges
+// entries, and leads if it must, until another replica has the same log.
 func (r *Replica) Quarantine(out *Output) {
 	if r.raft.quarantined {
 		return

@@ -29,7 +29,8 @@ func (n *raftNode) contradiction(forgotten bool, format string, args ...any) *Co
 	return &ContradictionError{Shard: n.shard, Replica: n.id, Forgotten: forgotten, text: fmt.Sprintf(format, args...)}
 }
 
-// checkLeader compares what a leader says with the log here, and panics if durable entries were lost.
+// checkLeader compares a leader's append or heartbeat with the local log, and panics if that proves that synced entries
+// were lost, as after a data directory was replaced by an old copy.
 //
 // A heartbeat never names a commit index beyond what its receiver has acknowledged, and a replica acknowledges only
 // what is durable. Entries that are committed here are the same in the log of every later leader.

@@ -23,8 +23,8 @@ const (
 	maxHeldReplyBytes = 16 << 20
 )
 
-// writePath takes writes from the queue to their log entry. It also keeps those that wait for locked keys or for
-// elements.
+// writePath evaluates queued writes and proposes their effects as log entries. It also keeps the requests that wait for
+// locked keys, and those of blocked clients (BLPOP and the like).
 type writePath struct {
 	cfg    *Config
 	raft   *raftNode
@@ -59,15 +59,16 @@ func (w *writePath) hasWork() bool {
 }
 
 // mayEvaluate reports whether this leader may evaluate writes now: the engine holds everything that earlier leaders may
-// have committed, no split or clock step is about to be applied, writes are not held back for a moment of all shards,
-// no very large entry waits to be applied, and the replies that it holds are below maxHeldReplyBytes.
+// have committed, no split or clock step is about to be applied, writes are not paused for a restore point or a
+// consistent snapshot, no very large entry waits to be applied, and the replies that it holds are below
+// maxHeldReplyBytes.
 func (w *writePath) mayEvaluate() bool {
 	return w.raft.leads && w.evaluable && !w.split.pending() && !w.pause.holdsWrites() && !w.evaluator.Congested() &&
 		w.stepping.index == 0 && w.proposals.replyBytes+w.reads.preparedBytes < maxHeldReplyBytes
 }
 
-// beginEvaluating decides whether this replica may evaluate writes, after the engine has committed. It also tells the
-// evaluator how far the engine's state is.
+// beginEvaluating decides whether this replica may evaluate writes, and creates the evaluator of a new leader. It runs
+// at the end of each pass, after the engine has committed, and passes the applied index to the evaluator.
 func (w *writePath) beginEvaluating() {
 	// Entries carry effects, not commands, so they are right only on top of the state that they were computed from. A
 	// new leader's log may end with entries of earlier terms that are not applied yet. Once an entry of its own term is
@@ -111,8 +112,9 @@ func (w *writePath) endEvaluating() {
 	w.unblock()
 }
 
-// propose evaluates the queued requests and proposes their effects, until Raft accepts no more. If there are none, it
-// may propose what is due by time: the deletion of expired keys, and claims of idle stream entries.
+// propose evaluates the queued requests on the leader and proposes their effects as Raft entries, until the queue is
+// empty or Raft accepts no more. Without requests, it may still propose what is due by time: a clock step, the deletion
+// of expired keys, and claims of idle stream entries.
 func (w *writePath) propose() error {
 	w.proposeStep()
 	p, due := &w.proposals, w.expires() || w.claimsDue()
@@ -122,6 +124,7 @@ func (w *writePath) propose() error {
 	w.refuseMisplaced()
 	w.refuseOverdue()
 	w.refuseUnheard()
+	// The evaluator gets the current settings from the cluster map.
 	w.evaluator.MaxValueBytes = cmp.Or(w.target.MaxValueBytes, katakv.DefaultMaxValueBytes)
 	if w.target.Voters != nil { // it knows the cluster map
 		w.evaluator.FeatureLevel = w.target.FeatureLevel
@@ -171,9 +174,12 @@ func (w *writePath) propose() error {
 	return nil
 }
 
-// evaluate executes as many requests from the front of the queue as fit into one entry, and returns how many it took.
-// It returns the requests that now have replies, including those of clients that had waited for elements, and the
-// entry's payload, which is nil if they change nothing.
+// evaluate executes as many requests from the front of the queue as fit into the Raft entry at index. After each, it
+// serves the blocked clients that the request has given elements to, in the same entry.
+//
+// It returns the requests that now have replies, including those of the blocked clients, and the entry's payload, which
+// is nil if they change nothing. taken is how many requests to remove from the queue, including those that now wait for
+// a lock or for elements.
 func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken int, data []byte, err error) {
 	e := w.evaluator
 	stamp, queue := w.planEntry()
@@ -201,7 +207,7 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 		}
 		taken++
 		if w.mayWait(req, replies) {
-			e.Changed() // a consumer of a stream may be new, but nobody else gets anything by that
+			e.Changed() // discards the changes: at most a new stream consumer, which wakes no client
 			continue
 		}
 		done := evaluated{Request: req, replies: replies}
@@ -221,8 +227,9 @@ func (w *writePath) evaluate(index katakv.Index) (requests []evaluated, taken in
 	return requests, taken, data, err
 }
 
-// answerWithoutEntry answers requests that change nothing, and so need no entry. As for any read, this replica first
-// makes sure that it still leads. The replies also depend on all entries up to last, which must be applied before.
+// answerWithoutEntry queues the replies of evaluated requests that change nothing, and so need no entry, with the
+// reads. As for any strong read, this replica first confirms that it still leads. The replies may also reflect pending
+// writes up to the index last, so they are held until that is applied.
 func (w *writePath) answerWithoutEntry(requests []evaluated, last katakv.Index) {
 	for _, done := range requests {
 		w.reads.preparedBytes += done.bytes

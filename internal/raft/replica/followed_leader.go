@@ -56,7 +56,9 @@ func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
 	return s.session
 }
 
-// recordLeader records the sender of an append or heartbeat as the followed leader, after Raft has handled the message.
+// recordLeader records the sender of an append or heartbeat as the followed leader, if Raft has just accepted it as
+// leader. While this node's lease grant to that leader's node holds, this replica votes for no other. Vote requests
+// that were withheld are dropped, since the leader is evidently alive.
 func (e *Election) recordLeader(m *raftpb.Message) {
 	leader, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	if e.followed.leader != leader || e.followed.term != term {
@@ -97,8 +99,10 @@ func (e *Election) fromGrantedLeader(m *raftpb.Message) bool {
 	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.boundByGrant()
 }
 
-// currentStamp returns the stamp for acknowledgements that are created now. An acknowledgement waits for the disk, and
-// may be sent after this replica has voted in a later term. So it must get its stamp before it waits.
+// currentStamp returns the leader, term and lease grant session under which this replica acknowledges appends now; zero
+// if it follows no leader under a grant. The leader counts the grant toward its lease only after an acknowledgement
+// with that session. An acknowledgement waits for the log sync, and may be sent after this replica has voted in a later
+// term. So it must get its stamp before it waits.
 func (e *Election) currentStamp() stamp {
 	if e.followed.leader == 0 {
 		return stamp{}
@@ -114,7 +118,8 @@ func (e *Election) currentStamp() stamp {
 	return stamp{leader: e.followed.leader, term: e.followed.term, session: session}
 }
 
-// stepVote handles a request for a vote, or keeps it for later.
+// stepVote handles a vote or pre-vote request. While a lease grant forbids this replica to vote, the request is kept
+// for later: the current leader may still serve reads under its lease.
 func (e *Election) stepVote(m *raftpb.Message) {
 	if !e.mayVote() {
 		return
@@ -133,7 +138,7 @@ func (e *Election) stepVote(m *raftpb.Message) {
 	e.answerVote(m)
 }
 
-// answerVote lets Raft decide about a vote.
+// answerVote lets Raft grant or reject a vote request that no lease grant holds back any more.
 func (e *Election) answerVote(m *raftpb.Message) {
 	if e.voteAfterRemoval(m) {
 		return
@@ -163,7 +168,8 @@ func (e *Election) withhold(m *raftpb.Message) {
 	e.followed.withheld = append(list, m)
 }
 
-// stepWithheld answers the withheld requests for votes once this replica may vote again.
+// stepWithheld answers the vote requests that were held back by a lease grant, once the grant has ended. So a candidate
+// need not wait for a timeout and ask again.
 func (e *Election) stepWithheld() {
 	if len(e.followed.withheld) == 0 || e.WithholdsVote() {
 		return
@@ -173,7 +179,8 @@ func (e *Election) stepWithheld() {
 	}
 }
 
-// stepTimeoutNow handles the message that makes the target of a transfer campaign.
+// stepTimeoutNow handles Raft's MsgTimeoutNow, which makes the target of a leadership transfer campaign at once. It is
+// ignored shortly after a restart, while lease grants of the previous process may still be in force.
 func (e *Election) stepTimeoutNow(m *raftpb.Message) {
 	if e.cfg.Grants.Quiet() {
 		return
@@ -188,8 +195,9 @@ func (e *Election) stepTimeoutNow(m *raftpb.Message) {
 // A leader that steps down while its node lives tells the other members. Otherwise they would honor their lease grant
 // to its node, and elect nobody. The message is a MsgForgetLeader with the term that has ended. Raft never sees it.
 
-// revoke tells all voters that this replica no longer leads. It does so with every tick until there is another leader.
-// After a transfer there usually is one before the first tick.
+// revoke notifies all voters that this replica has stepped down. Their lease grants are to its node, which is still
+// alive, so without this revocation they would elect no successor. It is repeated with every tick until there is
+// another leader. After a transfer there usually is one before the first tick.
 func (e *Election) revoke() {
 	if e.revoking == 0 {
 		return
@@ -205,8 +213,10 @@ func (e *Election) revoke() {
 	}
 }
 
-// Revokes handles m if it is a leader's message that it no longer leads. revokes says whether it was, and vacant
-// whether another replica should campaign.
+// Revokes handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this replica
+// to vote in spite of its lease grant. revokes reports whether m was such a message. vacant reports whether the shard
+// now needs an election. A revocation from another replica than the followed leader, or of an earlier term, has no
+// effect.
 func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
 	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(e.raft.id) {
 		return false, false
@@ -219,7 +229,7 @@ func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
 	return true, e.raft.BasicStatus().GetTerm() <= m.GetTerm()
 }
 
-// Campaign starts an election now, unless it cannot be won or a grant forbids it.
+// Campaign starts an election now, unless a lease grant forbids that or Raft refuses.
 func (e *Election) Campaign() {
 	if e.WithholdsVote() {
 		return
@@ -255,7 +265,8 @@ func (e *Election) hasLeft() bool {
 		slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners()), uint64(e.raft.id))
 }
 
-// voteAfterRemoval answers a request for a vote if this replica has left the shard, and reports whether it did.
+// voteAfterRemoval lets a replica that has applied its own removal from the shard still vote for the remaining members,
+// bypassing Raft. It reports whether it has granted the vote; otherwise Raft decides as usual.
 func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 	// The candidate asks because it does not know of the removal yet. Raft would refuse, if the log here goes further
 	// than the candidate's. That may be so for every member, and they would never elect a leader. So this replica votes
@@ -276,9 +287,9 @@ func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 	return true
 }
 
-// filterQuiesceRequest removes a leader's request to confirm the commit index (see quiesce.go) from its heartbeat,
-// unless this node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader
-// stays awake. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
+// filterQuiesceRequest removes an idle leader's request to quiesce (see quiesce.go) from its heartbeat, unless this
+// node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader keeps
+// sending heartbeats. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
 func (e *Election) filterQuiesceRequest(m *raftpb.Message) {
 	if len(m.GetContext()) > contextBytes && !e.fromGrantedLeader(m) {
 		m.Context = nil

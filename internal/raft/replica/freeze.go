@@ -47,11 +47,13 @@ func (p *WritePause) thawBy(at time.Duration) {
 	p.freeze.until = min(p.freeze.until, max(at, p.cfg.now().Monotonic))
 }
 
-// thawFor shortens the freeze if it could make a write miss its deadline.
+// thawFor shortens the freeze for a consistent snapshot if the freeze holds back this write and could make it miss its
+// deadline. The snapshot attempt then merely fails and is retried. A forced freeze is never shortened.
 func (p *WritePause) thawFor(write *Request) {
 	if !p.frozen() || p.freeze.force || write.Until == 0 || write.waits() {
 		return
 	}
+	// The first round of a freeze stops only the participants of new cross-shard transactions.
 	if p.freeze.allWrites || slices.ContainsFunc(write.Operations, isParticipant) {
 		p.thawBy(write.Until - thawMargin)
 	}
@@ -66,7 +68,9 @@ func snapshotStepOf(req *Request) (internode.SnapshotStep, bool) {
 	return internode.SnapshotStepOf(&req.Operations[0])
 }
 
-// freezeFor begins or tightens the freeze if the request is a snapshot step that asks for that.
+// freezeFor pauses writes if the request is a round of a consistent snapshot of all shards, as for a backup. The drain
+// round begins a freeze that rejects new cross-shard transactions, unless the last freeze was too recent. The pin or
+// hold round of the same snapshot extends it to all writes.
 func (p *WritePause) freezeFor(req *Request) {
 	step, ok := snapshotStepOf(req)
 	switch now := p.cfg.now().Monotonic; {
@@ -79,12 +83,18 @@ func (p *WritePause) freezeFor(req *Request) {
 	default:
 		return
 	}
+	// Writes that are already queued must not miss their deadlines either.
 	for _, write := range p.proposals.queue {
 		p.thawFor(write)
 	}
 }
 
-// answerSnapshotStep answers a step after leadership was confirmed, or lets it wait for the log while the freeze lasts.
+// answerSnapshotStep answers one round of a consistent snapshot of all shards, after leadership was confirmed. While
+// the shard is frozen, the request first waits until the log is ready for its round.
+//
+// The drain round replies OK. The pin and hold rounds reply 0 if a cross-shard transaction holds locks, so that the
+// state is unusable, and otherwise 1; pin also keeps an engine snapshot. The confirm round resumes writes and returns
+// the shard's slots. The caller compares the applied indexes in the replies to verify that no shard has changed.
 func (r *readPath) answerSnapshotStep(q read, step internode.SnapshotStep, done Completion, out *Output) {
 	if !r.raft.leads {
 		out.Completions = append(out.Completions, r.referToLeader(q))
@@ -115,7 +125,9 @@ func (r *readPath) answerSnapshotStep(q read, step internode.SnapshotStep, done 
 	out.Completions = append(out.Completions, done)
 }
 
-// readyFor reports whether the log has reached what a round waits for.
+// readyFor reports whether a round of a consistent snapshot can be answered. The drain round waits until no cross-shard
+// transaction holds locks, in the applied state or in pending entries. The pin and hold rounds wait until the whole log
+// is applied.
 func (r *readPath) readyFor(round internode.SnapshotRound) bool {
 	switch round {
 	case internode.RoundDrain:

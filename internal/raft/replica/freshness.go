@@ -25,7 +25,8 @@ func (f *freshness) record(sent time.Duration) {
 // to a measured time. Ages are right as long as clocks lose less than that.
 const driftShare = 16
 
-// age returns an upper bound of the state's age now.
+// age returns an upper bound of how stale the replica's state is now, with an allowance for a slow clock, or
+// [katakv.UnknownAge].
 func (f *freshness) age(now time.Duration) time.Duration {
 	if !f.known {
 		return katakv.UnknownAge

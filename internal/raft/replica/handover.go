@@ -39,19 +39,21 @@ func (h *Handover) TransferTo(target katakv.ReplicaID) bool {
 	return true
 }
 
-// keepsUp reports whether a voter can take over quickly.
+// keepsUp reports whether a voter's log is close enough to the leader's for a quick leadership transfer, during which
+// the shard accepts no writes. It records the log's end for the next call.
 func (h *Handover) keepsUp(target katakv.ReplicaID) bool {
 	last := h.raft.window.last()
 	p, voter := h.raft.progress(target)
 	// Under constant writes no follower ever has the whole log, so it is enough that it lags little and has all that
-	// was there at the previous attempt. One with a stalled disk has not.
+	// was there at the previous attempt. A follower with a stalled disk fails the second test.
 	advances := h.attemptTerm == h.raft.term && p.Match >= h.attemptIndex && p.Match+maxTransferLagEntries >= last
 	h.attemptTerm, h.attemptIndex = h.raft.term, last
 	return h.raft.caughtUp(target) || voter && p.RecentActive && p.State == tracker.StateReplicate && advances
 }
 
-// TransferAway starts to hand the leadership to the candidate with the longest log, the first among equals. It returns
-// false if this replica does not lead or has heard from no candidate recently.
+// TransferAway starts a leadership transfer to the recently active candidate with the longest log, the first among
+// equals. It returns true also if a transfer is already under way, and false if this replica does not lead or no
+// candidate has responded recently.
 func (h *Handover) TransferAway(candidates []katakv.ReplicaID) bool {
 	if !h.raft.leads {
 		return false
@@ -97,8 +99,9 @@ func (h *Handover) transfer(target katakv.ReplicaID) {
 	h.raft.TransferLeader(uint64(target))
 }
 
-// boundTransfer cancels a transfer that takes too long: its target, or the message to it, may be lost. If the target
-// still comes to lead, that is as valid as any election.
+// boundTransfer is called with each tick, and cancels a leadership transfer after transferTicks: the shard accepts no
+// writes meanwhile, and the target, or the message to it, may be lost. If the target still comes to lead, that is as
+// valid as any election.
 func (h *Handover) boundTransfer() {
 	if !h.raft.leads || h.raft.transferring() == 0 {
 		return

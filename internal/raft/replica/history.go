@@ -8,9 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/history"
 )
 
-// A shard's leader decides about the shard's history of changes, by entries in the log: it begins and ends the history
-// as the cluster map says, deletes what was read, and what is too much. While there is a history, each leader starts a
-// timeline: see [history.Timelines].
+// A shard's leader controls the shard's history, its change log, by entries in the Raft log. It turns the history on
+// and off as the cluster map says, and trims what was read or exceeds the size limit. While there is a history, each
+// leader starts a timeline: see [history.Timelines].
 
 // History begins, trims and ends the history of changes while the replica leads.
 type History struct {
@@ -24,7 +24,7 @@ type History struct {
 	// trim is the index below which the history is to be deleted. There is nothing to delete once the history begins
 	// there.
 	trim katakv.Index
-	// before is the size of what was deleted from the history, as long as this begins at from.
+	// before caches the total size of what was trimmed from the history. It is valid while the history begins at from.
 	before uint64
 	from   katakv.Index
 	// proposed is the index of the last entry about the history that this leader proposed, in that term.
@@ -41,7 +41,8 @@ func (h *History) wantsTimeline() bool {
 		(h.started != h.raft.term || !h.raft.state.Meta().History.On())
 }
 
-// newTimeline returns the id of the timeline that the next entry starts.
+// newTimeline derives the nonzero id of the timeline that the next entry starts. Ids must differ even if a rollback to
+// a disk snapshot repeats terms and indexes, so they include a seed that is random at each start of the node.
 func (h *History) newTimeline() katakv.TimelineID {
 	id := h.cfg.Seed
 	for _, n := range [...]uint64{uint64(h.raft.shard), uint64(h.raft.term), uint64(h.raft.nextIndex())} {
@@ -54,8 +55,8 @@ func (h *History) newTimeline() katakv.TimelineID {
 // further write would need an entry that trims the history.
 const keptAfterTrim = 0.75
 
-// MarkRead reports that everybody has read the shard's history of changes up to an index, exclusively. The leader
-// then deletes that part. It costs an entry, so do not call it for every change.
+// MarkRead reports that no reader needs the shard's change log below the index next any more. A leader then trims that
+// part, if it has any changes. Trimming costs a Raft entry, so do not call MarkRead for every change.
 func (h *History) MarkRead(next katakv.Index) error {
 	stored := h.raft.state.Meta().History
 	if !h.raft.leads || !stored.On() || next <= max(stored.From, h.trim) {
@@ -68,30 +69,34 @@ func (h *History) MarkRead(next katakv.Index) error {
 	return err
 }
 
-// wantsChange reports whether the shard's history differs from what this leader wants, as far as it knows without a
-// look at the engine.
+// wantsChange reports whether the shard's change log may need a control entry: to turn it on or off as the cluster map
+// says, to start this leader's timeline, or to trim it. It is cheap, and does not read the engine.
 func (h *History) wantsChange() bool {
 	stored, limit := &h.raft.state.Meta().History, h.target.HistoryBytes
 	switch {
 	case limit == 0 && !stored.On(), h.target.Voters == nil, h.raft.slots() == nil: // no Voters: the map is unknown
 		return false
 	case limit == 0:
+		// A leader with an outdated map must not turn off a change log that a newer map has turned on.
 		return stored.Since <= h.target.MapEpoch
 	default:
+		// If the start of the change log has moved, its cached size is outdated, and propose must measure it again.
 		return !stored.On() || h.wantsTimeline() ||
 			h.trim > stored.From || h.from != stored.From || stored.Total-h.before > limit
 	}
 }
 
-// due reports whether this leader should look after the history now.
+// due reports whether this leader should propose an entry for the change log now. Only one such entry is in flight at a
+// time.
 func (h *History) due() bool {
 	return h.raft.leads && h.wantsChange() && h.raft.termApplied() && !h.raft.stalled && !h.split.pending() &&
 		!h.pause.holdsWrites() && h.raft.transferring() == 0 &&
 		(h.term != h.raft.term || h.raft.applied() >= h.proposed)
 }
 
-// propose proposes the entry that makes the history what it should be, if one is needed. The engine must hold
-// everything that is applied.
+// propose proposes at most one control entry for the shard's change log: to start this leader's timeline, to turn the
+// change log on or off, or to trim what was read or exceeds the size limit. The engine must hold everything that is
+// applied.
 func (h *History) propose() error {
 	if !h.due() {
 		return nil
@@ -104,6 +109,8 @@ func (h *History) propose() error {
 		return nil
 	}
 	stored := meta.History
+	// from is the entry's argument: zero turns the change log off. Any other value turns it on or, if it is on already,
+	// trims it below that index.
 	from := katakv.Index(1) // begins the history
 	switch {
 	case limit == 0:
@@ -115,6 +122,7 @@ func (h *History) propose() error {
 		}
 		h.from, h.before = stored.From, stored.Total-kept
 		if from = h.trim; kept > limit {
+			// Trim to well below the limit, or each further write would need another such entry.
 			fits, err := history.Fit(h.cfg.Engine, h.raft.shard, meta, uint64(float64(limit)*keptAfterTrim))
 			if err != nil {
 				return err
@@ -130,7 +138,8 @@ func (h *History) propose() error {
 	return nil
 }
 
-// proposeEntry proposes an entry about the history, and reports whether Raft has accepted it.
+// proposeEntry proposes a control entry for the change log, and reports whether Raft has accepted it. It records the
+// entry's position, so that no other is proposed before this one is applied.
 func (h *History) proposeEntry(data []byte) bool {
 	index := h.raft.nextIndex()
 	if !h.proposals.proposeInternal(h.raft, data) {

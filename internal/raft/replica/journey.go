@@ -26,7 +26,7 @@ type tracer struct {
 	requests []traced
 }
 
-// step adds a step of this replica to the journey of a request, if it is traced.
+// step adds a step to the trace (journey) of a request, if it is traced, with this replica's current Raft role.
 func (t *tracer) step(req *Request, s journey.Step) {
 	if req.Leg != nil {
 		if s.Role = journey.Follower; t.raft.leads {
@@ -44,8 +44,8 @@ func (t *tracer) taken(req *Request) {
 	}
 }
 
-// ready records what a Ready of Raft says about traced requests: which entries they have become, to whom these are
-// sent, and which are committed.
+// ready adds to the traces of requests what Raft's Ready shows: in which entries the requests were proposed, to which
+// followers those are sent, and which are committed.
 func (t *tracer) ready(messages []*raftpb.Message, proposed []proposal) {
 	if len(t.requests) == 0 {
 		return
@@ -63,7 +63,8 @@ func (t *tracer) ready(messages []*raftpb.Message, proposed []proposal) {
 	t.committed()
 }
 
-// proposed records the entry that a request has become, once.
+// proposed adds the log position of a traced request to its trace, and remembers it to match later appends and
+// acknowledgements. It is called with each Ready until the entry is applied, but records only once.
 func (t *tracer) proposed(req *Request, p *proposal) {
 	if req.Leg == nil || req.Leg.Has(journey.Proposed, 0) {
 		return
@@ -76,7 +77,7 @@ func (t *tracer) proposed(req *Request, p *proposal) {
 	t.step(req, journey.Step{Kind: journey.Proposed, Index: p.index, Term: p.term})
 }
 
-// sent records that an append takes entries of traced requests to a member.
+// sent adds a step to the trace of each request whose entry is in the append m to a follower.
 func (t *tracer) sent(m *raftpb.Message) {
 	for _, req := range t.requests {
 		for _, e := range m.GetEntries() {
@@ -87,7 +88,8 @@ func (t *tracer) sent(m *raftpb.Message) {
 	}
 }
 
-// durable records which members have an entry on disk. A leader receives its own acknowledgement as a message too.
+// durable adds a step to the trace of each request whose entry the acknowledgement m shows to be synced on a member,
+// once for each member. A leader receives its own acknowledgement as a message too.
 func (t *tracer) durable(m *raftpb.Message) {
 	if len(t.requests) == 0 || m.GetType() != raftpb.MsgAppResp || m.GetReject() {
 		return
@@ -101,8 +103,8 @@ func (t *tracer) durable(m *raftpb.Message) {
 	}
 }
 
-// committed records which entries a quorum has, according to this leader. It skips entries of earlier terms, which
-// this replica does not count.
+// committed adds a step, once, to the trace of each request whose entry a quorum has committed. It skips requests that
+// were proposed in an earlier term, since another entry may have taken their index.
 func (t *tracer) committed() {
 	s := t.raft.BasicStatus()
 	if s.RaftState != raft.StateLeader {
@@ -116,7 +118,8 @@ func (t *tracer) committed() {
 	}
 }
 
-// applied records that the entry of a proposal is applied in this pass.
+// applied adds a step to the traces of a proposal's requests when its entry is applied. It first records the commit, so
+// that the steps are in order if both happen in one pass.
 func (t *tracer) applied(p *proposal) {
 	if len(t.requests) == 0 {
 		return
@@ -127,7 +130,8 @@ func (t *tracer) applied(p *proposal) {
 	}
 }
 
-// roundBegun records whom the round that has just begun asks. If this leader has a lease, the round is over already.
+// roundBegun adds to the traces of reads that a read index round has begun for them: a leader asks a quorum, and a
+// follower asks the leader. If this leader has a lease, the round is over already, and asking is empty.
 func (t *tracer) roundBegun(asking []read) {
 	if len(t.requests) == 0 {
 		return
@@ -141,7 +145,9 @@ func (t *tracer) roundBegun(asking []read) {
 	}
 }
 
-// roundEnded records how the round that has just ended was answered: by a quorum, by the lease, or by the leader.
+// roundEnded adds to the traces of the reads in the latest read index round how they got their index: from a quorum, by
+// the leader's lease, or on a follower from the leader. It also records if they must now wait until that index is
+// applied. Reads that already have such a step are skipped.
 func (t *tracer) roundEnded(confirmed []confirmedRead) {
 	if len(t.requests) == 0 || len(confirmed) == 0 {
 		return
@@ -173,8 +179,9 @@ func (t *tracer) behind(req *Request, index katakv.Index) {
 	}
 }
 
-// endPass gives the steps of this pass their time. It stops tracing the requests that the pass has answered,
-// whose journeys belong to the router from then on.
+// endPass timestamps the trace steps of this pass, all with the same time, since the core's clock does not advance
+// within a pass. It stops tracing the requests that leave the core, answered or as long reads: their traces belong to
+// other goroutines from then on.
 func (t *tracer) endPass(out *Output) {
 	if len(t.requests) == 0 {
 		return

@@ -11,7 +11,7 @@ import (
 )
 
 // Applying an entry with a million effects takes a second or more, and all followers do it at the same time. Their
-// leader must not take that for the loss of its quorum.
+// leader must not treat that as the loss of its quorum.
 
 const (
 	// largeEntryBytes is the size from which an entry may have 100,000 effects.
@@ -37,8 +37,10 @@ func (r *Replica) markBusyIfLarge(e *raftpb.Entry) {
 	}
 }
 
-// excuseFollowers makes Raft's quorum check count the followers that may be applying a large entry, as long as their
-// nodes answer probes. A heartbeat response without a context confirms no read, and leases do not depend on it.
+// excuseFollowers keeps Raft's quorum check from deposing a leader whose followers are silent only because they are
+// applying a large entry. During the grace period, it fakes a heartbeat response from each follower that has the entry
+// and whose node still answers probes. That is safe: a heartbeat response without a context confirms no read, and
+// leases do not depend on it.
 func (r *Replica) excuseFollowers() {
 	large := r.committed.large
 	if !r.raft.leads || r.cfg.now().Monotonic >= large.until {

@@ -14,8 +14,9 @@ func (r *Replica) Leadership() Leadership {
 	return Leadership{Shard: r.raft.shard, Term: r.raft.term, Leader: r.raft.leader, Leads: r.raft.leads}
 }
 
-// updateLeadership adopts the term and leader that Raft knows. If this replica has lost its leadership, it refuses the
-// requests that only a leader may answer.
+// updateLeadership adopts the term and leader that Raft knows, reports a change in out, and resets everything that
+// belongs to one leadership. A replica that has lost its leadership refuses the requests that only a leader may answer,
+// and begins to notify the voters that it has stepped down.
 func (r *Replica) updateLeadership(out *Output) {
 	s := r.raft.BasicStatus()
 	term, leader := katakv.Term(s.GetTerm()), katakv.ReplicaID(s.Lead)
@@ -36,6 +37,7 @@ func (r *Replica) updateLeadership(out *Output) {
 	if lost {
 		r.refuseUnproposed(out)
 	}
+	// A read index round that was addressed to the previous leader would never be answered.
 	r.reads.pending.restart()
 	r.quiescence.wake()
 	r.Audit.sendChecksum()
@@ -66,7 +68,7 @@ func (r *Replica) onlyCommit(m *raftpb.Message) bool {
 		r.raft.replicating(katakv.ReplicaID(m.GetTo()))
 }
 
-// CanCatchUpByLog reports whether a voter can catch up with the log alone, without a snapshot.
+// CanCatchUpByLog reports whether a member is a voter that can catch up from the log alone, without a snapshot.
 func (r *Replica) CanCatchUpByLog(id katakv.ReplicaID) bool {
 	p, voter := r.raft.progress(id)
 	return voter && p.State != tracker.StateSnapshot

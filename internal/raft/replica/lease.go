@@ -25,7 +25,7 @@ type Grants interface {
 	Received() map[katakv.NodeID]Grant
 	// Node returns the node of a member; zero: unknown.
 	Node(member katakv.ReplicaID) katakv.NodeID
-	// Suspects reports whether the node of a member seems to be down or cut off.
+	// Suspects reports whether the node of a member seems to be down or unreachable.
 	Suspects(member katakv.ReplicaID) bool
 	// Quiet reports whether grants that this node gave before its last start may still hold.
 	Quiet() bool
@@ -64,7 +64,9 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// recordAcknowledgement records the session in which a member acknowledges an append.
+// recordAcknowledgement records that a follower has acknowledged an append during a session, an unbroken series of
+// lease grants from its node. From then on the grants of that session count toward this leader's lease, so the read
+// lease is rebuilt.
 func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
@@ -81,7 +83,8 @@ func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
 	}
 }
 
-// Until returns until when this replica may answer strong reads without asking a quorum; zero: not at all.
+// Until returns the monotonic time at which this leader's lease expires. Until then it may answer strong reads without
+// asking a quorum. Zero means that it has no lease.
 func (l *Lease) Until() time.Duration {
 	if !l.possible() {
 		return 0
@@ -103,9 +106,9 @@ func (l *Lease) possible() bool {
 // holds reports whether the lease is valid at the time of this pass, so that strong reads need no quorum.
 func (l *Lease) holds() bool { return l.cfg.now().Monotonic < l.Until() }
 
-// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new session. Its grant
-// counts only once it has acknowledged an append in that session, so Raft is made to send an empty one, unless an
-// append is on its way.
+// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new session of lease grants,
+// as after a restart. A grant counts only once the voter has acknowledged an append in its session, and an idle shard
+// sends none. So Raft is made to send an empty append, once for each session, unless an append is on its way.
 func (l *Lease) wantAcknowledgements() {
 	if !l.cfg.Leases || l.givenUp == l.raft.term {
 		return
@@ -121,7 +124,8 @@ func (l *Lease) wantAcknowledgements() {
 		if l.raft.caughtUp(member) {
 			l.requested[member] = session
 			l.quiescence.wake()
-			// Raft then looks for the end of the member's log again, with an empty append after the next heartbeat.
+			// Raft has no call for an empty append. But it probes a member that is reported unreachable, with an empty
+			// append after the next heartbeat.
 			l.raft.ReportUnreachable(id)
 		}
 	}

@@ -44,6 +44,7 @@ func (g *leaseQuorum) LeaseUntil(grants map[katakv.NodeID]Grant) time.Duration {
 func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.Duration {
 	if len(voters) == 3 { // the usual case, which a pipeline of reads meets once for each shard
 		a, b := voters[0].grantedUntil(grants), voters[1].grantedUntil(grants)
+		// The median of three, without sorting.
 		return max(min(a, b), min(max(a, b), voters[2].grantedUntil(grants)))
 	}
 	var buf [katakv.MaxReplicas]time.Duration
@@ -57,7 +58,8 @@ func majorityGrantedUntil(voters []voter, grants map[katakv.NodeID]Grant) time.D
 	return until[(len(until)-1)/2]
 }
 
-// grantedUntil returns when the voter's lease grant expires; zero if it has none in the session of its acknowledgement.
+// grantedUntil returns when the lease grant from the voter's node expires. It returns zero if that grant belongs to
+// another session (unbroken series of grants) than the voter's last acknowledgement of an append.
 func (v *voter) grantedUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	if v.self {
 		return forever
@@ -71,7 +73,8 @@ func (v *voter) grantedUntil(grants map[katakv.NodeID]Grant) time.Duration {
 	return p.Until
 }
 
-// currentQuorum returns the leaseQuorum of this leader, and builds it if necessary. A lease must be possible.
+// currentQuorum returns the immutable list of voters from whose lease grants the expiry of this leader's lease is
+// computed. It is cached until ResetReadLease, and shared with readers outside the core. [Lease.possible] must be true.
 func (l *Lease) currentQuorum() *leaseQuorum {
 	if l.quorum == nil {
 		conf := l.raft.conf()
@@ -83,7 +86,9 @@ func (l *Lease) currentQuorum() *leaseQuorum {
 	return l.quorum
 }
 
-// votersOf returns the voters of one half of the configuration, with the sessions of their acknowledgements.
+// votersOf returns the nodes of the voters with these ids, each with the lease grant session in which it last
+// acknowledged an append. An acknowledgement of another term does not count, and leaves the session zero. In a joint
+// configuration, it is called for the incoming and the outgoing voters separately.
 func (l *Lease) votersOf(ids []uint64) []voter {
 	voters := make([]voter, 0, len(ids))
 	for _, id := range ids {

@@ -33,8 +33,10 @@ type limits struct {
 	usages []quota.Usage
 }
 
-// followLimits passes the limits on databases to the evaluator, and asks for a count of what they hold if it needs one.
-// The engine must hold exactly what is applied.
+// followLimits maintains what a leader needs to evict keys at the databases' memory limits. It passes the current
+// limits and the sizes of all shards to the evaluator, updates the tables of access statistics, and requests a count of
+// the databases' sizes outside the core if one is needed. It then reports changed sizes. The engine must hold exactly
+// what is applied.
 func (w *writePath) followLimits(out *Output) {
 	if w.evaluator != nil {
 		before := w.raft.state.AccessStats()
@@ -51,7 +53,9 @@ func (w *writePath) followLimits(out *Output) {
 	w.reportSizes(out)
 }
 
-// reportSizes adds the sizes of databases to out if they have changed.
+// reportSizes reports to the node the sizes of this shard's databases that have a memory limit, with the number of
+// evicted keys and the access statistics, if any of these has changed. A replica that stops leading has no evaluator,
+// and so reports no sizes, once.
 func (w *writePath) reportSizes(out *Output) {
 	l := &w.limits
 	var sizes []kv.DatabaseSize
@@ -75,7 +79,8 @@ func (w *writePath) reportSizes(out *Output) {
 	l.reported, l.evicted, l.accessStats, l.usage = sizes, evicted, table, usage.Databases
 }
 
-// SetUsages sets what all shards hold of a limit that they share. Afterwards the replica may have work.
+// SetUsages sets the sizes of all shards, by which a leader decides whether to evict for a memory limit that all
+// databases share. Afterwards the replica may have work.
 func (r *Replica) SetUsages(all []quota.Usage) {
 	r.writes.limits.usages = all
 	if r.writes.evaluator != nil {
@@ -83,7 +88,7 @@ func (r *Replica) SetUsages(all []quota.Usage) {
 	}
 }
 
-// Measured takes the count that Output.Measures asked for.
+// Measured passes the evaluator the database sizes that were counted outside the core for Output.Measures.
 func (r *Replica) Measured(m *kv.Measured) {
 	if r.writes.evaluator != nil {
 		r.writes.evaluator.Measured(m)

@@ -15,8 +15,7 @@ import (
 // hears of a commit within two heartbeats; if it is further behind, the leader answers sooner.
 const readWait = 400 * time.Millisecond
 
-// statusWait is how long a leader holds back the status of its shard for a caller that waits for a change. It is
-// shorter than any router's timeout.
+// statusWait is the timeout of a long poll for the status of a shard. It is shorter than any router's timeout.
 const statusWait = 250 * time.Millisecond
 
 // readPath answers reads: it confirms the commit index, waits until that is applied, and reads the engine.
@@ -26,7 +25,7 @@ type readPath struct {
 	clocks *clocks
 	lease  *Lease
 	trace  *tracer
-	writes *writePath // takes the reads that must be evaluated, or that wait for elements
+	writes *writePath // takes the reads that must be evaluated, and those of blocked clients
 	// Some reads between nodes ask for the state of these components.
 	pause   *WritePause
 	audit   *Auditor
@@ -42,7 +41,8 @@ func takeAll[T any](list *[]T) []T {
 	return all
 }
 
-// submitLocal accepts a read that any replica may answer.
+// submitLocal queues a read that any replica may answer, for at most readWait; then it is sent to the leader. A strong
+// read first needs a read index round. A read at a lower level is tried against the local state in this pass.
 func (r *readPath) submitLocal(req *Request) {
 	q := read{Request: req, until: r.cfg.now().Monotonic + readWait}
 	if req.Read.Level == katakv.LevelStrong {
@@ -52,7 +52,9 @@ func (r *readPath) submitLocal(req *Request) {
 	r.pending.local = append(r.pending.local, q)
 }
 
-// run answers the reads that may run now. The engine must hold everything that was applied.
+// run answers the reads that may run now, at the end of a pass: those whose read index is applied, and new ones below
+// LevelStrong. It also retries the reads that wait for something else, such as a session's index or a transaction. The
+// engine must hold everything that was applied.
 //
 // Invariant: the engine's state of this shard changes only in Collect and in an installation. So everything that one
 // request reads here is from one moment, and belongs to the replica and the slots that r.raft.state names.
@@ -60,6 +62,7 @@ func (r *readPath) run(out *Output) {
 	applied := r.raft.applied()
 	showing := takeAll(&r.pending.awaitingApply)
 	for _, q := range slices.Concat(showing, r.pending.ready(applied), r.writes.waits.takeWoken(applied)) {
+		// These replies were computed on top of pending writes, and must not be seen before those are applied.
 		if q.prepared != nil && q.prepared.index > applied {
 			r.pending.awaitingApply = append(r.pending.awaitingApply, q)
 			continue
@@ -69,6 +72,7 @@ func (r *readPath) run(out *Output) {
 	for _, q := range takeAll(&r.pending.awaitingStatus) {
 		r.answerRead(q, out)
 	}
+	// These reads can proceed only after another entry was applied.
 	if applied != r.pending.checkedAt {
 		for _, q := range takeAll(&r.pending.awaitingTxns) {
 			r.answerRead(q, out)
@@ -85,13 +89,15 @@ func (r *readPath) run(out *Output) {
 	clear(r.pending.local)
 	r.pending.local = r.pending.local[:0]
 	if len(r.pending.behind) > before {
-		// Begin a round: the leader then sends heartbeats, which tell this replica the commit index sooner than it
-		// would hear of it otherwise.
+		// A new session read waits for an index. Begin a read index round: the leader then sends heartbeats, which
+		// bring this replica the commit index sooner than it would arrive otherwise.
 		r.pending.refresh = true
 	}
 }
 
-// answerOrWait answers a read below LevelStrong, or lets it wait if the state is too old for it.
+// answerOrWait answers a read below LevelStrong from the local state, or queues it if that state is too stale. A
+// session read waits until its index is applied. A bounded read waits for a read index round, which proves the state
+// fresh again.
 func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 	switch {
 	case q.Read.Level == katakv.LevelSession && applied < q.Index:
@@ -107,8 +113,10 @@ func (r *readPath) answerOrWait(q read, applied katakv.Index, out *Output) {
 	}
 }
 
-// answerRead answers a read from the present state. A read that takes long leaves the core as a [LongRead], and one
-// that needs a later clock is evaluated like a write.
+// answerRead executes a read that has passed its read barrier against the applied state, and adds the completion to
+// out. Some reads take another path. One that takes long leaves the core as a [LongRead]. One that meets a locked or
+// possibly expired key is evaluated like a write. Blocking reads, long polls for the shard's status, and scans that
+// need a transaction's outcome are queued again.
 func (r *readPath) answerRead(q read, out *Output) {
 	done := Completion{Request: q.Request, Index: r.raft.applied(), Consistency: q.Read.Level}
 	if q.prepared != nil {
@@ -122,6 +130,7 @@ func (r *readPath) answerRead(q read, out *Output) {
 	if q.Read.Level != katakv.LevelStrong {
 		done.Age = r.pending.fresh.age(r.cfg.now().Monotonic)
 	}
+	// Even after a read index round the state may be too stale, if the round took longer than the bound.
 	if q.Read.Level == katakv.LevelBounded && !r.pending.fresh.within(r.cfg.now().Monotonic, q.Read.Bound) {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return
@@ -189,8 +198,9 @@ func (r *readPath) evaluateRead(q read, out *Output) {
 	out.Completions = append(out.Completions, r.referToLeader(q))
 }
 
-// answerStatus answers an operation that asks for something that only a leader knows: the status or the audit of the
-// shard, or its slots at the end of a hold. final is false if the caller wants to wait for another status.
+// answerStatus answers an internal request that only a leader can answer: for the checksums of the latest audit, for
+// the end of a restore point's write pause, or for the shard's membership status. final is false if the request is a
+// long poll, and the membership has not reached the state that it waits for.
 func (r *readPath) answerStatus(op *command.Operation) (reply command.Reply, final bool) {
 	switch {
 	case internode.AsksAudit(op):
@@ -204,7 +214,9 @@ func (r *readPath) answerStatus(op *command.Operation) (reply command.Reply, fin
 	return status.Reply(), status.Satisfies(op)
 }
 
-// awaitStatus makes a read wait for another status of the shard. It returns false if the read has waited long enough.
+// awaitStatus implements the long poll with which the controller waits for a membership change of the shard. The status
+// is not yet the wanted one, so the request is parked, and each pass checks it again. It returns false once statusWait
+// has passed since the first call: the caller then replies with the current status, before the request can time out.
 func (r *readPath) awaitStatus(q read) bool {
 	now := r.cfg.now().Monotonic
 	if q.until == 0 {
@@ -225,8 +237,9 @@ func (r *readPath) referToLeader(q read) Completion {
 		r.raft.id, r.raft.shard, q.Read, r.raft.leader)}
 }
 
-// awaitDecisions makes a read that needs all keys of some slots wait until the transactions that were prepared before
-// it are decided, and reports whether it did. Later transactions do not delay it. A follower refers it to the leader.
+// awaitDecisions delays a read of keys that it does not name, such as SCAN, until the cross-shard transactions that
+// were prepared here before it have committed or aborted. Those may already have been acknowledged, so the read must
+// see their writes. A follower sends the read to the leader instead. It returns false if the read can run now.
 func (r *readPath) awaitDecisions(q read, out *Output) bool {
 	if r.raft.state.Meta().Transactions == 0 || !slices.ContainsFunc(q.Operations, usesKeyspace) {
 		return false
@@ -235,6 +248,7 @@ func (r *readPath) awaitDecisions(q read, out *Output) bool {
 		out.Completions = append(out.Completions, r.referToLeader(q))
 		return true
 	}
+	// The bound is fixed at the first attempt, so that later transactions cannot starve the read.
 	if q.preparedUpTo == 0 {
 		q.preparedUpTo = r.raft.applied()
 	}

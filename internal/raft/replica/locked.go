@@ -47,8 +47,9 @@ func (w *writePath) refuseParticipants() {
 
 func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeyspace() }
 
-// settleBlocked makes final which requests wait since the last entry. If a transaction has released its keys since, all
-// of them return to the front of the queue, in the order of their arrival.
+// settleBlocked is called once an evaluation is final. The requests that met a locked key in it join the list of
+// blocked requests. If a transaction has released keys since the last call, all blocked requests return to the front of
+// the queue, in the order of their arrival, to be evaluated again.
 func (w *writePath) settleBlocked() {
 	b := &w.blocked
 	b.requests, b.tried = append(b.requests, b.tried...), nil
@@ -64,15 +65,16 @@ func (w *writePath) mustYield() bool {
 	return len(w.blocked.requests)+len(w.blocked.tried) > 0 && w.evaluator.Releases() != w.blocked.releases
 }
 
-// retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired,
-// or for their scheduled time.
+// retryReserved is called with each tick. It evaluates the blocked requests again if they may be waiting for time
+// alone: for the reservation of a key to expire, or for the scheduled time of a transaction. No event signals either.
 func (w *writePath) retryReserved() {
 	if w.evaluator != nil && (w.evaluator.HasReservations() || w.blocked.scheduled) && !w.blocked.allKeys {
 		w.unblock()
 	}
 }
 
-// unblock lets all blocked requests be evaluated again.
+// unblock moves all requests that wait for locked keys to the front of the queue, so that they are evaluated again
+// before newer ones.
 func (w *writePath) unblock() {
 	b := &w.blocked
 	if len(b.requests) > 0 {

@@ -24,7 +24,8 @@ type LongRead struct {
 	needsLeader bool  // see NeedsLeader
 }
 
-// Long reports whether reads take so long that the core must not answer them itself.
+// Long reports whether reads would occupy the core for too long, and must run on another goroutine: they count keys,
+// like DBSIZE, or have more than maxQuickArguments arguments in total.
 func Long(ops []command.Operation) bool {
 	arguments := 0
 	for i := range ops {
@@ -36,8 +37,8 @@ func Long(ops []command.Operation) bool {
 	return arguments > maxQuickArguments
 }
 
-// longRead returns the LongRead for a request. A request that counts keys takes too long to be repeated by a later
-// clock. So a leader lets it count by the lowest time that its next entry would have.
+// longRead packages a slow read with a snapshot of the engine and of the shard's state, so that another goroutine can
+// answer it while the core continues. A search needs no snapshot, since it reads its index.
 func (r *readPath) longRead(q read, done Completion) *LongRead {
 	if q.Searches() {
 		return &LongRead{done: done, latest: r.clocks.keys.highest(r.cfg.now())}
@@ -46,6 +47,8 @@ func (r *readPath) longRead(q read, done Completion) *LongRead {
 		done: done, view: r.cfg.Engine.NewSnapshot(), state: r.raft.state.Frozen(),
 		reads: !slices.ContainsFunc(q.Operations, counts), latest: r.clocks.keys.highest(r.cfg.now()),
 	}
+	// A count is too slow to repeat if it meets a key that may have expired since the last entry. So a leader tests
+	// expiry against the lowest time that its next entry would have.
 	if !c.reads && r.writes.evaluable {
 		c.state = r.raft.state.FrozenAt(r.writes.countingTime())
 	}
@@ -62,7 +65,8 @@ func (c *LongRead) Reads() bool { return c.reads }
 // Request returns the request that is to be answered.
 func (c *LongRead) Request() *Request { return c.done.Request }
 
-// Drop is for a request whose answer nobody awaits any more. Call it in the place of Answer.
+// Drop releases the snapshot of a request whose client has disconnected, and returns an error completion. Call it
+// instead of Answer.
 func (c *LongRead) Drop() Completion {
 	_ = c.view.Close() // nothing was read
 	return Completion{
@@ -71,13 +75,14 @@ func (c *LongRead) Drop() Completion {
 	}
 }
 
-// Answer answers the request, on any goroutine. Call it only once: it closes the snapshot. It stops soon after goOn has
-// returned false.
+// Answer executes the reads against the engine snapshot, on any goroutine. Call it only once: it closes the snapshot.
+// It is cancelled soon after goOn has returned false. Check [LongRead.NeedsLeader] before using the result.
 func (c *LongRead) Answer(goOn func() bool) Completion {
 	answers := kv.NewAnswers(c.view)
 	answers.While(goOn)
 	if c.reads {
 		answers.SetPresentTime(c.latest)
+		// A strong read must not return a key that may have expired since the last entry: the leader decides that.
 		if c.done.Consistency == katakv.LevelStrong {
 			answers.SetLatestTime(c.latest)
 		}

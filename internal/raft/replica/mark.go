@@ -7,16 +7,16 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// Moments at which all shards can be restored together are found by two rounds of reads, in between which no shard may
-// change. To make that likely, a leader proposes nothing from the first until the second. The moments are right whether
-// it does so or not, so it stops whenever that could harm a client. See docs/decisions/0045.
+// A restore point of all shards is found by two rounds of reads, between which no shard may change. To make that
+// likely, a leader proposes nothing from the first round until the second: it holds writes. Restore points are correct
+// without that, so a hold ends whenever it could harm a client. See docs/decisions/0045.
 
 const (
 	// MaxHold is how long a leader holds back writes at most. In a data center, two round trips take less, and clients
 	// hardly notice the delay.
 	MaxHold = 20 * time.Millisecond
-	// holdPause is the time between the beginnings of two holds. So several nodes that each want a moment do not stop
-	// the shard.
+	// holdPause is the time between the beginnings of two holds. So several nodes that each want a restore point do not
+	// stop the shard.
 	holdPause = 500 * time.Millisecond
 )
 
@@ -33,8 +33,9 @@ type WritePause struct {
 // hold says until when this leader holds back writes, and from when on it may do so again.
 type hold struct{ until, next time.Duration }
 
-// holdWrites begins to hold back writes if the request asks for that. It returns the reply, which is valid once all
-// entries in the log are applied. For any other request it returns nil.
+// holdWrites handles the first round of a restore point: the leader stops proposing writes for at most MaxHold, so that
+// its index is probably unchanged in the second round. It does not pause again within holdPause, but still replies. The
+// reply is released once the whole current log is applied. For any other request it returns nil.
 func (p *WritePause) holdWrites(req *Request, out *Output) *prepared {
 	if len(req.Operations) != 1 || !internode.HoldsWrites(&req.Operations[0]) {
 		return nil
@@ -59,7 +60,7 @@ func (p *WritePause) endHoldFor(write *Request) {
 // ResumeWrites ends the hold if there is one. The core calls it after [MaxHold].
 func (p *WritePause) ResumeWrites() { p.hold.until = 0 }
 
-// holdsWrites reports whether this leader holds back writes now, for a cut or for a snapshot.
+// holdsWrites reports whether this leader holds back writes now, for a restore point or a consistent snapshot.
 func (p *WritePause) holdsWrites() bool {
 	return p.cfg.now().Monotonic < p.hold.until || p.freeze.allWrites && p.frozen()
 }

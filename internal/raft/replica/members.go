@@ -30,7 +30,7 @@ import (
 // The replicas store the epoch that the configuration follows. When a change is applied whose epoch is not later than
 // that, it has no effect: a new leader with an old map cannot bring a removed replica back.
 
-// Members describes who should take part in a shard, according to a cluster map.
+// Members is what the cluster map says about a shard: its desired members, and the settings that its leader needs.
 type Members struct {
 	// Epoch is the epoch at which the map last changed these members.
 	Epoch            katakv.Epoch
@@ -84,7 +84,8 @@ type membership struct {
 	reconfigured []Reconfigured
 }
 
-// SetMembers sets who should take part in the shard. The replica keeps the slices in m.
+// SetMembers sets the members and settings that the cluster map wants for the shard. A quiesced leader is woken if it
+// has to propose something for them. The replica keeps the slices in m.
 func (r *Replica) SetMembers(m Members) {
 	r.target = m
 	r.clocks.keys.steps = m.FeatureLevel >= feature.ClockSteps
@@ -108,8 +109,9 @@ func (m *membership) settled() bool {
 	return m.target.Epoch <= meta.Configured && len(meta.ConfState.GetVotersOutgoing()) == 0
 }
 
-// mayChange reports whether this leader should propose a change of members now. Raft refuses one before it has been
-// told of everything that was applied, and drops it during a transfer of leadership.
+// mayChange reports whether this leader should propose a membership change now. The configuration must differ from the
+// cluster map, the previous change must be applied, and a leader that is itself leaving must first transfer its
+// leadership. Raft refuses a change until it knows of everything that was applied, and drops one during a transfer.
 func (m *membership) mayChange() bool {
 	meta := m.raft.state.Meta()
 	if !m.raft.leads || m.settled() || m.handsOver() {
@@ -127,9 +129,9 @@ const (
 	silentTicks = 3
 )
 
-// leaversKnow reports whether the replicas that are about to leave know the outcome of the writes that they proposed
-// while they led. Their clients wait for it, and only the log contains it, which nobody sends to a replica that has
-// left.
+// leaversKnow reports whether a joint configuration may end: the departing voters have enough of the log to know the
+// outcome of writes that they proposed as leaders. Their clients wait for that outcome, and a removed replica is sent
+// no more entries. The wait is bounded by leaveTicks, and by silentTicks for a voter that does not respond.
 func (m *membership) leaversKnow() bool {
 	if m.ticksSinceChange >= leaveTicks {
 		return true
@@ -156,8 +158,8 @@ func (m *membership) handsOver() bool {
 	return !stays(uint64(m.raft.id)) && slices.ContainsFunc(voters, stays)
 }
 
-// propose proposes the change that makes the configuration follow the map, or the one that ends a joint
-// configuration.
+// propose proposes the next step that brings Raft's configuration in line with the cluster map: a membership change, or
+// the empty change that ends a joint configuration.
 func (m *membership) propose() {
 	if !m.mayChange() {
 		return
@@ -166,7 +168,7 @@ func (m *membership) propose() {
 	switch joint := len(m.raft.conf().GetVotersOutgoing()) > 0; {
 	case !joint:
 		err = m.raft.ProposeConfChange(m.change())
-	case m.decided == 0: // an earlier leader has made it joint: leaversKnow needs an entry of this one
+	case m.decided == 0: // joint since an earlier leader: leaversKnow needs an entry of this leader to wait for
 		err = m.raft.Propose(nil)
 	default:
 		err = m.raft.ProposeConfChange(&raftpb.ConfChangeV2{})
@@ -183,7 +185,8 @@ func (m *membership) recordChangeIndex() {
 	}
 }
 
-// change returns the configuration change that the map asks for.
+// change returns the Raft configuration change that turns the current members into those of the cluster map. Its
+// context carries the map's epoch, so that an outdated change has no effect when it is applied.
 func (m *membership) change() *raftpb.ConfChangeV2 {
 	conf, target := m.raft.conf(), m.target
 	change := &raftpb.ConfChangeV2{Context: binary.BigEndian.AppendUint64(nil, uint64(target.Epoch))}
@@ -222,7 +225,9 @@ func (m *membership) change() *raftpb.ConfChangeV2 {
 	return change
 }
 
-// applyConf applies a configuration change. An empty change leaves a joint configuration.
+// applyConf applies a committed membership change to Raft and to the shard's state. An empty change leaves a joint
+// configuration. A change whose map epoch is not newer than the last applied one only advances the applied index, so
+// that a leader with an old cluster map cannot bring a removed replica back.
 func (m *membership) applyConf(e *raftpb.Entry, w *kv.Writer) error {
 	change := &raftpb.ConfChangeV2{}
 	if t := e.GetType(); t != raftpb.EntryConfChangeV2 {
@@ -263,7 +268,8 @@ func replicaIDs(list []uint64) []katakv.ReplicaID {
 	return ids
 }
 
-// membersKnown reports whether elections can do without the replicas that were removed last.
+// membersKnown reports whether the last membership change is so firmly committed that no election needs the removed
+// replicas any more, so that they may be deleted. If necessary, it proposes an empty entry to get there.
 func (m *membership) membersKnown() bool {
 	// Members store that a change is committed only with the next entry. If they restart before that, they still ask
 	// removed replicas for votes. The entries that this leader proposes after it has applied the change tell members
@@ -278,7 +284,8 @@ func (m *membership) membersKnown() bool {
 	return known
 }
 
-// Behind returns how many entries the slowest learner lacks, or zero if this replica does not lead.
+// Behind returns how many log entries the slowest learner lacks, for progress reports, or zero if this replica does not
+// lead.
 func (r *Replica) Behind() uint64 {
 	most := uint64(0)
 	if r.raft.leads {
@@ -294,9 +301,9 @@ func (r *Replica) Behind() uint64 {
 // follower.
 const farBehind = 16 * readyLag
 
-// Lagging returns the voters that lack log entries, as far as this leader knows. That includes every voter that is not
-// sent entries as they come. before is the result of the last call: a voter stays in the list until it lacks no more
-// than readyLag entries.
+// Lagging returns the voters that are far behind this leader's log, or that Raft is probing or sending a snapshot.
+// before is the result of the last call, for hysteresis: a voter joins the list when it lacks more than farBehind
+// entries, and leaves it only when it lacks at most readyLag.
 func (r *Replica) Lagging(before []katakv.ReplicaID) []katakv.ReplicaID {
 	if !r.raft.leads {
 		return nil
@@ -319,8 +326,10 @@ func (r *Replica) Lagging(before []katakv.ReplicaID) []katakv.ReplicaID {
 // commits wait for no more than those.
 const readyLag = 256
 
-// shardStatus returns how far the shard has followed the map, as far as this leader knows. Configured is zero while the
-// change is not complete.
+// shardStatus returns the leader's report to the controller on the progress of a membership change: the current
+// members, and the learners that have caught up enough to be promoted. Configured is the map epoch that the
+// configuration follows. It is zero while the configuration is joint or elections may still need a removed replica, so
+// that the controller does not delete that replica too early.
 func (m *membership) shardStatus() internode.ShardStatus {
 	invariant.Check(m.raft.leads, "%v: status of a replica that does not lead", m.raft.shard)
 	meta := m.raft.state.Meta()

@@ -53,7 +53,7 @@ type Effects struct {
 	Held []katakv.ShardID
 	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
 	Pins []Pin
-	// Unfinished are transactions over several slots that somebody has to finish.
+	// Unfinished are cross-shard transactions whose coordinator seems lost, and which this node must finish.
 	Unfinished []Unfinished
 	// Installs are received snapshots to be made durable in the engine.
 	Installs []SnapshotInstall

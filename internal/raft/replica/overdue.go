@@ -12,7 +12,9 @@ import (
 // The sender of a write may give it up and send it again, while a proposed write may take effect long after that. So a
 // leader proposes no write that can no longer be answered in time, or that no majority would receive.
 
-// refuseOverdue refuses the queued writes whose deadline for being proposed has passed.
+// refuseOverdue rejects the writes that are queued or wait for locks, and whose deadline for being proposed has passed.
+// Their clients may have timed out and retried, so a late proposal could apply a write twice. A write that was delayed
+// by a reserved key gets an error that says so.
 func (w *writePath) refuseOverdue() {
 	if len(w.proposals.queue)+len(w.blocked.requests) == 0 {
 		return
@@ -32,13 +34,15 @@ func (w *writePath) refuseOverdue() {
 	w.blocked.requests = slices.DeleteFunc(w.blocked.requests, refuse)
 }
 
-// longSilence is how long after its node's lease grant has expired a member counts as silent. When processors are busy,
-// a node is suspected later than that. But to refuse a queued write costs little, while a proposed one may take effect
-// in addition to its retry.
+// longSilence is how long after its node's lease grant has expired a member counts as silent. When CPUs are busy, a
+// node is suspected later than that. But to refuse a queued write costs little, while a proposed one may take effect in
+// addition to its retry.
 const longSilence = 750 * time.Millisecond
 
-// refuseUnheard refuses all queued writes while the leader hears from no majority. The outcome of proposed writes is
-// unknown then. Their callers are told so once the nodes of the other members are suspected.
+// refuseUnheard fails writes while the leader cannot reach a majority, so that clients need not wait for a timeout.
+// Writes that are not proposed yet, and blocked clients, get CodeTryAgain as soon as the other members are silent: that
+// is always safe. Proposed writes may still commit, so they get CodeUnknown, and only once the other members' nodes are
+// suspected.
 func (w *writePath) refuseUnheard() {
 	if len(w.proposals.queue)+len(w.blocked.requests)+w.waits.left > 0 && !w.raft.hearsMajority(w.cfg.silent) {
 		w.unblock()
@@ -58,9 +62,9 @@ func (w *writePath) refuseUnheard() {
 	}
 }
 
-// CheckMajority makes a leader find out now whether a majority still answers it, if too many members are suspected.
-// Raft checks that only once in an election timeout, which is long after a pause of this process. So Raft gets all
-// ticks of one timeout at once.
+// CheckMajority runs Raft's quorum check now if the unsuspected voters are no majority, so that an isolated leader
+// steps down sooner. Raft runs that check only once in an election timeout, which is long after a pause of this
+// process. So Raft gets all ticks of one timeout at once.
 func (r *Replica) CheckMajority() {
 	if r.raft.leads && !r.raft.hearsMajority(r.cfg.Grants.Suspects) {
 		for range r.cfg.ElectionTicks {
@@ -75,7 +79,8 @@ func (c *Config) silent(member katakv.ReplicaID) bool {
 	return granted && c.now().Monotonic-last.Until > longSilence || c.Grants.Suspects(member)
 }
 
-// refuseMisplaced refuses the queued writes that need slots of another shard.
+// refuseMisplaced rejects the queued writes that need slots which this shard does not own, as after a split. They have
+// had no effect, so the router retries them with a newer cluster map.
 func (w *writePath) refuseMisplaced() {
 	w.proposals.queue = slices.DeleteFunc(w.proposals.queue, func(req *Request) bool {
 		err := w.raft.state.CheckSlots(req.Operations)

@@ -39,7 +39,9 @@ func (p *proposals) proposed(requests []evaluated, events []keyevent.Event, term
 	p.unnumbered = append(p.unnumbered, proposal{index: index, term: term, requests: requests, events: events})
 }
 
-// proposeInternal proposes an entry that answers no request, and reports whether Raft has accepted it.
+// proposeInternal proposes an entry that answers no request, such as a split or a clock step, and reports whether Raft
+// has accepted it. It is recorded as a proposal all the same, because [proposals.number] matches every non-empty entry
+// of this leader with one.
 func (p *proposals) proposeInternal(n *raftNode, data []byte) bool {
 	index := n.nextIndex()
 	if n.Propose(data) != nil {
@@ -58,14 +60,16 @@ func (p *proposals) dequeue(n int) {
 	p.queue = p.queue[:rest]
 }
 
-// number moves proposals to numbered when Raft hands out their entries, in the order of proposing. It checks that each
-// entry got the index that it was evaluated for, because the revisions in it contain the index.
+// number matches this leader's new proposals, in order, with the entries that Raft hands out for the log, and moves
+// them to numbered to await their commit. It checks that each entry got the index that it was evaluated for, because
+// the key revisions in its effects contain that index.
 func (p *proposals) number(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if len(p.unnumbered) == 0 {
 			return
 		}
 		next := p.unnumbered[0]
+		// Membership changes, empty entries and entries of other terms have no proposal.
 		if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || katakv.Term(e.GetTerm()) != next.term {
 			continue
 		}
@@ -78,9 +82,9 @@ func (p *proposals) number(entries []*raftpb.Entry) {
 	}
 }
 
-// take removes and returns the next proposal whose fate is decided by applying the entry at index. That is a proposal
-// for this index or an earlier one, or one of an earlier term, since terms never decrease in a log. Call take until it
-// finds none.
+// take removes and returns the oldest proposal if applying the entry at index and term decides its outcome. That is a
+// proposal for this index or an earlier one. It is also any proposal of an earlier term, which can no longer commit,
+// since terms never decrease in a log. Call take until it finds none.
 func (p *proposals) take(index katakv.Index, term katakv.Term) (proposal, bool) {
 	if len(p.numbered) == 0 || p.numbered[0].index > index && p.numbered[0].term >= term {
 		return proposal{}, false

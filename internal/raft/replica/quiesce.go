@@ -12,7 +12,7 @@ import (
 
 // Idle leaders quiesce: they stop Raft's timers and send no heartbeats. Their followers stop their timers too, as long
 // as their lease grant to the leader's node is in force. So an idle shard sends nothing at all. If the leader's node
-// dies or is cut off, the probes between nodes notice it.
+// dies or is unreachable, the probes between nodes notice it.
 //
 // A leader quiesces (it is "asleep") once every member has the whole log and has confirmed that it knows the commit
 // index, since no later message would tell it. Every event that may make this untrue wakes the leader: see the callers
@@ -26,7 +26,7 @@ const idleTicks = 5
 type quiescence struct {
 	raft *raftNode
 
-	// last is the index of the last entry in the log when the leader became idle. A new entry ends the rest.
+	// last is the index of the last entry in the log when the leader became idle. A new entry wakes the leader.
 	last uint64
 	// idle counts the ticks without anything to do.
 	idle int
@@ -38,8 +38,8 @@ type quiescence struct {
 // Quiesced reports whether this replica leads and has stopped Raft's timers.
 func (r *Replica) Quiesced() bool { return r.raft.leads && r.quiescence.asleep }
 
-// Idle reports whether a tick would change nothing: this replica is a leader that is asleep, or a follower whose lease
-// grant is in force, and nothing is under way here.
+// Idle reports whether a tick would change nothing, so that the core may skip it. That holds for a quiesced leader, and
+// for a follower whose lease grant to the leader's node stops its election timer, if neither has anything pending.
 func (r *Replica) Idle() bool {
 	if r.raft.leads {
 		return r.quiescence.asleep && r.writes.waits.left == 0 && !r.mustStayAwake()
@@ -53,8 +53,9 @@ func (r *Replica) Wake() { r.quiescence.wake() }
 
 func (q *quiescence) wake() { *q = quiescence{raft: q.raft} }
 
-// wakes reports whether a message of that type from a member must wake the leader. The other types only answer
-// heartbeats or belong to reads.
+// wakes reports whether a message of that type from a member must wake a quiesced leader, which then resumes its
+// heartbeats. Heartbeat responses and read index messages do not, or the confirmations that a leader needs to quiesce
+// would keep it awake.
 func wakes(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgHeartbeatResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
@@ -64,8 +65,10 @@ func wakes(t raftpb.MessageType) bool {
 	}
 }
 
-// mayQuiesce decides, with each tick of a leader, whether Raft's timers stand still. After idleTicks it asks the
-// members to confirm that they know the commit index, and returns true once all have.
+// mayQuiesce is called with each tick of a leader, and reports whether the leader is quiesced: its Raft timers are
+// stopped, so that an idle shard sends no heartbeats. After idleTicks without work, and once all members have the whole
+// log, it asks them to confirm that they know the commit index, which no later message would bring them. The leader
+// quiesces once all have confirmed.
 func (q *quiescence) mayQuiesce(busy bool) bool {
 	if busy {
 		q.wake()
@@ -89,7 +92,8 @@ func (q *quiescence) mayQuiesce(busy bool) bool {
 	return q.asleep
 }
 
-// mustStayAwake reports whether the leader has anything to do, or had since it became idle.
+// mustStayAwake reports whether the leader has work that keeps it from quiescing, or has appended an entry since it
+// became idle.
 func (r *Replica) mustStayAwake() bool {
 	last, queue := r.raft.window.last(), &r.writes.proposals
 	return (r.quiescence.idle > 0 && last != r.quiescence.last) || uint64(r.raft.applied()) != last ||
@@ -98,8 +102,9 @@ func (r *Replica) mustStayAwake() bool {
 		len(r.Snapshots.sending) > 0 || r.reads.pending.busy() || r.raft.state.Meta().Transactions > 0
 }
 
-// awaited returns the members that have not yet confirmed that they know the commit index. level is true if Raft has
-// nothing to do either: there is no transfer and no change of members, and every member has the whole log.
+// awaited checks whether an idle leader may stop its heartbeats. members are those that have not yet confirmed that
+// they know the commit index, or have not responded recently. level is true if Raft has nothing to do: the whole log is
+// committed and on every member, and no transfer or membership change is under way.
 func (q *quiescence) awaited() (members []uint64, level bool) {
 	s := q.raft.BasicStatus()
 	conf := q.raft.conf()
@@ -134,8 +139,10 @@ func (q *quiescence) askToConfirm(members []uint64) {
 	}
 }
 
-// confirmedCommit handles the confirmation in a member's answer to a heartbeat, and removes it before Raft sees the
-// message.
+// confirmedCommit records a member's confirmation that it knows the commit index, which an idle leader needs before it
+// stops its heartbeats. The confirmation is the context that the member echoes in a heartbeat response, and counts only
+// for the current term and last index. The context is removed, since Raft would read it as one of its own for a read
+// index. Those are no longer than contextBytes, and stay.
 func (q *quiescence) confirmedCommit(m *raftpb.Message) {
 	context := m.GetContext()
 	if len(context) <= contextBytes {

@@ -32,7 +32,8 @@ type raftNode struct {
 
 	// unlogged counts the entries that were proposed here and are not in the window yet.
 	unlogged uint64
-	// stalled is set when Raft has refused a proposal, until an event after which it may accept one.
+	// stalled is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
+	// message or tick clears it.
 	stalled bool
 	// outbox has the messages that Raft has not created itself, until the next Finish.
 	outbox []*raftpb.Message
@@ -79,8 +80,8 @@ func (n *raftNode) notLeader() *katakv.Error {
 	return katakv.Errorf(katakv.CodeNotLeader, "%v of %v is not the leader: retry on %v", n.id, n.shard, n.leader)
 }
 
-// progress returns how far a member's log reaches, as far as this leader knows, and whether it is a voter. For replicas
-// that are no members it returns zero values.
+// progress returns Raft's replication progress for a member, as this leader knows it, and whether the member is a
+// voter. For replicas that are not members it returns zero values.
 func (n *raftNode) progress(member katakv.ReplicaID) (found tracker.Progress, voter bool) {
 	n.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		if id == uint64(member) {
@@ -121,7 +122,9 @@ func (n *raftNode) hearsMajority(lost func(katakv.ReplicaID) bool) bool {
 	return n.hears(conf.GetVoters(), lost) && n.hears(conf.GetVotersOutgoing(), lost)
 }
 
-// hears reports whether a majority of one half of a configuration is not lost. An empty half needs none.
+// hears reports whether this replica can reach a majority of voters. lost reports whether another member is
+// unreachable; this replica always counts. An empty list, like the outgoing voters of a configuration that is not
+// joint, needs no majority.
 func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool {
 	heard := 0
 	for _, id := range voters {
@@ -132,9 +135,9 @@ func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool
 	return len(voters) == 0 || 2*heard > len(voters)
 }
 
-// updateCommonIndex lets a leader find the index up to which all members have the log, so that those entries can be
-// dropped from memory. It tells followers in the Index field of its heartbeats, which Raft leaves unused and earlier
-// releases ignore.
+// updateCommonIndex computes, on a leader, the index up to which all members have the log, so that those entries can be
+// dropped from memory. The leader sends it to followers in the Index field of its heartbeats, which Raft leaves unused
+// and earlier releases ignore.
 func (n *raftNode) updateCommonIndex() {
 	if !n.leads {
 		return

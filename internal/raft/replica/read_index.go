@@ -24,7 +24,7 @@ type indexRequest struct {
 // of another length have another purpose.
 const contextBytes = 8
 
-// askLeader asks the leader for the read index of the present round.
+// askLeader sends a follower's request for the read index to the leader. context identifies the round.
 func (r *readPath) askLeader(context []byte, out *Output) {
 	out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: &raftpb.Message{
 		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(r.raft.id)), To: new(uint64(r.raft.leader)),
@@ -32,8 +32,9 @@ func (r *readPath) askLeader(context []byte, out *Output) {
 	}})
 }
 
-// handleIndexRequest queues another member's request for the read index until the next round, or rejects it if this
-// replica does not lead. A new request replaces the member's earlier one.
+// handleIndexRequest handles a follower's request for the read index, the commit index that it must apply before it
+// serves a strong read. The request waits for the leader's next confirmation of its leadership, and is rejected if this
+// replica does not lead. A follower has one round at a time, so a new request replaces its earlier one.
 func (r *readPath) handleIndexRequest(m *raftpb.Message) {
 	q := indexRequest{from: m.GetFrom(), context: m.GetContext()}
 	if len(q.context) != contextBytes {
@@ -60,13 +61,14 @@ func (r *readPath) reply(q indexRequest, index katakv.Index) {
 	})
 }
 
-// sendCommitToAskers sends the commit index to the members whose index requests the present round answers, in
-// heartbeats like those of Raft: those members can then apply up to it. Without a lease, the round asks a quorum with
-// heartbeats that do the same.
+// sendCommitToAskers sends a heartbeat with the commit index to each follower whose read index request the leader is
+// answering under its lease. The follower can then apply up to the read index without waiting for the next regular
+// heartbeat. Without a lease, the heartbeats that ask the quorum do the same.
 func (r *readPath) sendCommitToAskers() {
 	commit := r.raft.BasicStatus().GetCommit()
 	for _, q := range r.pending.roundRequests {
 		p, _ := r.raft.progress(katakv.ReplicaID(q.from))
+		// As in Raft's own heartbeats, the commit index must not exceed what the follower has acknowledged.
 		r.raft.send(raftpb.MsgHeartbeat, q.from, &raftpb.Message{
 			Term: new(uint64(r.raft.term)), Commit: new(min(commit, p.Match)),
 		})
@@ -81,14 +83,15 @@ func (r *readPath) refuseIndexRequests() {
 	r.pending.indexRequests = nil
 }
 
-// handleIndexResponse handles the leader's response to this replica's request for the read index. After a rejection,
-// the next tick starts another round.
+// handleIndexResponse handles the leader's response to this follower's request for the read index. The round's reads
+// may run once that index is applied here. Responses to earlier rounds are ignored.
 func (r *readPath) handleIndexResponse(m *raftpb.Message) {
 	context := m.GetContext()
 	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.pending.context || r.raft.leads {
 		return
 	}
 	if m.GetReject() {
+		// The other replica does not lead. Treat the round as timed out, so that the next tick starts another.
 		r.pending.age = readRetryTicks
 		return
 	}
@@ -104,8 +107,10 @@ func (r *readPath) finishRound(context []byte, index katakv.Index) {
 	r.trace.roundEnded(r.pending.confirmed)
 }
 
-// ask begins a round for the reads and index requests that wait, if there are any. In a round, a leader confirms that
-// it still leads, and a follower asks its leader for the commit index.
+// ask begins a read index round (Raft's ReadIndex) for all queued reads and followers' index requests, unless a round
+// is under way. A round finds the commit index that must be applied before those reads are linearizable. A leader uses
+// its own commit index, once its leadership is confirmed: at once by its lease, or else by a quorum of heartbeat
+// responses. A follower requests the index from the leader.
 func (r *readPath) ask(out *Output) {
 	if !r.mayAsk() {
 		return
@@ -131,15 +136,17 @@ func (r *readPath) mayAsk() bool {
 	return r.raft.leader != 0
 }
 
-// confirmLeadership makes sure that this replica still leads, by its lease or by asking a quorum. On success,
-// finishRound is called with the present commit index, both for the leader's own reads and for the index requests of
-// other members.
+// confirmLeadership verifies for a read index round that no other leader can have acknowledged newer writes. A valid
+// lease proves that at once. Otherwise Raft sends heartbeats, and ends the round when a quorum has responded. Either
+// way, finishRound is called with the present commit index, both for the leader's own reads and for the index requests
+// of followers.
 func (r *readPath) confirmLeadership(context []byte) {
 	if r.lease.holds() {
 		r.sendCommitToAskers()
 		r.finishRound(context, katakv.Index(r.raft.BasicStatus().GetCommit()))
 		return
 	}
+	// Try to regain the lease, so that later rounds need no quorum.
 	r.lease.wantAcknowledgements()
 	r.raft.ReadIndex(context)
 }

@@ -34,9 +34,10 @@ type ReadLeases interface {
 	Put(shard katakv.ShardID, t *ReadLease)
 }
 
-// Read executes a read with answers, which reads from the engine. now is the time after the read was received. If the
-// read meets a key that may have expired since the last entry, or that a transaction has locked, [kv.NeedsLeader] is
-// true of its reply, and the leader must answer instead. The same holds for a read of all keys while any may be locked.
+// Read executes a read under the read lease, outside the core. answers gives access to the engine. now is the time
+// after the read was received. If the read meets a key that may have expired since the last entry, or that a
+// transaction has locked, [kv.NeedsLeader] is true of its reply, and the leader must answer instead. The same holds for
+// a read of all keys while any may be locked.
 func (t *ReadLease) Read(answers *kv.Answers, op *command.Operation, now Time) command.Reply {
 	if t.recent.HasLocks() && op.UsesKeyspace() {
 		return kv.AskLeader()
@@ -70,11 +71,13 @@ func (l *Lease) ResetReadLease() {
 	l.quorum = nil
 }
 
-// publishReadLease publishes a read lease if this replica may have one. The engine must hold exactly what is applied.
+// publishReadLease publishes a read lease, which lets other goroutines serve strong reads without the core, if this
+// replica may have one and none is published. keyPace is the shard's expiry clock. The engine must hold exactly what is
+// applied.
 func (l *Lease) publishReadLease(keyPace *pace) {
 	// A leader with a slow disk may know entries as committed that it has not applied, since a majority has them
-	// without it. Other replicas may show those from then on, so the leader withdraws the read lease for its older
-	// state. No message of this pass contains a later commit index than stored.hardState.
+	// without it. Followers may serve reads that include those entries, so the leader withdraws the read lease for its
+	// older state. No message of this pass contains a later commit index than stored.hardState.
 	if uint64(l.raft.applied()) < l.raft.stored.hardState.GetCommit() {
 		l.withdrawReadLease()
 		return

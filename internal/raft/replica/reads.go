@@ -14,11 +14,12 @@ const readRetryTicks = 3
 
 // reads holds the reads that have no answer yet, and other members' requests for the read index.
 //
-//	queue -- ask(context) --> asking -- the leader answers index --> confirmed -- applied >= index --> answered
+//	queue -- a round begins --> asking -- it yields an index --> confirmed -- applied >= index --> answered
 //
-// A round makes sure of the commit index: a leader asks a quorum whether it still leads, a follower asks the leader.
-// There is at most one round at a time, and what arrives meanwhile shares the next one. Reads below LevelStrong begin
-// in local, and need a round only if the state turns out to be too old; see local_reads.go.
+// A round (Raft's ReadIndex) finds a commit index that covers all acknowledged writes. A leader confirms by its lease
+// or by a quorum that it still leads, and a follower asks the leader. There is at most one round at a time, and what
+// arrives meanwhile shares the next one. Reads below LevelStrong begin in local, and need a round only if the state
+// turns out to be too old; see local_reads.go.
 type reads struct {
 	queue  []read
 	asking []read
@@ -36,7 +37,7 @@ type reads struct {
 	confirmed      []confirmedRead
 	local          []read       // new in this pass, below LevelStrong
 	behind         []read       // wait until the index of their session is applied
-	awaitingStatus []read       // ask for the shard's status, and wait until it is what they want
+	awaitingStatus []read       // long polls for the shard's status, and rounds of consistent snapshots
 	awaitingTxns   []read       // read all keys, and wait until prepared transactions are decided; see locked.go
 	awaitingApply  []read       // have replies that depend on entries which are not applied yet
 	preparedBytes  int          // of the replies of all reads with prepared replies
@@ -61,8 +62,10 @@ type confirmedRead struct {
 	reads []read
 }
 
-// next starts a round with everything queued and returns its context. It returns false if there is nothing to ask, or a
-// round is under way.
+// next starts a read index round for all queued reads and followers' index requests. It returns the round's context, a
+// unique number by which the response is matched. It returns false if nothing is queued, or a round is under way. Reads
+// that arrive later must wait for the next round, since this one's index may miss writes that were acknowledged before
+// them.
 func (r *reads) next(now time.Duration) ([]byte, bool) {
 	if !r.startable() {
 		return nil, false
@@ -80,15 +83,15 @@ func (r *reads) startable() bool {
 	return !r.inRound && (len(r.queue) > 0 || len(r.indexRequests) > 0 || r.refresh)
 }
 
-// confirm ends the round with the commit index that it asked for, and returns the other members' requests that this
-// index answers. Answers to earlier rounds are ignored.
+// confirm ends the read index round that context identifies: its reads may run once index is applied. It returns the
+// followers' requests that this index answers. Responses to earlier rounds are ignored.
 func (r *reads) confirm(context []byte, index katakv.Index) []indexRequest {
 	if len(context) != contextBytes || binary.BigEndian.Uint64(context) != r.context || !r.inRound {
 		return nil
 	}
 	now := confirmedRead{index: index, sent: r.sent, reads: r.asking}
 	if n := len(r.confirmed); n > 0 && len(r.confirmed[n-1].reads) == 0 {
-		r.confirmed = r.confirmed[:n-1] // it only says how fresh the state is, and this one says more
+		r.confirmed = r.confirmed[:n-1] // a round without reads only proves freshness, as this newer one does
 	}
 	r.confirmed = append(r.confirmed, now)
 	answered := r.roundRequests
@@ -96,8 +99,10 @@ func (r *reads) confirm(context []byte, index katakv.Index) []indexRequest {
 	return answered
 }
 
-// tick ages the round, and restarts one that takes too long. It returns the reads that have waited here for too long.
+// tick restarts a read index round that has taken readRetryTicks, since its messages may be lost. It removes and
+// returns the reads whose wait on this replica has timed out, to be sent to the leader.
 func (r *reads) tick(now time.Duration) []read {
+	// While session reads wait for an index, further rounds make the leader send its commit index.
 	r.refresh = r.refresh || len(r.behind) > 0
 	if r.inRound {
 		r.age++
@@ -108,7 +113,8 @@ func (r *reads) tick(now time.Duration) []read {
 	return r.overdue(now)
 }
 
-// restart cancels the round. Its reads and index requests return to their queues, for the next one.
+// restart cancels the current read index round, after a timeout or a change of leader. Its reads and index requests
+// return to the front of their queues, for the next round.
 func (r *reads) restart() {
 	if !r.inRound {
 		return
@@ -118,7 +124,8 @@ func (r *reads) restart() {
 	r.asking, r.roundRequests, r.inRound = nil, nil, false
 }
 
-// overdue removes and returns the reads that have waited here for too long.
+// overdue removes and returns the reads that have waited on this replica beyond their deadline, so that the leader can
+// answer them instead. Reads that only the leader may answer have no deadline.
 func (r *reads) overdue(now time.Duration) []read {
 	var out []read
 	late := func(q read) bool {
@@ -138,7 +145,8 @@ func (r *reads) overdue(now time.Duration) []read {
 	return out
 }
 
-// ready removes and returns the reads that may run at the applied index. It also records how fresh the state is now.
+// ready removes and returns the reads whose confirmed read index is now applied. The state then includes every write
+// that was acknowledged before their round began, which is recorded as its freshness for bounded reads.
 func (r *reads) ready(applied katakv.Index) []read {
 	var out []read
 	n := 0
@@ -155,10 +163,12 @@ func (r *reads) ready(applied katakv.Index) []read {
 	return out
 }
 
-// leaderLost removes and returns the reads that must be refused when this replica stops leading: those that only a
-// leader may answer, unless a round has confirmed them, those whose replies were evaluated in this leadership, and
-// those that may wait, since only a leader hears of all changes. Of the others, those that are not confirmed ask the
-// new leader.
+// leaderLost removes and returns the reads that must be refused when this replica stops leading. Those are reads whose
+// replies were evaluated in this leadership, reads that wait for something that only a leader sees, and queued reads
+// that only a leader may answer.
+//
+// Other reads with a confirmed read index stay, since that index remains valid. So do reads that any replica may
+// answer: they get their index from the new leader.
 func (r *reads) leaderLost() []read {
 	r.restart()
 	out := slices.Concat(r.awaitingStatus, r.awaitingTxns, r.awaitingApply)

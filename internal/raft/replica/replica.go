@@ -131,7 +131,9 @@ func New(
 	meta := state.Meta()
 	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
 	r.connect()
+	// Round numbers differ at each start, so that a late response to the previous process confirms no read.
 	r.reads.pending.context = cfg.Boot.Numbers()
+	// Only the clock for key expiry may jump to the wall clock; the one for request ids never does.
 	r.clocks.keys.leaps = true
 	r.recordClocks()
 	if err := checkReaches(recovered, meta.Applied); err != nil {
@@ -167,8 +169,8 @@ func New(
 	return r, nil
 }
 
-// connect builds the components. Each calls only those before it. The queues of writes and reads are plain data, which
-// earlier components use too.
+// connect builds the replica's components and wires them together. Each calls only those that are built before it. The
+// queues of writes and reads are plain data, which earlier components use too.
 func (r *Replica) connect() {
 	cfg, n, target, proposals := &r.cfg, &r.raft, &r.target, &r.writes.proposals
 	r.trace = tracer{cfg: cfg, raft: n}
@@ -229,8 +231,9 @@ func (r *Replica) Status() Status {
 	}
 }
 
-// Submit accepts a request. It is refused at once if only a leader may answer it and this replica does not lead, or if
-// this replica has no state or is quarantined.
+// Submit queues a request for the next pass: a write for evaluation, and a read for its read barrier. It is refused at
+// once if only a leader may answer it and this replica does not lead, or if this replica has no state or is
+// quarantined.
 func (r *Replica) Submit(req *Request, out *Output) {
 	invariant.Check(req.Shard == r.raft.shard, "request for %v submitted to %v", req.Shard, r.raft.shard)
 	writes := req.Writes()
@@ -244,17 +247,22 @@ func (r *Replica) Submit(req *Request, out *Output) {
 		out.refuse(req, r.raft.notLeader())
 	case writes:
 		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
+		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.
 		r.Pause.endHoldFor(req)
 		r.Pause.thawFor(req)
 	default:
+		// The requests that begin such pauses are strong reads. For any other read, these two calls do nothing.
 		r.Pause.freezeFor(req)
 		q := read{Request: req, prepared: r.Pause.holdWrites(req, out)}
 		r.reads.pending.queue = append(r.reads.pending.queue, q)
 	}
 }
 
-// Tick advances Raft's timers by one tick, unless they are stopped, and ends what has waited for too long.
+// Tick advances Raft's timers by one tick, unless a lease grant or quiescence has stopped them. It also handles the
+// replica's own timeouts: of a leadership transfer, queued writes, blocked clients and waiting reads.
 func (r *Replica) Tick() {
+	// In the next pass, a leader tries again to propose, and a follower applies the committed entries that it has
+	// buffered.
 	r.raft.stalled = false
 	r.committed.due = len(r.committed.messages) > 0
 	if !r.timersStopped() {
@@ -282,7 +290,8 @@ func (r *Replica) timersStopped() bool {
 	return r.Election.WithholdsVote()
 }
 
-// HasWork reports whether Collect would do something.
+// HasWork reports whether a pass would do something for this replica, so that the core must schedule it. While a Raft
+// snapshot is being installed, only finished replies count, since everything else waits.
 func (r *Replica) HasWork() bool {
 	if r.Snapshots.installing {
 		return len(r.writes.answered) > 0
@@ -294,8 +303,9 @@ func (r *Replica) HasWork() bool {
 		r.reads.pending.statusOverdue(r.cfg.now().Monotonic) || r.looksForUnfinished()
 }
 
-// Collect proposes what waits, drains Raft's Ready into out, and applies committed entries to w. While a snapshot is
-// being installed it does nothing.
+// Collect is the first half of a pass for this replica. It proposes queued writes and internal entries, begins a read
+// index round, and drains Raft's Ready: log updates and messages go to out, and committed entries are applied to w. The
+// core then commits w and calls Finish. While a snapshot is being installed it does nothing.
 func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if r.Snapshots.installing {
 		return nil
@@ -359,7 +369,9 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 // recordClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
 func (r *Replica) recordClocks() { r.clocks.record(r.raft.state.Meta(), r.cfg.now()) }
 
-// handle acts on one message of a Ready.
+// handle dispatches one message of Raft's Ready. With asynchronous storage, Raft also uses messages to ask for log
+// appends and for applying entries. Messages for other members go to out, except redundant appends: those that carry
+// only a commit index, or that the resend filter drops.
 func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 	switch m.GetType() {
 	case raftpb.MsgStorageAppend:
@@ -373,6 +385,7 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 			out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 		}
 	case raftpb.MsgHeartbeat:
+		// Raft leaves Index unused in heartbeats. It carries the index up to which followers may free their entries.
 		r.raft.updateCommonIndex()
 		m.Index = new(r.raft.window.common)
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
@@ -388,8 +401,8 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 // SetWindowBytes changes the budget for log entries in memory.
 func (r *Replica) SetWindowBytes(budget int) { r.cfg.WindowBytes = budget }
 
-// SetWindowLimit lets entries that a member lacks exceed that budget, up to limit bytes. It reports whether the limit
-// has fallen below what is held, so that a pass should trim the window.
+// SetWindowLimit lets the log entries in memory exceed Config.WindowBytes, up to limit bytes, while a member still
+// lacks them. It reports whether the limit has fallen below what is held, so that a pass should drop entries.
 func (r *Replica) SetWindowLimit(limit int) (trim bool) {
 	limit = max(limit, r.cfg.WindowBytes)
 	trim = limit < min(r.windowLimit, r.raft.window.bytes)

@@ -13,8 +13,8 @@ import (
 )
 
 // Request is a sequence of operations from one caller for one shard. They are executed in order, and accepted or
-// refused together. Exactly one [Completion] answers a request. Until then nobody may change it, except for its
-// Leg and WriteRefusal.
+// refused together. Exactly one [Completion] answers a request. Until then it must not be changed, except for its Leg
+// and WriteRefusal.
 type Request struct {
 	Shard      katakv.ShardID
 	Operations []command.Operation
@@ -66,8 +66,9 @@ func (r *Request) MayRead() bool {
 	})
 }
 
-// Internal reports whether the cluster itself makes all writes of the request. Loaded scripts and functions are
-// no data of clients, but index definitions are.
+// Internal reports whether all writes of the request are the cluster's own bookkeeping, which even a read-only or
+// standby cluster accepts. Loading scripts and functions counts as that. Search index definitions do not: they are
+// client data, although they are stored in an internal database.
 func (r *Request) Internal() bool {
 	for i := range r.Operations {
 		if op := &r.Operations[i]; op.Writes() && !op.Internal && (!slot.Internal(op.DB) || op.DB == slot.Indexes) {

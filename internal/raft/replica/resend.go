@@ -34,7 +34,9 @@ type sentEntries struct {
 	probed bool
 }
 
-// filter shortens an append in place, and reports whether it should be sent.
+// filter removes from a leader's append the entries that the follower was already sent, which Raft would repeat on a
+// mere suspicion of loss. It changes m in place, and reports whether m should be sent. While Raft probes for the end of
+// a follower's log, only a first, small probe keeps its entries, since a rejection would waste them.
 func (f *resendFilter) filter(m *raftpb.Message) bool {
 	if len(m.GetEntries()) == 0 {
 		return true
@@ -65,8 +67,9 @@ func (f *resendFilter) filter(m *raftpb.Message) bool {
 	return true
 }
 
-// stepRejection passes a follower's rejection of an append to Raft. If Raft goes back to an earlier index, entries may
-// be sent again. It does not for an outdated rejection.
+// stepRejection passes a follower's rejection of an append to Raft. If Raft then goes back to an earlier index, the
+// record of what the follower was sent is cleared, so that those entries may be sent again. Raft ignores an outdated
+// rejection, and the record stays.
 func (f *resendFilter) stepRejection(m *raftpb.Message) {
 	from := katakv.ReplicaID(m.GetFrom())
 	before, _ := f.raft.progress(from)
@@ -82,7 +85,8 @@ func (r *Replica) Unreachable(id katakv.ReplicaID) {
 	r.reportLoss(id)
 }
 
-// NotSent reports that the transport has refused a message from [Output]. Earlier messages may still arrive.
+// NotSent reports that the transport has refused a message from [Output]. Its entries may then be sent again. Earlier
+// messages may still arrive, so their entries still count as sent.
 func (r *Replica) NotSent(m *raftpb.Message) {
 	to := katakv.ReplicaID(m.GetTo())
 	if sent := r.resends.sent[to]; len(m.GetEntries()) > 0 && m.GetIndex() < sent.last {
@@ -104,8 +108,8 @@ func (r *Replica) reportLoss(id katakv.ReplicaID) {
 // the buffers of its connection, and be lost with them when the connection times out.
 func (r *Replica) StopStreaming(id katakv.ReplicaID) { r.raft.ReportUnreachable(uint64(id)) }
 
-// skipEntriesUpTo makes an append begin after an index, or after its last entry if that comes first. The follower's
-// response then tells whether it has the skipped entries.
+// skipEntriesUpTo removes the entries up to index from a Raft append, perhaps all of them. The last removed entry
+// becomes the append's predecessor (Index and LogTerm), so a follower that lacks the skipped entries rejects it.
 func skipEntriesUpTo(m *raftpb.Message, index uint64) {
 	if index <= m.GetIndex() {
 		return

@@ -9,9 +9,10 @@ import (
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
-// checkReaches returns an error if entries are missing between applied and the beginning of the log. Entries are
-// deleted from the log, and a log begins anew at a snapshot, only after the engine has made their effects durable. So
-// the engine has lost data. To begin anew at applied would forget entries that this replica has acknowledged.
+// checkReaches returns an error at startup if there is a gap between the engine's applied index and the beginning of
+// the recovered Raft log. Entries are deleted from the log, and a log restarts at a snapshot, only after the engine has
+// made their effects durable. So a gap means that the engine has lost data. To continue from applied would forget
+// entries that this replica has acknowledged.
 func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) error {
 	if recovered == nil {
 		return nil
@@ -27,8 +28,8 @@ func checkReaches(recovered *raftlog.RecoveredReplica, applied katakv.Index) err
 	return nil
 }
 
-// restoreLog fills the window and the initial hard state at startup. The engine and the log become durable
-// independently, so either may be ahead after a crash: it reconciles the two. recovered may be nil.
+// restoreLog rebuilds the in-memory log (the window) and Raft's hard state at startup. The engine and the log become
+// durable independently, so either may be ahead after a crash: it reconciles the two. recovered may be nil.
 func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
 	meta := n.state.Meta()
 	applied, term := meta.Applied, meta.AppliedTerm
@@ -64,7 +65,7 @@ func (n *raftNode) restoreLog(recovered *raftlog.RecoveredReplica) {
 	n.term = katakv.Term(hard.GetTerm())
 }
 
-// entriesAfter returns the entries that follow the applied one.
+// entriesAfter returns the entries of the recovered Raft log that are not yet applied: those after the index applied.
 func entriesAfter(recovered *raftlog.RecoveredReplica, applied katakv.Index) []*raftpb.Entry {
 	entries := recovered.Entries
 	if n := uint64(len(entries)); n > 0 && entries[0].GetIndex() <= uint64(applied) {
@@ -73,7 +74,8 @@ func entriesAfter(recovered *raftlog.RecoveredReplica, applied katakv.Index) []*
 	return entries
 }
 
-// logHolds reports whether the log contains the entry of that index and term, or begins after it with a snapshot mark.
+// logHolds reports whether the recovered Raft log contains the entry of that index and term, or begins directly after
+// it with a snapshot mark. Only then do the log's later entries continue a state that was applied up to there.
 func logHolds(recovered *raftlog.RecoveredReplica, index katakv.Index, term katakv.Term) bool {
 	if recovered.Snapshot == (raftlog.SnapshotMark{Index: index, Term: term}) {
 		return true

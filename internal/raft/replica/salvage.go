@@ -21,9 +21,9 @@ type Salvage struct {
 	entries []*raftpb.Entry
 }
 
-// NewSalvage returns what is left of a replica, given its state and what the log has of it (nil: nothing). If it also
-// returns an error, the Salvage contains the state alone. The log then does not continue from the state, because the
-// engine has lost what it had made durable.
+// NewSalvage returns what is left of a replica for recovery from quorum loss: its state, and the unapplied entries of
+// its recovered log (nil: there is no log). If it also returns an error, the Salvage contains the state alone. There is
+// then a gap between the state and the log, because the engine has lost what it had made durable.
 func NewSalvage(machine *kv.ShardState, recovered *raftlog.RecoveredReplica) (*Salvage, error) {
 	s, meta := &Salvage{state: machine}, machine.Meta()
 	if recovered == nil {
@@ -38,9 +38,9 @@ func NewSalvage(machine *kv.ShardState, recovered *raftlog.RecoveredReplica) (*S
 	return s, nil
 }
 
-// Quorums returns lists of voters. If a majority of each list is left, nothing that was committed is lost. There is a
-// list for the configuration, or for each half of a joint one, and for every later configuration that may have been
-// committed according to the log.
+// Quorums returns every set of voters that may have committed entries of the shard, for recovery from quorum loss. If a
+// majority of each set survives, no committed write is lost. There is a set for the applied configuration, or for each
+// half of a joint one, and for each membership change in the unapplied log, which may or may not have been committed.
 func (s *Salvage) Quorums() ([][]katakv.ReplicaID, error) {
 	conf := s.state.Meta().ConfState
 	quorums := [][]katakv.ReplicaID{replicaIDs(conf.GetVoters())}
@@ -56,6 +56,7 @@ func (s *Salvage) Quorums() ([][]katakv.ReplicaID, error) {
 		if err := proto.Unmarshal(e.GetData(), change); err != nil {
 			return nil, fmt.Errorf("decode configuration change at %d: %w", e.GetIndex(), err)
 		}
+		// Skip what yields no new set of voters: the end of a joint configuration, and changes of an old epoch.
 		if len(change.Changes) == 0 || len(change.Context) != epochBytes {
 			continue
 		}
@@ -69,7 +70,9 @@ func (s *Salvage) Quorums() ([][]katakv.ReplicaID, error) {
 	return quorums, nil
 }
 
-// votersAfter returns the voters after a configuration change.
+// votersAfter returns the voters that result from applying a Raft configuration change to voters, which it does not
+// modify. Removing a member or making it a learner takes it out. An update changes no member: it only records a map
+// epoch.
 func votersAfter(voters []katakv.ReplicaID, change *raftpb.ConfChangeV2) []katakv.ReplicaID {
 	next := slices.Clone(voters)
 	for _, single := range change.Changes {
@@ -88,8 +91,9 @@ func votersAfter(voters []katakv.ReplicaID, change *raftpb.ConfChangeV2) []katak
 // commitEvery is how many entries go into one batch of the engine, whose size it bounds.
 const commitEvery = 64
 
-// Apply applies all entries to the state, with w. It leaves the members as they are, since the caller makes this
-// replica the only one.
+// Apply replays all unapplied log entries into the state with w, for recovery from quorum loss. Any of them may have
+// been acknowledged, so none is dropped. Membership changes only advance the applied index, since the caller makes this
+// replica the only member.
 func (s *Salvage) Apply(w *kv.Writer) error {
 	meta := s.state.Meta()
 	for i, e := range s.entries {

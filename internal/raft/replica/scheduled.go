@@ -6,7 +6,9 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// planEntry returns the stamp of the next entry, and the prefix of the queue that the entry may take.
+// planEntry returns the timestamps of the next entry, and the prefix of the queue that the entry may take. Normally
+// that is the current time and all admitted requests. The exception is a scheduled participant: a part of a cross-shard
+// transaction that was computed for a fixed future time, to avoid conflicts with expiring keys.
 func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 	stamp, b, p := w.clocks.stamp(w.cfg.now()), &w.blocked, &w.proposals
 	if !b.scheduled {
@@ -26,7 +28,8 @@ func (w *writePath) planEntry() (layout.Stamp, []*Request) {
 	return stamp, p.queue[:1]
 }
 
-// firstScheduled returns the request with the earliest scheduled time, or nil if none has one.
+// firstScheduled returns the transaction participant that is scheduled for the earliest time, or nil if no request in
+// the lists is scheduled.
 func firstScheduled(lists ...[]*Request) (first *Request) {
 	for _, list := range lists {
 		for _, req := range list {

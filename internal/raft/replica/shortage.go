@@ -20,7 +20,9 @@ type throttle struct {
 	evictAt time.Duration
 }
 
-// SetShortage sets whether the shard is short of disk space; nil: it is not. During a shortage, call it with each tick.
+// SetShortage sets the restrictions on a shard that is short of disk space; nil lifts them. During a shortage, call it
+// with each tick. It refills the token bucket that limits how many bytes the leader logs, and starts a round of
+// eviction (shedding) if s asks for one.
 func (r *Replica) SetShortage(s *kv.Shortage) {
 	t, e, now := &r.writes.throttle, r.writes.evaluator, r.cfg.now().Monotonic
 	if s == nil {
@@ -33,6 +35,8 @@ func (r *Replica) SetShortage(s *kv.Shortage) {
 	if earned > 0 { // calls in quick succession must not lose their fractions of a byte
 		t.credit, t.updatedAt = min(t.credit+earned, s.BytesPerSecond/4), now
 	}
+	// Rounds of eviction are evictionPause apart, counted from the end of the last one, so that compaction can free the
+	// space before more keys are evicted.
 	t.shortage = s
 	switch {
 	case e == nil:

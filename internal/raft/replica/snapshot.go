@@ -52,9 +52,10 @@ func (s *Snapshots) drop() {
 	}
 }
 
-// take takes a snapshot of the engine when Raft wants to send one to a follower. handleSend hands it on,
-// together with the MsgSnap that Raft then creates; the message itself contains only the slots. A quarantined replica
-// sends no snapshots.
+// take is called by Raft when a follower needs a snapshot. It opens an engine snapshot, which handleSend later pairs
+// with the MsgSnap that Raft creates. The data is streamed separately, so the message itself contains only the slots.
+// Raft is asked to retry later if the replica is quarantined, too many snapshots are being sent, or the engine's state
+// is too old.
 func (s *Snapshots) take() (*raftpb.Snapshot, error) {
 	if s.raft.quarantined || s.view != nil || (s.cfg.MaySnapshot != nil && !s.cfg.MaySnapshot()) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -75,7 +76,8 @@ func (s *Snapshots) take() (*raftpb.Snapshot, error) {
 	}}, nil
 }
 
-// handleSend hands on a MsgSnap together with the snapshot of the engine that belongs to it.
+// handleSend pairs Raft's MsgSnap with the engine snapshot that was opened for it, and adds both to out, so that the
+// node streams the shard's state to the follower.
 func (s *Snapshots) handleSend(m *raftpb.Message, out *Output) {
 	to := katakv.ReplicaID(m.GetTo())
 	if _, busy := s.sending[to]; busy || s.view == nil {
@@ -90,7 +92,8 @@ func (s *Snapshots) handleSend(m *raftpb.Message, out *Output) {
 	s.view = nil
 }
 
-// Sent reports the end of a stream to a follower, and whether the follower has the whole snapshot.
+// Sent reports to Raft that a snapshot stream to a follower has ended; ok is true if the follower has the whole
+// snapshot. The leader then keeps the log entries after the snapshot until that follower has caught up.
 func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
 	delete(s.sending, to)
 	if !ok {
@@ -103,8 +106,10 @@ func (s *Snapshots) Sent(to katakv.ReplicaID, ok bool) {
 	}
 }
 
-// neededAfter returns the index after which the receivers of snapshots need the log, at most the applied index. If
-// those entries were dropped as soon as a transfer ends, the writes during each transfer could cause the next one.
+// neededAfter returns the index after which the leader must keep log entries in memory for followers that are receiving
+// a snapshot, or catching up after one. It is at most the applied index. If those entries were dropped as soon as a
+// stream ends, the writes during each snapshot could make another one necessary. It forgets followers that have caught
+// up, or whose entries are already dropped.
 func (s *Snapshots) neededAfter() katakv.Index {
 	applied := s.raft.applied()
 	needed := applied
@@ -129,8 +134,8 @@ func (s *Snapshots) neededAfter() katakv.Index {
 // HoldsView reports whether Raft has taken a snapshot of the engine that is not handed on yet.
 func (s *Snapshots) HoldsView() bool { return s.view != nil }
 
-// Received hands over a staged snapshot with the MsgSnap that announced it. The replica owns the installation
-// from then on.
+// Received offers Raft a snapshot that was received and staged on disk, with the MsgSnap that announced it. The replica
+// owns staged from then on, and aborts it if it cannot be used.
 func (s *Snapshots) Received(m *raftpb.Message, staged Installation) {
 	// Of several snapshots between two passes, keep only the first: Raft may have accepted that one, and then need no
 	// other once it has the entries that follow. If Raft has not, the leader sends another.
@@ -150,8 +155,9 @@ func (s *Snapshots) DropUnaccepted() {
 	}
 }
 
-// install begins to install a snapshot that Raft has accepted. The engine takes it first; only then does the log record
-// it.
+// install asks the node to install a snapshot that Raft has accepted, and suspends the replica until SnapshotInstalled.
+// m is Raft's storage append for the snapshot. It is logged only afterwards, so that a crash cannot leave a log that
+// begins beyond the engine's state.
 func (r *Replica) install(m *raftpb.Message, out *Output) {
 	invariant.Check(r.Snapshots.received != nil, "%v: raft accepted a snapshot that was not staged", r.raft.shard)
 	r.Lease.ResetReadLease()
@@ -160,8 +166,9 @@ func (r *Replica) install(m *raftpb.Message, out *Output) {
 	r.Snapshots.received = nil
 }
 
-// SnapshotInstalled must be called when an installation is durable in the engine. The replica then has the state of the
-// snapshot, and the log records that.
+// SnapshotInstalled must be called when a received Raft snapshot is durable in the engine. The replica reloads its
+// state, restarts its log at the snapshot's index, and logs that. The leader gets its acknowledgement once that log
+// update is synced.
 func (r *Replica) SnapshotInstalled(out *Output) error {
 	invariant.Check(r.Snapshots.installing, "%v: no snapshot is being installed", r.raft.shard)
 	m := r.Snapshots.append
@@ -181,6 +188,7 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 	r.raft.window.append(m.GetEntries())
 	r.dropProposalsUpTo(meta.Applied, out)
 	r.raft.stored.record(m)
+	// The update below carries the hard state. Its snapshot mark replaces one that may be pending since startup.
 	r.raft.stored.commitStale = true
 	r.raft.stored.restart = raftlog.SnapshotMark{}
 	r.emit(raftlog.Update{
@@ -191,8 +199,8 @@ func (r *Replica) SnapshotInstalled(out *Output) error {
 	return nil
 }
 
-// dropProposalsUpTo answers the proposals whose indexes the snapshot covers. Their outcome is unknown, since a snapshot
-// does not tell which entries it contains.
+// dropProposalsUpTo fails this former leader's proposals up to the index of an installed snapshot. Their outcome is
+// unknown, since a snapshot does not show which entries it contains.
 func (r *Replica) dropProposalsUpTo(index katakv.Index, out *Output) {
 	err := katakv.Errorf(katakv.CodeUnknown,
 		"leadership was lost and a snapshot covers the write; "+

@@ -34,9 +34,10 @@ type splitter struct {
 	index katakv.Index
 }
 
-// findSplit looks for a split among new entries of the log. The new entries replace all old ones from the first index
-// on.
+// findSplit records the index of a split entry among entries that were just appended to the log. A leader evaluates no
+// writes while a split is in its log and not applied.
 func (s *splitter) findSplit(entries []*raftpb.Entry) {
+	// New entries replace all old ones from their first index on, which may remove a split that was found before.
 	if len(entries) > 0 && katakv.Index(entries[0].GetIndex()) <= s.index {
 		s.index = 0
 	}
@@ -55,8 +56,9 @@ func (s *splitter) wanted() bool {
 	return s.target.Split != nil && s.target.Split.Divides(s.raft.slots())
 }
 
-// due reports whether this leader should propose the split now. It does so once in its term: the entry then is in
-// its log.
+// due reports whether this leader should propose the split that the cluster map wants now. The members must be stable,
+// and no transaction may hold locks in the slots that move. A leader proposes each split only once in its term, since
+// the entry then stays in its log.
 func (s *splitter) due(evaluator *kv.Evaluator) bool {
 	if !s.raft.leads || !s.wanted() || s.raft.stalled || !s.raft.termApplied() || !s.members.settled() ||
 		s.raft.transferring() != 0 {
@@ -65,8 +67,9 @@ func (s *splitter) due(evaluator *kv.Evaluator) bool {
 	return (s.child != s.target.Split.Child || s.term != s.raft.term) && !s.awaitsTransactions(evaluator)
 }
 
-// awaitsTransactions reports whether transactions have locked keys that the wanted split would give to the new shard.
-// No further ones do: see [kv.Evaluator.SplitAt].
+// awaitsTransactions reports whether cross-shard transactions hold locks in slots that the wanted split would give to
+// the new shard. The split must wait for them, because one shard has to apply a whole participant. The evaluator, if
+// there is one, also knows the locks of pending entries, and accepts no new ones there: see [kv.Evaluator.SplitAt].
 func (s *splitter) awaitsTransactions(evaluator *kv.Evaluator) bool {
 	at := s.target.Split.At
 	if evaluator != nil {

@@ -6,9 +6,12 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Step handles a message from another member. session is the session of the lease grant that covers an acknowledgement;
-// zero: none. It returns false if the message is not for this replica or not of a type that members send. It panics
-// with a [*ContradictionError] if the message proves that durable entries were lost.
+// Step handles a Raft message from another member: the replica's own protocols (read index, audits, leases, quiescence)
+// see it first, and most messages then go to Raft. For an acknowledgement of an append, session identifies the sender's
+// lease grant; zero: none.
+//
+// It returns false if the message is not for this replica or not of a type that members send. It panics with a
+// [*ContradictionError] if the message proves that durable entries were lost.
 func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 	if m.GetTo() != uint64(r.raft.id) {
 		return false
@@ -44,6 +47,7 @@ func (r *Replica) Step(m *raftpb.Message, session wire.Session) bool {
 			r.raft.step(m)
 		}
 	case raftpb.MsgHeartbeatResp:
+		// Raft may react with an empty append that probes for lost messages, which must not be suppressed.
 		r.probes = true
 		r.quiescence.confirmedCommit(m)
 		r.raft.step(m)

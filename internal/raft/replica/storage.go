@@ -17,8 +17,9 @@ type stored struct {
 	restart raftlog.SnapshotMark
 }
 
-// record stores the hard state of a storage append. It reports whether at most the commit index has changed, so that
-// the log need not be written for it.
+// record remembers the hard state (term, vote and commit index) in a storage append of Raft. It returns true if term
+// and vote are unchanged. The log then need not be written just for the hard state, since a restart does not need the
+// latest commit index.
 func (s *stored) record(m *raftpb.Message) bool {
 	if m.Term == nil {
 		return true
@@ -29,7 +30,8 @@ func (s *stored) record(m *raftpb.Message) bool {
 	return same
 }
 
-// complete adds to an update what the log does not have yet.
+// complete adds to a log update what was deferred until the next write: a changed hard state, and the snapshot mark at
+// which the log restarts if it did not match the state at startup.
 func (s *stored) complete(update *raftlog.Update) {
 	if s.restart != (raftlog.SnapshotMark{}) {
 		update.Snapshot = s.restart
@@ -43,7 +45,9 @@ func (s *stored) complete(update *raftlog.Update) {
 	}
 }
 
-// handleAppend turns a storage append of Raft into a log update, and its responses into an Awaiting.
+// handleAppend handles Raft's request to persist entries and hard state. The entries go to the in-memory log at once,
+// and to this pass's log batch. The responses in m, such as the acknowledgement to the leader, are held until that
+// batch is synced. A request with a snapshot starts its installation instead.
 func (r *Replica) handleAppend(m *raftpb.Message, out *Output) {
 	if m.Snapshot != nil {
 		r.install(m, out)
@@ -76,7 +80,8 @@ func (r *Replica) emit(update raftlog.Update, responses []*raftpb.Message, out *
 	r.await(responses, out)
 }
 
-// Durable delivers the responses that waited for an update, which is now on disk.
+// Durable delivers the Raft responses that waited for a log update, which is now synced. Acknowledgements of appends
+// are sent with the lease grant session from the time when they were created.
 func (r *Replica) Durable(a *Awaiting, out *Output) {
 	for _, m := range a.Responses {
 		// A leader acknowledges its own entries with a message too. So its copy counts towards the quorum only from

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// leaderPatience is how long a transaction over several slots may have a record here before the leader takes its
-	// coordinator for lost: far longer than the three rounds of consensus that it needs.
+	// leaderPatience is how long a transaction over several slots may have a record here before the leader treats its
+	// coordinator as lost: far longer than the three rounds of consensus that it needs.
 	leaderPatience = time.Second
 	// followerPatience is the same for followers. By then the leader has tried to finish the transaction. If it does
 	// not hear the leader of another slot, the node of a follower may hear both.
@@ -20,8 +20,8 @@ const (
 	// the one before, since the shard of the primary participant may have no leader for a while. Once it has one, the
 	// keys should soon be free.
 	maxUnfinishedPause = 4 * time.Second
-	// lockedLong is after what time operators hear of locked keys: nearly all transactions are finished far earlier,
-	// also when leaders are lost.
+	// lockedLong is after what time locked keys are reported to operators: nearly all transactions are finished far
+	// earlier, also when leaders are lost.
 	lockedLong = 5 * time.Second
 )
 
@@ -44,8 +44,8 @@ type sighting struct {
 	last, pause time.Duration
 }
 
-// LockedSince returns since when a transaction has locked keys of this shard, by the wall clock in milliseconds since
-// 1970. Zero means for less than some seconds, as far as this replica has seen, or that it does not lead.
+// LockedSince returns when this leader first saw the oldest transaction that has locked keys for at least lockedLong,
+// by the wall clock in milliseconds since 1970. It returns zero if there is none, or this replica does not lead.
 func (r *Replica) LockedSince() int64 {
 	if !r.raft.leads || r.raft.state.Meta().Transactions == 0 {
 		return 0
@@ -53,16 +53,18 @@ func (r *Replica) LockedSince() int64 {
 	return r.unfinished.lockedSince
 }
 
-// looksForUnfinished reports whether it is time to look for unfinished transactions. A replica without a leader may
-// have records of transactions that are long finished.
+// looksForUnfinished reports whether it is time to scan for cross-shard transactions whose coordinator may be lost. A
+// replica without a leader does not scan: it may have records of transactions that are long finished.
 func (r *Replica) looksForUnfinished() bool {
 	follows := !r.raft.leads && r.raft.leader != 0 && !r.raft.quarantined
 	return r.raft.state.Meta().Transactions > 0 && (r.writes.evaluable || follows) &&
 		r.cfg.now().Monotonic >= r.unfinished.look
 }
 
-// reportUnfinished reports the transactions that have not been finished in time. The engine must hold everything that
-// was applied.
+// reportUnfinished periodically scans the shard's cross-shard transactions, and reports those that have been open for
+// so long that their coordinator seems lost. The node then finishes them, which frees their locks. Reports of the same
+// transaction repeat with exponential backoff. It also updates [Replica.LockedSince]. The engine must hold everything
+// that was applied.
 func (r *Replica) reportUnfinished(out *Output) error {
 	if !r.looksForUnfinished() {
 		if r.raft.state.Meta().Transactions == 0 {
@@ -70,6 +72,7 @@ func (r *Replica) reportUnfinished(out *Output) error {
 		}
 		return nil
 	}
+	// Followers wait longer. They act only as a fallback, if the leader's node cannot reach the other shards.
 	clocks, patience := r.cfg.now(), followerPatience
 	if r.raft.leads {
 		patience = leaderPatience

@@ -19,7 +19,7 @@ import (
 // Another leader does not know who waits. So a leader that steps down refuses the waiting requests, certainly without
 // effect, and their nodes send them to the next leader.
 
-// waits holds the requests of clients that wait for elements.
+// waits holds the requests of blocked clients, such as BLPOP and XREAD BLOCK, that wait for elements.
 type waits struct {
 	// order lists the waits in the order of arrival, byKey those for each key, named as kv.WaitedKey does. Both may
 	// still contain some that are over.
@@ -73,7 +73,9 @@ type tried struct {
 // waits reports whether the request waits if it finds no elements.
 func (r *Request) waits() bool { return len(r.Operations) == 1 && r.Operations[0].Wait != nil }
 
-// add makes a request wait. If one with the same id waits already, the new request takes over its place in the order.
+// add registers the request of a blocked client, such as BLPOP, at the end of the wait queue of each of its keys. A
+// retry with the same request id takes over the earlier request's place in the queues. The change can be undone until
+// the entry that is being evaluated is accepted.
 func (w *waits) add(req *Request) *wait {
 	if x := w.former(req); x != nil {
 		w.replaced = append(w.replaced, x.Request)
@@ -84,6 +86,7 @@ func (w *waits) add(req *Request) *wait {
 	if w.byKey == nil {
 		w.byKey, w.byID = make(map[string][]*waitQueue), make(map[string]*wait)
 	}
+	// The wait starts as over and is activated by change below, so that undo ends it again.
 	next := &wait{Request: req, over: true}
 	req.wait = next
 	op := &req.Operations[0]
@@ -99,7 +102,9 @@ func (w *waits) add(req *Request) *wait {
 	return next
 }
 
-// waitQueue returns the queue for a key that operations with this description join. It creates a missing one.
+// waitQueue returns the queue of clients that are blocked on a key in the way that d describes, and creates it if it is
+// missing. Only clients that compete for the same elements share a queue, so serving can stop at the first one that
+// finds nothing.
 func (w *waits) waitQueue(key string, d *command.Wait) *waitQueue {
 	for _, l := range w.byKey[key] {
 		if l.of == d.Type && l.takes == d.Takes && l.group == d.Group &&
@@ -118,7 +123,8 @@ func (w *waits) waitQueue(key string, d *command.Wait) *waitQueue {
 // Awaits reports whether a request waits for a key. It implements [kv.Awaited].
 func (w *waits) Awaits(key []byte) bool { return w.left > 0 && len(w.byKey[string(key)]) > 0 }
 
-// AwaitedIn returns the keys in a span for which requests wait. It implements [kv.Awaited].
+// AwaitedIn returns the keys in a span on which clients are blocked, sorted so that the result is deterministic. It
+// implements [kv.Awaited].
 func (w *waits) AwaitedIn(span engine.Span) (keys []string) {
 	for key := range w.byKey {
 		if span.Contains([]byte(key)) {
@@ -129,7 +135,7 @@ func (w *waits) AwaitedIn(span engine.Span) (keys []string) {
 	return keys
 }
 
-// former returns the wait of an earlier request with the same id, or nil.
+// former returns the active wait of a blocked request with the same request id, of which req is a retry, or nil.
 func (w *waits) former(req *Request) *wait {
 	idempotent := req.Operations[0].Idempotent
 	if idempotent == nil {
@@ -159,7 +165,7 @@ func (w *waits) change(x *wait, to wait) {
 	w.set(x, to)
 }
 
-// set sets a wait and keeps the count of those that are left.
+// set overwrites the wait of a blocked client, and keeps left, the number of waits that are not over, correct.
 func (w *waits) set(x *wait, to wait) {
 	switch {
 	case x.over && !to.over:
@@ -177,7 +183,8 @@ func (w *waits) settle() (replaced []*Request) {
 	return replaced
 }
 
-// undo takes back the changes of an entry that Raft has refused.
+// undo restores the blocked clients to their state before the last evaluation, because Raft has refused its entry.
+// Clients that the entry would have served wait again, and those that it added are removed.
 func (w *waits) undo() {
 	for _, t := range slices.Backward(w.tried) {
 		w.set(t.wait, t.before)
@@ -186,8 +193,9 @@ func (w *waits) undo() {
 	w.compact()
 }
 
-// compact removes the waits that are over from the lists once they are the majority there, so it costs little for each.
-// Call it only between entries, since undo may need the waits that an entry has ended.
+// compact removes the ended waits of blocked clients from all lists. Waits are deleted lazily, once the ended ones are
+// the majority, so the amortized cost for each is constant. Call it only between entries, since undo may need the waits
+// that an entry has ended.
 func (w *waits) compact() {
 	if 2*w.left >= len(w.order) {
 		return
@@ -206,7 +214,8 @@ func (w *waits) compact() {
 	w.claiming = slices.DeleteFunc(w.claiming, func(l *waitQueue) bool { return len(l.waits) == 0 })
 }
 
-// remove ends the waits that pick chooses, for good, and returns their requests in order.
+// remove ends the waits of the blocked clients that pick selects, and returns their requests in the order of arrival.
+// Unlike [waits.end], this cannot be undone.
 func (w *waits) remove(pick func(*Request) bool) (removed []*Request) {
 	for _, x := range w.order {
 		if !x.over && pick(x.Request) {
@@ -219,7 +228,8 @@ func (w *waits) remove(pick func(*Request) bool) (removed []*Request) {
 	return removed
 }
 
-// cancel ends the wait of a request for good, and reports whether it waited.
+// cancel ends the wait of a blocked client that has disconnected, and reports whether the request was waiting. This
+// cannot be undone.
 func (w *waits) cancel(req *Request) bool {
 	x := req.wait
 	if x == nil || x.over || x.Request != req { // another request may have replaced it
@@ -234,17 +244,19 @@ func (w *waits) cancel(req *Request) bool {
 // timeoutReply is the reply to a blocking command that has timed out, whatever it replies when it does not block.
 var timeoutReply = command.Reply{Kind: command.ReplyNilArray}
 
-// mayWait makes a request wait if it has found no elements, and reports whether it did. If the request's time is over,
-// it sets the reply to timeoutReply instead.
+// mayWait blocks the client of a command such as BLPOP if its evaluation has found no elements, and reports whether it
+// did. If the command's timeout has passed, it replaces the reply with timeoutReply instead.
 func (w *writePath) mayWait(req *Request, replies []command.Reply) bool {
 	if !req.waits() {
 		return false
 	}
 	op := &req.Operations[0]
+	// An empty reply that was stored for this request id is final: the request has already timed out.
 	nothing := len(replies) == 1 && replies[0].NoElements() && (op.Idempotent == nil || !w.evaluator.Recalled())
 	if !nothing || w.timedOut(req) {
 		if nothing {
 			replies[0] = timeoutReply
+			// Store the timeout under the request id, so that a late retry cannot take an element.
 			if op.Idempotent != nil {
 				w.evaluator.RememberTimeout(op, &timeoutReply)
 			}
@@ -264,9 +276,9 @@ func (w *writePath) setEnd(req *Request) {
 	}
 }
 
-// settleWaits makes final how the last entry has changed the waits, and answers the requests that were replaced. Those
-// that wait for a group of a stream which has expired are evaluated again, and find that out. So are those that the
-// entry could not serve.
+// settleWaits makes final how the last entry has changed the blocked clients, once Raft can no longer refuse it.
+// Requests that a retry has replaced get an error. Two kinds of blocked requests are queued for another evaluation:
+// those that did not fit into the entry, and consumer group reads of a stream that has expired, which must now fail.
 func (w *writePath) settleWaits() {
 	again := w.waits.unserved
 	for _, gone := range w.waits.expired {
@@ -289,9 +301,10 @@ func (w *writePath) settleWaits() {
 	}
 }
 
-// serveWaiting gives the elements of the keys that were changed since its last call to the requests that wait for them,
-// and appends these to requests. They may move elements to other keys, for which others wait. index is that of the
-// entry being made.
+// serveWaiting serves the clients that are blocked on keys which were written since its last call, within the entry at
+// index that is being evaluated. Commands that take elements, like BLPOP, are executed and appended to requests.
+// Blocking reads, like XREAD, are woken to run once the entry is applied. A served command, like BLMOVE, may write
+// another awaited key, so the loop continues until no changed key is left.
 func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]evaluated, error) {
 	if w.waits.left == 0 {
 		return requests, nil
@@ -302,6 +315,7 @@ func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]ev
 		for _, l := range w.waits.byKey[now.Key] {
 			var err error
 			switch {
+			// A consumer group read is also executed if the key holds no stream any more, so that it fails.
 			case l.takes && (l.of == now.Type || l.group != ""):
 				requests, err = w.serve(l, requests)
 			case l.of == now.Type && w.evaluator.MayHaveNewEntries(now.Key):
@@ -311,7 +325,7 @@ func (w *writePath) serveWaiting(requests []evaluated, index katakv.Index) ([]ev
 				return nil, err
 			}
 		}
-		// What was served has changed this key as well, but has left nothing there for others.
+		// The served commands have changed this key too, but left nothing in it for other clients, so it is skipped.
 		again := slices.DeleteFunc(w.evaluator.Changed(), func(c kv.Changed) bool { return c.Key == now.Key })
 		changed = append(changed[1:], again...)
 	}
@@ -323,7 +337,8 @@ func (w *writePath) claimsDue() bool {
 	return w.waits.claimsDue && w.waits.left > 0 && !w.raft.stalled && w.mayEvaluate()
 }
 
-// serveClaims gives pending entries that have become idle to the requests that wait for them, once for each tick.
+// serveClaims serves the blocked stream consumers that claim pending entries once those have been idle long enough, and
+// appends them to requests. That happens by time alone, without a write, so it is checked once for each tick.
 func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error) {
 	if !w.waits.claimsDue {
 		return requests, nil
@@ -334,13 +349,14 @@ func (w *writePath) serveClaims(requests []evaluated) (_ []evaluated, err error)
 			return nil, err
 		}
 	}
-	w.evaluator.Changed() // a claim leaves nothing new for others
+	w.evaluator.Changed() // discards the changed keys: a claim adds nothing for other blocked clients
 	return requests, nil
 }
 
-// serve executes the requests of a queue until one finds nothing, and appends the others to requests.
+// serve executes the commands of the clients that are blocked in one queue, oldest first, and appends those that get
+// elements to requests. It stops at the first that finds nothing, since the rest would find nothing either.
 func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, error) {
-	if w.target.Closed { // the next tick refuses them
+	if w.target.Closed { // the cluster is read-only: the next tick refuses these clients
 		return requests, nil
 	}
 	for _, x := range l.waits {
@@ -351,6 +367,7 @@ func (w *writePath) serve(l *waitQueue, requests []evaluated) ([]evaluated, erro
 		if err != nil {
 			return nil, err
 		}
+		// The entry is full. settleWaits queues the remaining clients for the next one.
 		if len(replies) == 0 {
 			w.waits.unserved = append(w.waits.unserved, l)
 			break

@@ -12,15 +12,16 @@ func (w *writePath) timedOut(req *Request) bool {
 	return req.cancelled || req.Until != 0 && w.cfg.now().Monotonic >= req.Until
 }
 
-// endWaits answers the waiting requests whose time is over. This replica first makes sure that it still leads, since
-// another leader may have elements for them. If a request may be sent again, it is evaluated once more instead, so that
-// the log stores its reply. Reads are read once more.
+// endWaits is called with each tick, and ends the waits of blocked clients whose timeout has passed. The timeout reply
+// is sent like a strong read, after this replica has confirmed that it still leads, since another leader may have
+// elements for the client. A request that may be retried is evaluated once more instead, so that the log stores its
+// reply. A blocking read, like XREAD, is executed once more.
 func (w *writePath) endWaits() {
 	if w.waits.left == 0 {
 		return
 	}
 	w.waits.claimsDue = len(w.waits.claiming) > 0
-	if w.target.Closed { // they came before, and would take what the cluster itself writes
+	if w.target.Closed { // now read-only: blocked pops would take elements that the cluster itself writes
 		takes := func(req *Request) bool { return req.Operations[0].Wait.Takes }
 		for _, req := range w.waits.remove(takes) {
 			w.answered = append(w.answered, Completion{Request: req, Index: w.raft.applied(), Err: katakv.Errorf(
@@ -42,8 +43,9 @@ func (w *writePath) endWaits() {
 	w.answerWithoutEntry(over, w.raft.nextIndex()-1)
 }
 
-// refuseWaits refuses all waiting requests with err, so that they wait elsewhere. The index tells their routers that
-// there was no stored reply.
+// refuseWaits fails the requests of all blocked clients with err, so that their routers send them again, to the next
+// leader or another shard. The completion's index shows the router that no reply was stored for the request up to
+// there.
 func (w *writePath) refuseWaits(err *katakv.Error, out []Completion) []Completion {
 	for _, req := range w.waits.remove(func(*Request) bool { return true }) {
 		out = append(out, Completion{Request: req, Index: w.raft.applied(), Err: err})
@@ -51,7 +53,8 @@ func (w *writePath) refuseWaits(err *katakv.Error, out []Completion) []Completio
 	return out
 }
 
-// Cancel answers a request whose client has gone, and forgets it, unless it is in the log already.
+// Cancel drops a request whose client has disconnected, and completes it with an error, if it is queued or waits for
+// elements or locks. A write that is already proposed cannot be cancelled.
 func (r *Replica) Cancel(req *Request) {
 	found := r.writes.waits.cancel(req)
 	if at := slices.Index(r.writes.blocked.requests, req); at >= 0 {
@@ -69,6 +72,6 @@ func (r *Replica) Cancel(req *Request) {
 		r.writes.refuse(req, katakv.Errorf(katakv.CodeClusterDown,
 			"the client disconnected; nothing was changed"))
 	case req.waits() && !req.Operations[0].Wait.Takes:
-		req.cancelled = true // it is being read
+		req.cancelled = true // a blocking read that is on the read path: it must not begin to wait again
 	}
 }

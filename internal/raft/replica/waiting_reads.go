@@ -32,7 +32,8 @@ func (w *waits) wakeOne(x *wait, index katakv.Index) {
 	}
 }
 
-// takeWoken ends the waits of the reads that may find something by now, and returns them.
+// takeWoken returns the blocking reads, like XREAD, whose key was changed by an entry that is now applied. It ends
+// their waits, so that they are executed again. Those whose entry is not applied yet stay in the list.
 func (w *waits) takeWoken(applied katakv.Index) (ready []read) {
 	if len(w.woken) == 0 {
 		return nil
@@ -51,13 +52,15 @@ func (w *waits) takeWoken(applied katakv.Index) (ready []read) {
 	return ready
 }
 
-// awaitEntries makes a read wait if it has found nothing, and reports whether it did. If its time is over, that is its
-// answer. A read that has waited before goes on waiting if another type of value has taken the place of the stream.
+// awaitEntries blocks a read such as XREAD BLOCK that has found no new stream entries, until a write changes one of its
+// keys. It returns false if replies is the answer: the read does not block, has found something, or has timed out. Only
+// a leader keeps blocked clients, so a follower refuses the read instead.
 func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) bool {
 	req := q.Request
 	if !req.waits() {
 		return false
 	}
+	// A read that was already blocked stays blocked if another type of value has replaced the stream.
 	if q.waited && replies[0].WrongType() {
 		replies[0] = timeoutReply
 	}
@@ -74,7 +77,8 @@ func (w *writePath) awaitEntries(q read, replies []command.Reply, out *Output) b
 	if w.evaluator == nil {
 		return true
 	}
-	// Entries that were proposed before are not in the engine yet.
+	// The read did not see pending writes, and they were evaluated too early to wake it. If one changes its keys, the
+	// read must run again once that write is applied.
 	op, last := &req.Operations[0], katakv.Index(0)
 	for i := range op.Wait.Keys {
 		last = max(last, w.evaluator.PendingChange(kv.WaitedKey(op.DB, op.Key(i))))

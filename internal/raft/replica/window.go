@@ -54,7 +54,8 @@ func (w *window) LastIndex() (uint64, error) { return w.last(), nil }
 
 func (w *window) last() uint64 { return w.base + uint64(len(w.entries)) }
 
-// Term implements raft.Storage.
+// Term implements raft.Storage from the entries in memory. The term of the entry just before them is kept too, since
+// Raft needs it to match the first one.
 func (w *window) Term(i uint64) (uint64, error) {
 	switch {
 	case i == w.base:
@@ -67,7 +68,8 @@ func (w *window) Term(i uint64) (uint64, error) {
 	return w.entries[i-w.base-1].GetTerm(), nil
 }
 
-// Entries implements raft.Storage.
+// Entries implements raft.Storage. It returns the entries in [lo, hi) from memory, limited to maxSize bytes but at
+// least one. ErrCompacted makes Raft send a snapshot instead.
 func (w *window) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if lo <= w.base {
 		return nil, raft.ErrCompacted
@@ -84,6 +86,7 @@ func (w *window) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 			break
 		}
 	}
+	// The capacity is cut, so that an append by the caller cannot overwrite later entries.
 	return w.entries[from:to:to], nil
 }
 
@@ -93,8 +96,8 @@ const entryFramingBytes = 12
 // Snapshot implements raft.Storage.
 func (w *window) Snapshot() (*raftpb.Snapshot, error) { return w.takeSnapshot() }
 
-// append adds entries that are on their way to the log. They replace everything that the window holds from their first
-// index on.
+// append adds entries to the in-memory log as they are handed to the log writer. They replace everything that the
+// window holds from their first index on, as when a new leader overwrites uncommitted entries.
 func (w *window) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -122,8 +125,9 @@ func (w *window) truncate(index uint64) {
 	w.entries = w.entries[:keep:keep]
 }
 
-// trim drops the oldest entries, up to index limit at most, once the window holds more than budget bytes. It goes below
-// the budget by 1/trimFraction, so that it runs less often: it copies what stays to new memory (see truncate).
+// trim drops the oldest entries of the in-memory log, up to index limit at most, once it holds more than budget bytes.
+// It goes below the budget by 1/trimFraction, so that it runs less often: it copies what stays to new memory, because
+// Raft's messages may still refer to the old slice.
 func (w *window) trim(limit uint64, budget int) {
 	if w.bytes <= budget {
 		return

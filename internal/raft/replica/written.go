@@ -13,7 +13,7 @@ import (
 // maxWrittenBytes bounds the keys in one report. Beyond it the report says that any key may have changed.
 const maxWrittenBytes = 1 << 20
 
-// written collects which keys the leader's entries have changed, while clients somewhere keep values in caches.
+// written collects which keys the leader's entries have changed, while clients of any node use client-side caching.
 type written struct {
 	wanted bool
 	// next is the report under construction. Its Index is that of the last one.
@@ -29,7 +29,8 @@ func (r *Replica) ReportWritten(wanted bool) {
 	}
 }
 
-// recordWritten adds the keys of an applied entry to the next report.
+// recordWritten adds the keys that an applied entry has changed to the leader's next report, by which nodes invalidate
+// client-side caches. If the keys cannot be listed or are too many, the report says that any key may have changed.
 func (r *Replica) recordWritten(e *raftpb.Entry) {
 	if !r.written.wanted || !r.raft.leads {
 		return
@@ -43,8 +44,9 @@ func (r *Replica) recordWritten(e *raftpb.Entry) {
 	}
 }
 
-// reportWritten adds the report of this pass to out: one for each pass that has applied something, and a first one for
-// each term.
+// reportWritten adds to out the keys that the leader's entries have changed in this pass, for the invalidation of
+// client-side caches. Each report covers the indexes after those of the previous one, so a receiver detects a lost
+// report by the gap. The first report of a term has an empty range, and only sets the starting point.
 func (r *Replica) reportWritten(out *Output) {
 	if !r.written.wanted || !r.raft.leads {
 		r.written.next = wire.Written{}

@@ -16,7 +16,9 @@ import (
 // maxAdminBytes bounds a frame of administration: a cluster map and some text.
 const maxAdminBytes = placement.MaxMapBytes + 64<<10
 
-// serveAdmin answers requests of administration until the other side closes the connection.
+// serveAdmin serves an admin connection to the peer port, on which a node is asked for its status, to bootstrap a
+// cluster, or to let another node join. It answers one request at a time, until the other side closes the connection or
+// is silent for AdminTimeout.
 func (t *Transport) serveAdmin(conn net.Conn) {
 	frames := newFrameReader(conn, maxAdminBytes, wire.MaxHelloBytes)
 	for {
@@ -35,7 +37,7 @@ func (t *Transport) serveAdmin(conn net.Conn) {
 			t.log.Error("cannot encode the reply to an admin request", "error", err)
 			return
 		}
-		// Handling the request may have taken its time.
+		// Handling the request may have used up the deadline, so the write gets a new one.
 		if conn.SetDeadline(clock.Wall().Add(t.cfg.Limits.AdminTimeout)) != nil {
 			return
 		}
@@ -45,6 +47,8 @@ func (t *Transport) serveAdmin(conn net.Conn) {
 	}
 }
 
+// answer passes an admin request to the Handler and returns its reply. Any other type of message gets an AdminError: an
+// admin connection needs no cluster membership, so it must not deliver messages meant for peers.
 func (t *Transport) answer(request wire.Message) wire.Message {
 	switch request.(type) {
 	case *wire.NodeStatusRequest, *wire.BootstrapRequest, *wire.JoinRequest:
@@ -60,10 +64,10 @@ func Ask(ctx context.Context, address string, request wire.Message) (wire.Messag
 	return DialFunc(DialTCP).Ask(ctx, address, request)
 }
 
-// Ask sends one request of administration to the peer address of a node and returns its answer: NodeStatus to a
-// NodeStatusRequest, BootstrapReply to a BootstrapRequest, JoinReply to a JoinRequest. After an error the request may
-// have taken effect or not; all requests can be repeated. The error wraps [ErrRefused] if a repetition would fail too.
-// Ask returns when ctx ends.
+// Ask sends one admin request to the peer address of a node and returns its answer: NodeStatus to a NodeStatusRequest,
+// BootstrapReply to a BootstrapRequest, JoinReply to a JoinRequest. After an error the request may have taken effect or
+// not; all requests can be repeated. The error wraps [ErrRefused] if a repetition would fail too. Ask returns when ctx
+// ends.
 func (dial DialFunc) Ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
 	answer, err := dial.ask(ctx, address, request)
 	if err != nil {
@@ -78,7 +82,8 @@ func (dial DialFunc) Ask(ctx context.Context, address string, request wire.Messa
 // maxAsked is how many nodes AskAll asks at a time.
 const maxAsked = 64
 
-// AskAll sends a request to each address as Ask does, many at a time, and returns the answers in the same order.
+// AskAll sends requests[i] to addresses[i] as [DialFunc.Ask] does, at most maxAsked at a time. It returns the answers
+// and errors in the same order.
 func (dial DialFunc) AskAll(
 	ctx context.Context, addresses []string, requests []wire.Message,
 ) (answers []wire.Message, errs []error) {
@@ -96,9 +101,10 @@ func (dial DialFunc) AskAll(
 	return answers, errs
 }
 
-// CheckAdmission asks the node at an address whether it would accept this one, and returns that node's identity. The
-// node does not store anything about the request. The error is an [*OutdatedError] if this node's data directory is an
-// old copy. CheckAdmission returns when ctx ends.
+// CheckAdmission performs only a handshake with the node at an address, to learn whether that node would accept this
+// one, and returns that node's identity. The error is an [*OutdatedError] if this node's data directory is an old copy.
+// The handshake is that of an admin connection, so the other node stores nothing about it. CheckAdmission returns when
+// ctx ends.
 func (dial DialFunc) CheckAdmission(ctx context.Context, address string, me Identity) (Identity, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
@@ -115,13 +121,14 @@ func (dial DialFunc) CheckAdmission(ctx context.Context, address string, me Iden
 	return Identity{Self: answer.From, Cluster: answer.Cluster, Boot: answer.Boot, Marks: answer.Marks}, nil
 }
 
-// ask opens a connection for one request, and returns the answer. It gives up when ctx ends.
+// ask opens an admin connection to a node, sends one request, and returns the answer. It gives up when ctx ends.
 func (dial DialFunc) ask(ctx context.Context, address string, request wire.Message) (wire.Message, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
+	// Closing the connection interrupts a blocked read or write.
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if _, err := exchangeHello(conn, &wire.Hello{Purpose: wire.PurposeAdmin}); err != nil {
 		return nil, err

@@ -59,8 +59,8 @@ type Config struct {
 	// must not block.
 	Resolve func(katakv.NodeID) (address string, ok bool)
 	// Admit decides in the handshake whether to accept a node of the same cluster, whichever side opened the
-	// connection. An empty reason accepts it. speaks says that the other node wants to send messages. outdated says
-	// that its data directory is an old copy. Admit may block for a while. Nil accepts all.
+	// connection. An empty reason accepts it. speaks is set if the other node has opened the connection to send peer
+	// messages. outdated says that its data directory is an old copy. Admit may block for a while. Nil accepts all.
 	Admit func(hello *wire.Hello, speaks bool) (reason string, outdated bool)
 	// Outdated is called when another node says that this node's data directory is an old copy. Nil ignores it.
 	Outdated func(reason string)

@@ -26,9 +26,9 @@ func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// limitSilence makes the kernel close the connection when written data is not acknowledged in time, and retransmit
-// often before that. Otherwise a connection that was interrupted for a minute may stay silent for another minute when
-// the network is back.
+// limitSilence is the Control function of a dialer. It makes the kernel close the connection when written data is not
+// acknowledged in time, and retransmit often before that. Otherwise a connection that was interrupted for a minute may
+// stay silent for another minute when the network is back.
 func limitSilence(_, _ string, c syscall.RawConn) error {
 	var failed error
 	if err := c.Control(func(fd uintptr) { failed = setTimeouts(int(fd)) }); err != nil {
@@ -37,7 +37,8 @@ func limitSilence(_, _ string, c syscall.RawConn) error {
 	return failed
 }
 
-// enableKeepAlive sets the keepalive options of an accepted connection. Go sets TCP_NODELAY on every connection.
+// enableKeepAlive turns on TCP keepalive for an accepted connection, also beneath TLS, so that the connection of a
+// vanished peer is closed. TCP_NODELAY needs no call: Go sets it on every connection.
 func enableKeepAlive(conn net.Conn) {
 	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = secured.NetConn()

@@ -21,7 +21,8 @@ func newFrameReader(r io.Reader, limit, buffer int) *frameReader {
 	return &frameReader{r: bufio.NewReaderSize(r, buffer), limit: limit}
 }
 
-// next returns the next message and the size of its frame. io.EOF means that the connection ended between two frames.
+// next reads one frame, verifies its checksum, and returns the decoded message and the frame's size. io.EOF means that
+// the connection ended between two frames.
 func (f *frameReader) next() (m wire.Message, size int, err error) {
 	// The first byte of the payload is the kind of message, which decides whether the payload's memory can be reused.
 	head, err := f.r.Peek(wire.FrameHeaderBytes + 1)
@@ -54,14 +55,15 @@ func (f *frameReader) next() (m wire.Message, size int, err error) {
 		return nil, 0, err
 	}
 	m, err = wire.Decode(payload)
+	// The sender leaves out the source of a script that it has already sent on this connection.
 	if forward, ok := m.(*wire.Forward); ok {
 		err = f.scripts.Expand(forward)
 	}
 	return m, wire.FrameHeaderBytes + header.Length, err
 }
 
-// readGrowing reads n bytes into buf, which grows only as bytes arrive: a large length in a header alone allocates
-// nothing.
+// readGrowing reads into buf until it has n bytes. The buffer doubles only as bytes arrive, so a peer cannot make this
+// node allocate much memory just by announcing a large length.
 func readGrowing(r io.Reader, buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
 		if len(buf) == cap(buf) {

@@ -33,8 +33,10 @@ func (e *OutdatedError) Unwrap() error { return ErrRefused }
 // errNotInCluster is the [ErrRefused] of a node that is in no cluster. That usually passes: the node is about to join.
 var errNotInCluster = fmt.Errorf("%w by a node that is in no cluster", ErrRefused)
 
-// exchangeHello is the handshake of the side that opened the connection: it sends hello and returns the other's. The
-// error wraps a [*placement.LevelError] if this program does not support the feature level of the other's cluster.
+// exchangeHello is the handshake of the side that opened the connection: it sends hello and returns the other side's
+// Hello. The error wraps [ErrRefused] if the other side refuses this node, or the two have no protocol version in
+// common. It also wraps a [*placement.LevelError] if this program does not support the feature level of the other's
+// cluster.
 func exchangeHello(conn net.Conn, hello *wire.Hello) (*wire.Hello, error) {
 	if err := writeHello(conn, hello); err != nil {
 		return nil, fmt.Errorf("write handshake: %w", err)
@@ -52,6 +54,7 @@ func exchangeHello(conn net.Conn, hello *wire.Hello) (*wire.Hello, error) {
 	switch {
 	case answer.Outdated:
 		return nil, &OutdatedError{answer.Error}
+	// The expected peer has no node id yet. That is usually temporary, so it is told apart from other refusals.
 	case answer.Error != "" && answer.From == 0 && hello.To != 0:
 		return nil, fmt.Errorf("%w: %s", errNotInCluster, answer.Error)
 	case answer.Error != "":
@@ -60,6 +63,8 @@ func exchangeHello(conn net.Conn, hello *wire.Hello) (*wire.Hello, error) {
 	return answer, nil
 }
 
+// writeHello writes the start of a connection: the magic bytes and a Hello. It first fills in the protocol versions and
+// the highest feature level that this program supports.
 func writeHello(w io.Writer, hello *wire.Hello) error {
 	hello.Version, hello.Oldest, hello.MaxFeatureLevel = wire.Version, wire.OldestVersion, katakv.MaxFeatureLevel
 	data, err := wire.AppendFrames([]byte(wire.Magic), hello)
@@ -70,7 +75,9 @@ func writeHello(w io.Writer, hello *wire.Hello) error {
 	return err
 }
 
-// readHello reads the start of a connection, the magic bytes and the Hello, and nothing after it.
+// readHello reads the start of a connection: the magic bytes and the Hello. If the other side uses another protocol,
+// such as Redis, HTTP or an unexpected TLS, the error says which. It reads without a buffer, so that the frames after
+// the Hello are left for the caller.
 func readHello(r io.Reader) (*wire.Hello, error) {
 	var magic [len(wire.Magic)]byte
 	if n, err := io.ReadFull(r, magic[:]); err != nil {
@@ -127,7 +134,7 @@ var (
 		"it speaks TLS, and this node has no certificate (--tls-cert, --tls-key, --tls-ca)")
 )
 
-// describe guesses from the first bytes which protocol an unknown sender uses.
+// describe guesses from the first bytes which protocol an unknown sender uses, for an error message.
 func describe(start []byte) string {
 	for _, method := range []string{"GET ", "POST", "PUT ", "HEAD", "HTTP", "OPTI", "DELE", "PRI "} {
 		if bytes.HasPrefix(start, []byte(method)) {
@@ -144,8 +151,9 @@ func speaksRedis(start []byte) bool {
 	return start[0] == '*' || start[0] == '+' || start[0] == '-' || bytes.HasPrefix(start, []byte("PING"))
 }
 
-// redirectRedisClient tells a Redis client which port to use. It then reads and discards what the client sends, because
-// otherwise the client's kernel might drop the answer.
+// redirectRedisClient sends a Redis client that has connected to the peer port an error that names the right ports. It
+// then reads and discards what the client sends: closing with unread data would reset the connection, and the client's
+// kernel might drop the error.
 func redirectRedisClient(conn net.Conn) {
 	if conn.SetDeadline(clock.Wall().Add(redirectTimeout)) != nil {
 		return
@@ -167,8 +175,9 @@ const (
 // firstRolling is the first protocol version whose nodes can be replaced by newer ones while the others run.
 const firstRolling = 6
 
-// checkVersions returns why this node has no protocol version in common with another; empty if it has one. Both sides
-// may show the text.
+// checkVersions returns an error text if this node and the sender of hello have no peer protocol version in common, and
+// "" otherwise. The text advises a rolling upgrade, or a restart of the whole cluster if one version is too old for
+// that. Both sides may show the text.
 func checkVersions(hello *wire.Hello) string {
 	own := &wire.Hello{Version: wire.Version, Oldest: wire.OldestVersion}
 	if _, ok := wire.CommonVersion(own, hello); ok {
@@ -182,7 +191,8 @@ func checkVersions(hello *wire.Hello) string {
 		hello.Oldest, hello.Version, own.Oldest, own.Version, advice)
 }
 
-// checkPeer returns why a node that wants to send messages is refused; empty if it is accepted.
+// checkPeer checks the identities in the Hello of a node that wants to send peer messages: it must be another member of
+// this cluster, and expect this node. It returns the reason for a refusal, or "".
 func checkPeer(me Identity, hello *wire.Hello) string {
 	switch {
 	case me.Self == 0:
@@ -203,7 +213,8 @@ func checkPeer(me Identity, hello *wire.Hello) string {
 	}
 }
 
-// connect opens a connection to a peer and performs the handshake.
+// connect opens a connection to a peer and performs the handshake. The connection is registered first, so that Stop can
+// interrupt the handshake.
 func (t *Transport) connect(s *sender, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Limits.DialTimeout)
 	defer cancel()
@@ -230,7 +241,8 @@ func (t *Transport) hello(me Identity) *wire.Hello {
 	return hello
 }
 
-// handshake performs the handshake on a connection for a sender and checks that the other side is the expected node.
+// handshake exchanges Hellos on a connection that a sender has opened. It checks that the other side is the expected
+// node of this cluster, since an address may have passed to another node, and that Config.Admit accepts it.
 func (t *Transport) handshake(s *sender, conn net.Conn) error {
 	if err := conn.SetDeadline(clock.Wall().Add(t.cfg.Limits.HandshakeTimeout)); err != nil {
 		return err

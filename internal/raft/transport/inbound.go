@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// receiver has the connection on which a lane receives, and the lane's counters.
+// receiver holds the inbound connection for one peer and class of messages, and counts what has arrived.
 type receiver struct {
 	conn net.Conn      // nil when there is none
 	done chan struct{} // closed when no more messages of conn will be passed to the Handler
@@ -22,7 +22,8 @@ type receiver struct {
 	messages, bytes atomic.Uint64
 }
 
-// accept accepts connections until the listener is closed.
+// accept accepts connections on the peer port until the transport stops. After an error, such as a lack of file
+// descriptors, it retries with exponential backoff.
 func (t *Transport) accept() {
 	wait := time.Duration(0)
 	for {
@@ -49,7 +50,8 @@ func (t *Transport) accept() {
 	}
 }
 
-// startInbound starts the goroutine of an accepted connection. It returns false if there are too many connections.
+// startInbound starts the goroutine of an accepted connection. It returns false, and leaves the connection open, if
+// Limits.MaxInbound is reached. If the transport is stopping, it closes the connection and returns true.
 func (t *Transport) startInbound(conn net.Conn) bool {
 	t.mu.Lock()
 	full := t.mu.inbound >= t.cfg.Limits.MaxInbound
@@ -72,7 +74,8 @@ func (t *Transport) startInbound(conn net.Conn) bool {
 	return true
 }
 
-// inbound handles one accepted connection from its handshake to its end.
+// inbound handles one accepted connection until it ends. It answers the handshake, and then serves either admin
+// requests or a peer's messages, as the Hello asks. A refused node still gets an answer, which has the reason.
 func (t *Transport) inbound(conn net.Conn) {
 	enableKeepAlive(conn)
 	if conn.SetDeadline(clock.Wall().Add(t.cfg.Limits.HandshakeTimeout)) != nil {
@@ -94,7 +97,7 @@ func (t *Transport) inbound(conn net.Conn) {
 	answer.Error, answer.Outdated = t.checkHello(me, hello)
 	if answer.Error != "" {
 		nth := 1
-		if me.Self == 0 { // this node may be about to join
+		if me.Self == 0 { // this node may be about to join a cluster, so only persistent refusals are logged
 			nth = logAfterRefusals
 		}
 		t.refusals.logNth(nth, conn, fmt.Sprintf("node %v", hello.From), answer.Error)
@@ -112,8 +115,10 @@ func (t *Transport) inbound(conn net.Conn) {
 	t.receive(conn, lane{hello.From, hello.Carries})
 }
 
-// checkHello returns why a node that connects is refused; empty if it is accepted. outdated says that its data
-// directory is an old copy.
+// checkHello decides whether to accept an inbound connection, and returns the reason for a refusal, or "". A connection
+// for peer messages must come from a member of this cluster. An admin connection is open to all, but if it comes from a
+// member, Config.Admit is asked as well: that is how a starting node learns whether it is accepted. outdated is set if
+// the other node's data directory is an old copy.
 func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, outdated bool) {
 	if reason := checkVersions(hello); reason != "" {
 		return reason, false
@@ -135,8 +140,8 @@ func (t *Transport) checkHello(me Identity, hello *wire.Hello) (reason string, o
 	return t.cfg.Admit(hello, speaks)
 }
 
-// receive replaces an older connection of the lane, and passes messages to the Handler until this one breaks or is
-// replaced itself.
+// receive passes the messages of an inbound peer connection to the Handler, until the connection breaks or is replaced.
+// There is one such connection for each peer and class of messages, so this one replaces any older one.
 func (t *Transport) receive(conn net.Conn, l lane) {
 	done := make(chan struct{})
 	defer close(done)
@@ -153,7 +158,7 @@ func (t *Transport) receive(conn net.Conn, l lane) {
 	}
 	t.sender(l) // connects back, so that the first answer, which has the same class, is not lost
 	for _, s := range t.sendersOf(l.node) {
-		s.retrySoon() // the node can be reached
+		s.retrySoon() // the node has just connected, so it is probably reachable
 	}
 	frames := newFrameReader(socket.Wrap(conn), wire.MaxPayloadBytes, readBufferBytes)
 	for {
@@ -174,8 +179,9 @@ func (t *Transport) receive(conn net.Conn, l lane) {
 	}
 }
 
-// allowedOn reports whether a message may be passed to the Handler. Messages of handshakes and administration may not,
-// nor may one of another class: its order is kept only on its own connection.
+// allowedOn reports whether a message that has arrived on a peer connection of a class may be passed to the Handler.
+// Handshake and admin messages may not. Neither may a message of another class, since order is kept only within one
+// connection.
 func allowedOn(m wire.Message, class wire.Class) bool {
 	switch m.(type) {
 	case *wire.Hello, *wire.NodeStatusRequest, *wire.NodeStatus, *wire.BootstrapRequest, *wire.BootstrapReply,
@@ -186,8 +192,9 @@ func allowedOn(m wire.Message, class wire.Class) bool {
 	}
 }
 
-// replaceReceiver makes conn the receiving connection of its lane and closes the previous one, whose done channel it
-// returns.
+// replaceReceiver makes conn the inbound connection for a peer and class of messages, and closes the previous one.
+// older is nil if there was none. Otherwise it is closed once the previous connection's last message was handled, which
+// the caller awaits to keep messages in order.
 func (t *Transport) replaceReceiver(conn net.Conn, l lane, done chan struct{}) (r *receiver, older <-chan struct{}) {
 	t.mu.Lock()
 	r = t.mu.receivers[l]
@@ -205,7 +212,7 @@ func (t *Transport) replaceReceiver(conn net.Conn, l lane, done chan struct{}) (
 	return r, olderDone
 }
 
-// endReceiving records that conn no longer receives.
+// endReceiving unregisters an inbound connection that has ended, unless a newer one has already replaced it.
 func (t *Transport) endReceiving(r *receiver, conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -214,7 +221,8 @@ func (t *Transport) endReceiving(r *receiver, conn net.Conn) {
 	}
 }
 
-// logEnd logs the end of a connection: as an error if it was closed because of invalid data, else for debugging.
+// logEnd logs why an inbound connection has ended. A network failure or a close is routine, and logged at debug level.
+// An invalid message is logged as an error.
 func (t *Transport) logEnd(conn net.Conn, l lane, err error) {
 	attributes := []any{"node", l.node, "class", l.class, "from", conn.RemoteAddr(), "error", err}
 	var network net.Error

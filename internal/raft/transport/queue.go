@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// queue has the encoded messages that wait for one lane:
+// queue has the encoded messages that wait for one peer and class:
 //
 //	enqueue ──> pending ──take──> being written ──written──> spare ──> pending ...
 //
@@ -60,7 +60,8 @@ var (
 	errDown = errors.New("there is no connection")
 )
 
-// enqueue adds a message. If that fails, it counts the message as dropped and returns the reason.
+// enqueue adds a message to the send queue and wakes the goroutine that writes it. It never blocks. If the queue
+// refuses the message, enqueue counts it as dropped and returns the reason.
 func (q *queue) enqueue(m wire.Message) error {
 	if err := q.add(m); err != nil {
 		q.counters.dropped.Add(1)
@@ -68,13 +69,14 @@ func (q *queue) enqueue(m wire.Message) error {
 	}
 	select {
 	case q.wake <- struct{}{}:
-	default: // there is an element already
+	default: // a wake-up is already pending
 	}
 	return nil
 }
 
-// add encodes a message behind those that wait. It refuses it if the queue has too many messages or bytes, but takes
-// one of any size if the queue is empty.
+// add encodes a message at the end of the send queue. It refuses the message while there is no connection, or if the
+// queue would have too many messages or bytes. An empty queue accepts a message of any size, which could otherwise
+// never be sent.
 func (q *queue) add(m wire.Message) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -84,6 +86,7 @@ func (q *queue) add(m wire.Message) error {
 	messages := q.mu.pendingMessages + q.mu.writingMessages
 	before := len(q.mu.pending)
 	held := before + q.mu.writingBytes
+	// The exact size is known only after encoding. A cheap lower bound avoids encoding a large message in vain.
 	if messages >= q.maxMessages || held >= q.maxBytes || held > 0 && held+wire.AtLeast(m) > q.maxBytes {
 		return errFull
 	}
@@ -96,14 +99,15 @@ func (q *queue) add(m wire.Message) error {
 		q.mu.pending, err = q.mu.pending[:before], errFull
 	}
 	if err != nil {
-		q.mu.scripts = wire.ScriptTable{} // the receiver does not learn the scripts of this message
+		q.mu.scripts = wire.ScriptTable{} // else later messages could refer to scripts that were never sent
 		return err
 	}
 	q.mu.pendingMessages++
 	return nil
 }
 
-// take returns all pending messages, or nil. The caller must pass the result to written.
+// take returns all queued frames for one write, or nil. It swaps in the spare buffer, so that messages can be queued
+// during the write. The batch counts toward the queue's limits until the caller passes it to [queue.written].
 func (q *queue) take() []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,7 +121,8 @@ func (q *queue) take() []byte {
 	return batch
 }
 
-// written says that batch was written, so that its memory can be reused.
+// written records that the batch from [queue.take] was written to the connection. That frees its capacity in the queue.
+// The buffer is kept for reuse unless it is very large.
 func (q *queue) written(batch []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -136,7 +141,9 @@ func (q *queue) up(conn net.Conn, address string) {
 	q.counters.connects.Add(1)
 }
 
-// down drops all messages and refuses new ones. It returns false if the queue was down already.
+// down marks the connection as lost. It drops all queued messages, which would be outdated after a reconnect, and
+// refuses new ones. The script table is emptied, because the receiver's table of the next connection starts empty too.
+// It returns false if the queue was down already.
 func (q *queue) down() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

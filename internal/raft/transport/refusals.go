@@ -36,7 +36,8 @@ func newRefusals(logger *slog.Logger) *refusals {
 // log logs a refusal unless it was logged before.
 func (r *refusals) log(conn net.Conn, who, reason string) { r.logNth(1, conn, who, reason) }
 
-// logNth logs a refusal when it happens for the nth time.
+// logNth counts a refused connection, and logs it only the nth time that the same host, claimed name and reason occur.
+// A refused node retries continually, and would otherwise flood the log.
 func (r *refusals) logNth(nth int, conn net.Conn, who, reason string) {
 	host := conn.RemoteAddr().String()
 	if colon := strings.LastIndexByte(host, ':'); colon > 0 {

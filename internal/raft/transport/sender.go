@@ -25,8 +25,8 @@ var errGone = errors.New("the node is not in the cluster map")
 // for the same reason.
 const warnAfterFailures = 7
 
-// sender sends the messages of one lane: it has a queue of encoded frames, and a goroutine that keeps a connection open
-// and writes to it.
+// sender sends the messages of one class to one peer: it has a queue of encoded frames, and a goroutine that keeps a
+// connection open and writes to it.
 type sender struct {
 	lane
 	t *Transport
@@ -45,7 +45,9 @@ func newSender(t *Transport, l lane) *sender {
 	}
 }
 
-// run connects and writes, again and again, until the transport stops or the node has no address.
+// run is the goroutine that keeps a connection to one peer open for one class of messages, and writes the queue to it.
+// After a failure it notifies the Handler and reconnects with backoff. It ends when the transport stops, or the node is
+// no longer in the cluster map.
 func (s *sender) run() {
 	defer s.t.removeSender(s)
 	logged := "" // the last failure that was logged as a warning: each is logged once
@@ -61,6 +63,8 @@ func (s *sender) run() {
 			logged = ""
 			began := clock.Monotonic()
 			err = s.serve(conn, address)
+			// Only a connection that has lasted resets the backoff, or one that breaks at once would cause a tight
+			// loop.
 			if clock.Monotonic()-began > s.t.cfg.Limits.MaxBackoff {
 				failures = 0
 			}
@@ -96,8 +100,9 @@ func (s *sender) run() {
 	}
 }
 
-// worthWarning reports whether a failure to connect is logged as a warning: at once if the other side refuses this
-// node, else if it lasts. A refused TCP connection is left to the handler.
+// worthWarning reports whether a failure to connect is logged as a warning: at once for a TLS error or a refusal in the
+// handshake, and otherwise after warnAfterFailures attempts. Only the control connection warns, since the other classes
+// fail for the same reason. A refused TCP connection is left to [Handler.PeerRefused].
 func (s *sender) worthWarning(failures int, err error) bool {
 	if s.class != wire.ClassControl || errors.Is(err, syscall.ECONNREFUSED) {
 		return false
@@ -118,7 +123,9 @@ func (s *sender) dial() (conn net.Conn, address string, err error) {
 	return conn, address, err
 }
 
-// serve writes queued messages to a new connection until it breaks, and closes it.
+// serve marks a new connection as up, and writes queued messages to it in batches until it breaks or the transport
+// stops. It then closes the connection. A second goroutine notices when the peer closes it, even while there is nothing
+// to write.
 func (s *sender) serve(conn net.Conn, address string) error {
 	defer s.t.untrack(conn)
 	broken := make(chan struct{})
@@ -127,6 +134,7 @@ func (s *sender) serve(conn net.Conn, address string) error {
 	}
 	s.up(conn, address)
 	s.t.log.Debug("connected to node", "node", s.node, "class", s.class, "address", address)
+	// The peer is reachable, so its senders of other classes need not wait out their backoff.
 	for _, sibling := range s.t.sendersOf(s.node) {
 		sibling.retrySoon()
 	}
@@ -165,8 +173,9 @@ func closeWhenPeerCloses(conn net.Conn, broken chan<- struct{}) {
 	close(broken)
 }
 
-// wait waits before the next attempt to connect. The time doubles with each failure, up to a limit, and half of it is
-// random. It returns false when the transport stops.
+// wait sleeps before the next attempt to connect, with exponential backoff and jitter: the time doubles with each
+// failure, up to a limit, and half of it is random. retrySoon ends the sleep early. It returns false when the transport
+// stops.
 func (s *sender) wait(failures int) bool {
 	longest := backoff.Exponential{First: s.t.cfg.Limits.MinBackoff, Max: s.t.cfg.Limits.MaxBackoff}.Delay(failures)
 	timer := clock.NewTimer(longest/2 + time.Duration(s.random.Int64N(int64(longest/2)+1)))
@@ -181,7 +190,8 @@ func (s *sender) wait(failures int) bool {
 	}
 }
 
-// retrySoon ends the wait for the next attempt, because there is a sign that the node can be reached.
+// retrySoon makes a disconnected sender skip its backoff and reconnect now, because there is a sign that the peer is
+// reachable. It never blocks.
 func (s *sender) retrySoon() {
 	if !s.isDown() {
 		return

@@ -41,6 +41,7 @@ func (t *Transport) Stats() []PeerStats {
 		byLane[l].Received, byLane[l].ReceivedBytes = r.messages.Load(), r.bytes.Load()
 	}
 	t.mu.RUnlock()
+	// Each queue has its own lock, which is never taken while the transport's lock is held.
 	for l, s := range senders {
 		s.stats(byLane[l])
 	}

@@ -34,7 +34,8 @@ type Transport struct {
 		conns    map[net.Conn]struct{} // all open connections, which Stop closes
 		inbound  int                   // accepted and not yet closed
 		senders  map[lane]*sender
-		// receivers has the receiving connection of each lane. Elements are never removed, because they have counters.
+		// receivers has the inbound connection of each peer and class. Elements are never removed, because they have
+		// counters.
 		receivers map[lane]*receiver
 	}
 }
@@ -117,8 +118,9 @@ func (t *Transport) Send(to katakv.NodeID, m wire.Message) bool {
 	return err == nil
 }
 
-// sender returns the sender of a lane, and starts it if there is none. It returns nil if there can be none, such as for
-// an unknown node.
+// sender returns the sender for a peer and class of messages, and starts it on first use. It returns nil if this node
+// may not connect yet or is in no cluster, if the peer is unknown or this node itself, or if the transport is not
+// running.
 func (t *Transport) sender(l lane) *sender {
 	t.mu.RLock()
 	s := t.mu.senders[l]
@@ -137,6 +139,7 @@ func (t *Transport) sender(l lane) *sender {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The callbacks above run without the lock, so another goroutine may have started the sender meanwhile.
 	if s := t.mu.senders[l]; s != nil {
 		return s
 	}
@@ -171,6 +174,7 @@ func (t *Transport) Refresh(node katakv.NodeID) {
 	}
 }
 
+// sendersOf returns the running senders to a node, at most one for each class of messages.
 func (t *Transport) sendersOf(node katakv.NodeID) []*sender {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

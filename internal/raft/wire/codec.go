@@ -47,9 +47,9 @@ const (
 // m. It does not check the limits of this package, which receivers do: [AppendFrames] checks them.
 func Append(dst []byte, m Message) []byte { return m.appendTo(dst) }
 
-// Decode decodes one payload. The byte slices of Forward, ForwardReply, MapReply, SnapshotChunk, NodeStatus,
-// BootstrapRequest and JoinReply share memory with payload (see [Aliases]); every other message is a copy. It ignores
-// bytes after the last known field, which a later version has added. Errors wrap [ErrMalformed].
+// Decode decodes one payload. If [Aliases] is true of payload, as for a Forward or a SnapshotChunk, the message's byte
+// slices may share memory with it; every other message is a copy. It ignores bytes after the last known field, which a
+// later version has added. Errors wrap [ErrMalformed].
 func Decode(payload []byte) (Message, error) {
 	if len(payload) == 0 {
 		return nil, malformed("empty")
@@ -69,7 +69,8 @@ func Decode(payload []byte) (Message, error) {
 	return m, nil
 }
 
-// Aliases reports whether the message decoded from payload may share its memory, so that payload must not be reused.
+// Aliases reports whether the message decoded from payload may share its memory, so that payload must not be reused. It
+// needs only the first byte. Kinds that are not listed as copies are assumed to share memory, which is the safe choice.
 func Aliases(payload []byte) bool {
 	if len(payload) == 0 {
 		return false

@@ -53,7 +53,7 @@ func decodePublication(d *decoder) Message {
 	return &Publication{Kind: d.byte(), Channel: d.bytes(katakv.MaxKeyBytes), Data: d.bytes(katakv.MaxValueBytes)}
 }
 
-// A SubscriptionsRequest is
+// appendTo encodes a request for a node's pub/sub subscriptions:
 //
 //	id(uvarint) kind of name(1 B) pattern count(uvarint) name*
 func (m *SubscriptionsRequest) appendTo(dst []byte) []byte {
@@ -66,6 +66,7 @@ func (m *SubscriptionsRequest) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeSubscriptionsRequest decodes another node's query for this node's pub/sub subscriptions.
 func decodeSubscriptionsRequest(d *decoder) Message {
 	m := &SubscriptionsRequest{ID: d.uvarint(), Kind: d.byte(), Pattern: d.bytes(katakv.MaxValueBytes)}
 	for range d.count(katakv.MaxCommandArgs) {
@@ -74,7 +75,7 @@ func decodeSubscriptionsRequest(d *decoder) Message {
 	return m
 }
 
-// Subscriptions are
+// appendTo encodes the names that a node's clients subscribe to, with their subscriber counts:
 //
 //	id count(uvarints) { name(uvarint + bytes) subscribers(uvarint) }*
 func (m *Subscriptions) appendTo(dst []byte) []byte {
@@ -86,6 +87,8 @@ func (m *Subscriptions) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeSubscriptions decodes a node's answer with its pub/sub subscriptions. The count is bounded by
+// MaxSubscriptionBytes, toward which each name counts at least eight bytes.
 func decodeSubscriptions(d *decoder) Message {
 	m := &Subscriptions{ID: d.uvarint()}
 	for range d.count(MaxSubscriptionBytes / 8) {

@@ -37,7 +37,9 @@ func compactScalars(m *raftpb.Message) [7]*uint64 {
 	return [7]*uint64{m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.RejectHint}
 }
 
-// fitsCompact reports whether the compact form can represent m exactly.
+// fitsCompact reports whether a Raft message can be sent in the compact form, which is cheaper to decode than protobuf.
+// The form covers only appends, heartbeats and their responses, and must reproduce m exactly. It has no place for some
+// fields, and decodes an empty byte slice as nil.
 func fitsCompact(m *raftpb.Message) bool {
 	if m.Type == nil || !isCompactType(*m.Type) || m.Vote != nil || m.Snapshot != nil || len(m.Responses) > 0 ||
 		len(m.ProtoReflect().GetUnknown()) > 0 {
@@ -52,7 +54,10 @@ func fitsCompact(m *raftpb.Message) bool {
 	return m.Context == nil || len(m.Context) > 0
 }
 
+// appendCompact encodes a Raft message for which fitsCompact is true: its type, a bitmap of the fields that are set,
+// and those fields.
 func appendCompact(dst []byte, m *raftpb.Message) []byte {
+	// The two zeros are a placeholder for the bitmap, which is known only at the end.
 	dst = append(dst, byte(*m.Type), 0, 0)
 	at := len(dst) - 2
 	present := uint16(0)
@@ -83,6 +88,8 @@ func appendCompact(dst []byte, m *raftpb.Message) []byte {
 	return dst
 }
 
+// appendCompactEntry encodes one log entry of a compact Raft message. The entry's type is stored plus one, so that zero
+// can mean that it is not set.
 func appendCompactEntry(dst []byte, e *raftpb.Entry) []byte {
 	kind := byte(0)
 	if e.Type != nil {
@@ -109,7 +116,9 @@ type compactEntry struct {
 	kind        raftpb.EntryType
 }
 
-// compact decodes a compact message. The result shares no memory with the input.
+// compact decodes a Raft message in the form that appendCompact writes. Protobuf's optional fields are pointers; here
+// they all point into one compactMessage, which saves an allocation for each. The result shares no memory with the
+// input.
 func (d *decoder) compact() *raftpb.Message {
 	c := &compactMessage{kind: raftpb.MessageType(d.byte())}
 	if !isCompactType(c.kind) {
@@ -150,7 +159,10 @@ func (d *decoder) compact() *raftpb.Message {
 // smallestEntry is the size of an encoded entry without data.
 const smallestEntry = 4
 
+// compactEntries decodes the log entries of a compact Raft message. All entry structs share one allocation. Their data
+// is copied, because the transport reuses the frame's buffer.
 func (d *decoder) compactEntries() []*raftpb.Entry {
+	// The remaining bytes bound the count, so that a corrupt one cannot cause a large allocation.
 	count := d.count(min(maxRaftElements, len(d.Data)/smallestEntry))
 	if d.Failed {
 		return nil

@@ -24,6 +24,8 @@ func (m *Hello) appendTo(dst []byte) []byte {
 	return appendUvarints(dst, uint64(m.FeatureLevel), uint64(m.MaxFeatureLevel), uint64(m.Epoch))
 }
 
+// decodeHello decodes the first message of a connection between nodes. Older releases do not send the last two groups
+// of fields, which then stay zero.
 func decodeHello(d *decoder) Message {
 	m := &Hello{
 		Version: d.uint32(),
@@ -45,6 +47,7 @@ func decodeHello(d *decoder) Message {
 	return m
 }
 
+// appendTo encodes a node's answer to a NodeStatusRequest on an admin connection.
 func (m *NodeStatus) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindNodeStatus))
 	dst = appendUvarints(dst, uint64(m.Cluster), uint64(m.Node))
@@ -57,6 +60,8 @@ func (m *NodeStatus) appendTo(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(m.FeatureLevel))
 }
 
+// decodeNodeStatus decodes a node's answer to a NodeStatusRequest. The fields of the literal are read in the order in
+// which they are written here, which is their order on the wire.
 func decodeNodeStatus(d *decoder) Message {
 	return &NodeStatus{
 		Cluster:      katakv.ClusterID(d.uvarint()),

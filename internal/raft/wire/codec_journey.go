@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/base/journey"
 )
 
-// appendReport encodes the report of a journey:
+// appendReport encodes the request trace (journey) that a node returns with its reply to a forwarded request:
 //
 //	count [dropped] (uvarints), and for each step
 //	kind(1 B) role(1 B) later node shard peer term index (uvarints) code(1 B)
@@ -32,6 +32,8 @@ func appendReport(dst []byte, r *journey.Report) []byte {
 	return dst
 }
 
+// report decodes the request trace (journey) in the reply to a forwarded request. Each step's time is encoded relative
+// to the step before it.
 func (d *decoder) report() journey.Report {
 	var r journey.Report
 	count := d.count(journey.MaxSteps)
@@ -51,9 +53,11 @@ func (d *decoder) report() journey.Report {
 // maxReportTime bounds the times of a report. No request takes as long.
 const maxReportTime = 24 * time.Hour
 
+// step decodes one step of a request trace. before is the time of the previous step, to which this one's is relative.
 func (d *decoder) step(before time.Duration) journey.Step {
 	s := journey.Step{Kind: journey.Kind(d.byte()), Role: journey.Role(d.byte())}
 	later := d.uvarint()
+	// Comparing before adding keeps a corrupt delta from overflowing.
 	if later > uint64(maxReportTime-before) {
 		d.fail("a step %d ns after the one before", later)
 		return s

@@ -10,7 +10,7 @@ import (
 // MaxDifferences bounds the differences of one MapReply.
 const MaxDifferences = 1 << 10
 
-// A MapRequest is
+// appendTo encodes a request for a newer cluster map. A MapRequest is
 //
 //	kind epoch (uvarint); from later versions only: differences(1 B)
 //
@@ -25,6 +25,7 @@ func decodeMapRequest(d *decoder) Message {
 	return &MapRequest{Epoch: katakv.Epoch(d.uvarint()), Differences: d.more() && d.bool()}
 }
 
+// appendTo encodes the answer to a MapRequest: a whole cluster map, or the deltas that lead to it.
 func (m *MapReply) appendTo(dst []byte) []byte {
 	dst = appendBytes(append(dst, byte(kindMapReply)), m.Map)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Differences)))
@@ -34,6 +35,7 @@ func (m *MapReply) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeMapReply decodes a cluster map, or the deltas that lead to it. Older releases send only the map.
 func decodeMapReply(d *decoder) Message {
 	m := &MapReply{Map: d.bytes(placement.MaxMapBytes)}
 	if !d.more() {

@@ -2,7 +2,8 @@ package wire
 
 import "github.com/katakv/katakv"
 
-// appendMeasured encodes what a node has measured:
+// appendMeasured encodes the metrics in a node's gossip: the size and load of its replicas (usages), and the progress
+// of the replicas that it is copying to other nodes (copies).
 //
 //	count (uvarint), then shard bytes reads writes half-bytes half-load (uvarints) for each usage
 //	count (uvarint), then shard sent left behind (uvarints) for each copy
@@ -19,6 +20,8 @@ func appendMeasured(dst []byte, m *Measured) []byte {
 	return appendUvarints(dst, m.CopyRate)
 }
 
+// measured decodes the metrics in a node's gossip, as appendMeasured writes them. Each list has at most one row for
+// each shard, including the meta shard.
 func (d *decoder) measured() Measured {
 	var m Measured
 	m.Usages = decodeList(d, katakv.MaxShards+1, func() Usage {

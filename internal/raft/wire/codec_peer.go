@@ -10,12 +10,13 @@ import (
 	_ "github.com/katakv/katakv/internal/store/command/catalog" // installs the command table
 )
 
-// A Forward is
+// appendTo encodes a request that is forwarded to another node's replica:
 //
 //	kind id shard epoch (uvarints) read index count (uvarints) operation* journey(1 B)
 //	[table(1 B) count (operation entry)* (uvarints)]
 //
-// with a read as in codec_read.go. The optional trailer lists the scripts that use the [ScriptTable].
+// read is the consistency level, as in codec_read.go. The optional trailer lists the scripts that use the
+// [ScriptTable].
 func (m *Forward) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(kindForward))
 	dst = appendUvarints(dst, m.ID, uint64(m.Shard), uint64(m.Epoch))
@@ -32,6 +33,9 @@ func (m *Forward) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeForward decodes a request that another node has forwarded. An operation that is well framed but that this
+// program cannot execute, as from a newer release, only sets Invalid: a decoding error would close the connection,
+// which other clients' requests share.
 func decodeForward(d *decoder) Message {
 	m := &Forward{ID: d.uvarint(), Shard: katakv.ShardID(d.uvarint()), Epoch: katakv.Epoch(d.uvarint())}
 	m.Read, m.Index = d.consistency(), katakv.Index(d.uvarint())
@@ -52,6 +56,7 @@ func decodeForward(d *decoder) Message {
 		d.Data = rest
 	}
 	m.Journey = d.bool()
+	// Older releases do not send the trailer that lists the scripts in the connection's ScriptTable.
 	if !d.more() {
 		return m
 	}
@@ -67,7 +72,7 @@ func decodeForward(d *decoder) Message {
 	return m
 }
 
-// A ForwardReply is
+// appendTo encodes the reply to a forwarded request:
 //
 //	kind id index (uvarints) level(1 B) age count (uvarints) reply* failed(1 B) [error reply] report
 //
@@ -95,6 +100,8 @@ func (m *ForwardReply) appendReply(dst []byte, r *command.Reply) []byte {
 	return command.AppendReplyWithSubcodes(dst, r)
 }
 
+// decodeForwardReply decodes the reply to a forwarded request. An error for the whole request is encoded as one more
+// reply, which must be an error reply.
 func decodeForwardReply(d *decoder) Message {
 	m := &ForwardReply{
 		ID: d.uvarint(), Index: katakv.Index(d.uvarint()), Consistency: d.consistencyLevel(), Age: d.age(),
@@ -110,6 +117,7 @@ func decodeForwardReply(d *decoder) Message {
 	return m
 }
 
+// reply decodes the reply to one operation of a forwarded request. After an earlier failure it reads nothing.
 func (d *decoder) reply() command.Reply {
 	if d.Failed {
 		return command.Reply{}
@@ -123,7 +131,7 @@ func (d *decoder) reply() command.Reply {
 	return reply
 }
 
-// A Gossip is
+// appendTo encodes what a node reports about itself to the others:
 //
 //	kind gossip-version epoch count (uvarints), then shard term (uvarints) for each, then peer(text)
 //	stopping(1 B) count (uvarint), then node (uvarint) for each
@@ -134,7 +142,7 @@ func (d *decoder) reply() command.Reply {
 //	clients, as in clients.go
 //	certificate-expiry full-databases (uvarints) latency, as in latency.go
 //	busy(1 B) postponed(1 B) [index-stamp building percent count (uvarints), then each reindexing shard
-//	[disk-reserve, as in codec_reserve.go]]
+//	[disk-reserve, as in codec_reserve.go [usages, as in codec_usage.go]]]
 //
 // with what was measured as in codec_measured.go.
 func (m *Gossip) appendTo(dst []byte) []byte {
@@ -161,6 +169,8 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(appendClients(dst, &m.Clients), m.CertificateExpiry)
 	dst = appendBool(appendLatency(binary.AppendUvarint(dst, m.FullDatabases), m.Latency), m.Busy)
+	// Trailing groups of fields are left out if they are empty. Fields are identified only by position, so an empty
+	// group is still written if a later one follows.
 	hasReserve := m.DiskReserve.Bytes > 0 || len(m.Usages) > 0
 	if dst = appendBool(dst, m.Clients.Postponed); m.Indexes == (Indexes{}) && len(m.Reindexing) == 0 && !hasReserve {
 		return dst
@@ -178,6 +188,9 @@ func (m *Gossip) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeGossip decodes what another node reports about itself. Each release has appended fields to the message, and a
+// sender may be older or leave out empty trailing fields. So each later group is read only if bytes remain, and
+// otherwise stays zero.
 func decodeGossip(d *decoder) Message {
 	m := &Gossip{GossipVersion: d.uvarint(), Epoch: katakv.Epoch(d.uvarint())}
 	m.Leading = decodeList(d, katakv.MaxShards+1, func() Leading {
@@ -228,7 +241,7 @@ func decodeGossip(d *decoder) Message {
 	return m
 }
 
-// A SnapshotChunk is
+// appendTo encodes one chunk of a Raft snapshot stream:
 //
 //	kind stream shard from to sequence (uvarints) flags(1 B) [raft message] data
 //
@@ -244,6 +257,8 @@ func (m *SnapshotChunk) appendTo(dst []byte) []byte {
 	return append(dst, m.Data...)
 }
 
+// decodeSnapshotChunk decodes one chunk of a Raft snapshot stream. Only the first chunk has the Raft message. Data has
+// no length prefix: it is the rest of the payload, whose memory it shares.
 func decodeSnapshotChunk(d *decoder) Message {
 	m := &SnapshotChunk{
 		Stream:   d.uvarint(),
@@ -297,6 +312,8 @@ func (m *ProbeAnswer) appendTo(dst []byte) []byte {
 	return appendUvarints(dst, m.GossipVersion, uint64(m.Wall), uint64(m.ClockSteps.Held), uint64(m.ClockSteps.Recent))
 }
 
+// decodeProbeAnswer decodes the answer to a liveness probe, with its lease grant. Older releases do not send the clock
+// steps.
 func decodeProbeAnswer(d *decoder) Message {
 	m := &ProbeAnswer{
 		Session: d.session(), Boot: katakv.BootID(d.uvarint()), Sent: time.Duration(d.uvarint()),

@@ -31,6 +31,9 @@ func (b *RaftBatch) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// appendItem encodes one Raft message of a RaftBatch: its shard, a form byte, and the message, in the compact form if
+// possible and otherwise as protobuf. If the message acknowledges an append under a lease grant, the grant's session
+// precedes it, and a bit in the form byte says so.
 func appendItem(dst []byte, item *RaftItem) []byte {
 	dst = binary.AppendUvarint(dst, uint64(item.Shard))
 	invariant.Check(item.Message != nil, "encode a missing raft message")
@@ -56,6 +59,8 @@ const (
 	formStamped  = 2 // added: a session precedes the message
 )
 
+// appendRaft encodes a Raft message as protobuf after a four-byte length. The length is filled in afterwards, so that
+// the message is marshalled directly into dst.
 func appendRaft(dst []byte, m *raftpb.Message) []byte {
 	invariant.Check(m != nil, "encode a missing raft message")
 	at := len(dst)
@@ -66,6 +71,8 @@ func appendRaft(dst []byte, m *raftpb.Message) []byte {
 	return dst
 }
 
+// decodeBatch decodes the Raft messages of one frame. There is no count: they continue to the end of the payload, so
+// that the sender can divide a batch between any two of them.
 func decodeBatch(d *decoder) Message {
 	b := &RaftBatch{Control: d.bool()}
 	for len(d.Data) > 0 {
@@ -78,6 +85,8 @@ func decodeBatch(d *decoder) Message {
 	return b
 }
 
+// item decodes one Raft message of a RaftBatch. Its form byte says whether the message is protobuf or compact, and
+// whether the session of a lease grant precedes it.
 func (d *decoder) item() RaftItem {
 	item := RaftItem{Shard: katakv.ShardID(d.uvarint())}
 	form := d.byte()
@@ -98,7 +107,8 @@ func (d *decoder) item() RaftItem {
 	return item
 }
 
-// raft decodes a Raft message of a type that other nodes may send.
+// raft decodes a length-prefixed Raft message in protobuf form. It rejects the types that Raft only sends to itself,
+// and a missing type, which would be read as MsgHup and start an election.
 func (d *decoder) raft() *raftpb.Message {
 	if len(d.Data) < 4 {
 		d.fail("truncated")
@@ -111,6 +121,8 @@ func (d *decoder) raft() *raftpb.Message {
 	}
 	data := d.Data[4 : 4+n]
 	d.Data = d.Data[4+n:]
+	// A decoded entry takes far more memory than its smallest encoding, so entries are counted before they are
+	// allocated.
 	if count := countRaftElements(data, 0, 0); count > maxRaftElements {
 		d.fail("raft message with more than %d parts", maxRaftElements)
 		return nil

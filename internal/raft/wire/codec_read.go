@@ -16,6 +16,8 @@ func appendConsistency(dst []byte, c katakv.Consistency) []byte {
 	return binary.AppendUvarint(dst, uint64(c.Bound))
 }
 
+// consistency decodes the consistency that a forwarded read asks for: its level, whether any replica may answer, and
+// the staleness bound.
 func (d *decoder) consistency() katakv.Consistency {
 	c := katakv.Consistency{Level: d.consistencyLevel(), Replica: d.bool()}
 	bound := d.uvarint()
@@ -36,6 +38,7 @@ func (d *decoder) consistencyLevel() katakv.Level {
 	return level
 }
 
+// age decodes the staleness of a forwarded reply. It is encoded plus one, so that zero stands for [katakv.UnknownAge].
 func (d *decoder) age() time.Duration {
 	n := d.uvarint()
 	if n > math.MaxInt64 {

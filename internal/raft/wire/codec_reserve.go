@@ -13,6 +13,8 @@ func appendReserve(dst []byte, r space.Reserve) []byte {
 	return appendBool(appendUvarints(dst, uint64(r.Bytes), uint64(r.EvictPercent)), r.Low)
 }
 
+// reserve decodes the part of a node's gossip that says what is left on its nearly full disk. Values out of range are
+// clamped.
 func (d *decoder) reserve() space.Reserve {
 	r := space.Reserve{
 		Bytes:        int64(min(d.uvarint(), math.MaxInt64)),

@@ -9,7 +9,8 @@ import (
 // maxUsageBytes is more than any disk holds, and so small that the sum over all shards cannot overflow.
 const maxUsageBytes = 1 << 48
 
-// A list of quota.Usage is
+// appendUsages encodes, for gossip, the database sizes of the shards that a node leads. Leaders need them to enforce a
+// memory limit that all databases share.
 //
 //	count, then for each: first-slot last-slot count (uvarints), then for each database: number bytes pinned(1 B)
 func appendUsages(dst []byte, usages []quota.Usage) []byte {
@@ -23,6 +24,8 @@ func appendUsages(dst []byte, usages []quota.Usage) []byte {
 	return dst
 }
 
+// usages decodes the database sizes of shards from a node's gossip. Numbers out of range are clamped, not rejected, so
+// that slots and databases are valid and sums over all shards cannot overflow.
 func (d *decoder) usages() []quota.Usage {
 	return decodeList(d, katakv.MaxShards, func() (u quota.Usage) {
 		u.Slots.First = katakv.Slot(min(d.uvarint(), katakv.SlotCount-1))

@@ -30,8 +30,8 @@ func (*WrittenReports) Class() Class { return ClassBulk }
 // Written says which keys of a shard have changed.
 type Written struct {
 	Shard katakv.ShardID
-	// Term is that of the leader, whose entries behind After up to Index the report is about. If they are equal, it
-	// only says that the leader still leads.
+	// Term is that of the leader. The report covers the entries after After, up to Index. If the two are equal, it only
+	// says that the leader still leads.
 	Term         katakv.Term
 	After, Index katakv.Index
 	// All means that any key may have changed.
@@ -40,7 +40,8 @@ type Written struct {
 	Keys []byte
 }
 
-// EachKey calls visit for each key.
+// EachKey calls visit for each changed key in the report, for the invalidation of client-side caches. The keys share
+// memory with w.Keys. It stops at a malformed length.
 func (w *Written) EachKey(visit func(key []byte)) {
 	for keys := w.Keys; len(keys) > 0; {
 		size, n := binary.Uvarint(keys)
@@ -55,7 +56,7 @@ func (w *Written) EachKey(visit func(key []byte)) {
 // maxWrittenReports is how many reports one message has at most: one for each shard that a node leads.
 const maxWrittenReports = katakv.SlotCount + 1
 
-// WrittenReports are
+// appendTo encodes the keys that leaders have written, for a node whose clients use client-side caching:
 //
 //	count { shard term after index(uvarints) all(1 B) keys(uvarint + bytes) }*
 func (m *WrittenReports) appendTo(dst []byte) []byte {
@@ -68,6 +69,8 @@ func (m *WrittenReports) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeWrittenReports decodes the keys that leaders on another node have written, by which this node invalidates
+// client-side caches. The keys stay packed: see [Written.EachKey].
 func decodeWrittenReports(d *decoder) Message {
 	m := &WrittenReports{}
 	for range d.count(maxWrittenReports) {

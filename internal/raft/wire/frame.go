@@ -58,7 +58,9 @@ func AppendFrames(dst []byte, m Message) ([]byte, error) {
 	}
 }
 
-// AtLeast returns a lower bound of the size of m's frames, at much less cost than encoding m.
+// AtLeast returns a lower bound of the size of m's frames, at much less cost than encoding m. It counts only reply
+// values and log entries, which make messages large. A send queue uses it to refuse a message that cannot fit before
+// encoding it.
 func AtLeast(m Message) int {
 	n := FrameHeaderBytes
 	switch m := m.(type) {
@@ -81,8 +83,9 @@ func valueBytes(replies []command.Reply) (n int) {
 	return n
 }
 
-// checkCounts returns an error if m exceeds a limit that is not a number of bytes. A RaftBatch is never too long,
-// because it is divided into frames.
+// checkCounts returns an error if m exceeds a limit that its receiver checks besides the frame's size: the number of
+// operations or replies, or the size of a cluster map. Sending m would make the receiver close the connection. A
+// RaftBatch is never too long, because it is divided into frames.
 func checkCounts(m Message) error {
 	count, limit := 0, 0
 	switch m := m.(type) {
@@ -99,7 +102,8 @@ func checkCounts(m Message) error {
 	return nil
 }
 
-// closeFrame writes the header of the frame from start to the end of dst.
+// closeFrame fills in the length and checksum of the frame that begins at start and ends with dst. The caller has
+// reserved the header's bytes before the payload.
 func closeFrame(dst []byte, start int) error {
 	payload := dst[start+FrameHeaderBytes:]
 	if len(payload) > MaxPayloadBytes {

@@ -126,8 +126,8 @@ type ForwardReply struct {
 // Class returns ClassBulk.
 func (*ForwardReply) Class() Class { return ClassBulk }
 
-// Gossip is what a node regularly tells all others about itself: the epoch of its cluster map, so that nodes with an
-// older map can request it, the shards that it leads, and its condition.
+// Gossip is what a node regularly reports to all others about itself: the epoch of its cluster map, so that nodes with
+// an older map can request it, the shards that it leads, and its condition.
 type Gossip struct {
 	GossipVersion uint64 // rises with each change; the receiver's answers to probes confirm it
 	Epoch         katakv.Epoch

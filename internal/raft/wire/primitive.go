@@ -92,7 +92,8 @@ func (d *decoder) bool() bool {
 	return b == 1
 }
 
-// bytes reads a slice, which shares memory with the input; nil if it is empty.
+// bytes reads a length-prefixed byte slice of at most limit bytes, which shares memory with the input; nil if it is
+// empty.
 func (d *decoder) bytes(limit int) []byte {
 	n := d.uvarint()
 	if n > uint64(limit) || n > uint64(len(d.Data)) {
@@ -107,7 +108,8 @@ func (d *decoder) bytes(limit int) []byte {
 
 func (d *decoder) text() string { return string(d.bytes(maxTextBytes)) }
 
-// count reads the number of elements that follow, each of which takes at least one byte.
+// count reads the number of elements that follow, at most limit. Each element takes at least one byte, so a count above
+// the remaining bytes is rejected before the caller allocates memory for it.
 func (d *decoder) count(limit int) int {
 	n := d.uvarint()
 	if n > uint64(limit) || n > uint64(len(d.Data)) {

@@ -28,8 +28,11 @@ type ScriptTable struct {
 	next    int // the entry that the sender replaces next
 }
 
-// Compress returns the message to send in place of m, which it does not change. If the result is not sent, the sender
-// must empty its table.
+// Compress returns the message to send in place of m, so that the source of a Lua script crosses a connection only
+// once. A script that is already in the table is replaced by its entry's number. A new one is sent in full, with the
+// entry in which both ends store it; entries are reused round-robin.
+//
+// m is not changed. If the result is not sent, the sender must empty its table, since the receiver's would differ.
 func (t *ScriptTable) Compress(m *Forward) *Forward {
 	sent := m
 	for i := range m.Operations {
@@ -54,7 +57,8 @@ func (t *ScriptTable) Compress(m *Forward) *Forward {
 	return sent
 }
 
-// Expand undoes [ScriptTable.Compress] for a decoded message. Errors wrap [ErrMalformed].
+// Expand undoes [ScriptTable.Compress] on the receiving end of a connection. It stores the script sources that m
+// carries, and fills in those that the sender has left out. Errors wrap [ErrMalformed].
 func (t *ScriptTable) Expand(m *Forward) error {
 	for _, s := range m.Scripts {
 		op := &m.Operations[s.Operation]

@@ -42,7 +42,7 @@ type SubscriberCountsAck struct {
 // Class returns ClassControl.
 func (*SubscriberCountsAck) Class() Class { return ClassControl }
 
-// appendTo encodes:
+// appendTo encodes an update of a node's pub/sub subscriber counts:
 //
 //	boot sequence(uvarints) reset complete(1 B each) count(uvarint)
 //	{ channel(uvarint) pattern(uvarint + bytes) subscribers(uvarint) }*
@@ -57,6 +57,8 @@ func (m *SubscriberCounts) appendTo(dst []byte) []byte {
 	return dst
 }
 
+// decodeSubscriberCounts decodes an update of another node's pub/sub subscriber counts. Each topic is the hash of a
+// channel or the text of a pattern.
 func decodeSubscriberCounts(d *decoder) Message {
 	m := &SubscriberCounts{Boot: katakv.BootID(d.uvarint()), Sequence: d.uvarint(), Reset: d.bool(), Complete: d.bool()}
 	for range d.count(MaxTopicCounts) {
@@ -66,7 +68,7 @@ func decodeSubscriberCounts(d *decoder) Message {
 	return m
 }
 
-// appendTo encodes: boot sequence (uvarints).
+// appendTo encodes the acknowledgement: boot sequence (uvarints).
 func (m *SubscriberCountsAck) appendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(kindSubscriberAck)), uint64(m.Boot))
 	return binary.AppendUvarint(dst, m.Sequence)

@@ -25,7 +25,9 @@ func (m Manifest) Names() []string {
 	return append([]string{m.Base}, m.Increments...)
 }
 
-// ParseManifest parses lines of keys and values, of which unknown ones are ignored:
+// ParseManifest parses the manifest of a Redis AOF, which lists at most one base file (type b) and the incremental
+// files (type i) in the order of loading. History files (type h), which a rewrite has replaced, are skipped. Each line
+// has pairs of keys and values, of which unknown ones are ignored:
 //
 //	file appendonly.aof.2.base.rdb seq 2 type b
 //	file appendonly.aof.2.incr.aof seq 2 type i startoffset 0
@@ -66,6 +68,8 @@ type entry struct {
 	kind     byte
 }
 
+// parseEntry parses one line of an AOF manifest, which must end with a newline and have the keys file, seq and type.
+// The file name must not be a path, so that a manifest cannot refer to files outside its directory.
 func parseEntry(line []byte) (e entry, err error) {
 	if line[len(line)-1] != '\n' {
 		return e, errors.New("it is incomplete")

@@ -59,6 +59,7 @@ func (r *Reader) Next() (int, error) {
 		line, err := r.line()
 		annotation := len(line) > 0 && line[0] == '#'
 		switch {
+		// A line that begins with # is an annotation, such as a timestamp. Even a truncated one loses no command.
 		case errors.Is(err, io.EOF) && (annotation || len(line) == 0):
 			return 0, io.EOF
 		case err == nil && annotation:
@@ -76,7 +77,7 @@ func (r *Reader) Next() (int, error) {
 	}
 }
 
-// Skip skips the rest of the current command.
+// Skip discards the unread arguments of the current command, each with the CRLF after it.
 func (r *Reader) Skip() error {
 	for r.left > 0 {
 		size, err := r.beginArg()
@@ -90,7 +91,8 @@ func (r *Reader) Skip() error {
 	return nil
 }
 
-// AppendArg appends the next argument to dst. It skips one of more than maxBytes, and returns a [*TooLargeError].
+// AppendArg appends the next argument of the current command to dst. If the argument has more than maxBytes, it is
+// skipped, so that reading can continue, and the error is a [*TooLargeError].
 func (r *Reader) AppendArg(dst []byte, maxBytes int) ([]byte, error) {
 	size, err := r.beginArg()
 	if err != nil {
@@ -110,7 +112,8 @@ func (r *Reader) AppendArg(dst []byte, maxBytes int) ([]byte, error) {
 	return dst[:len(dst)+n], r.discard(2) // like Redis, it does not check that these are CRLF
 }
 
-// beginArg returns the size of the next argument, which the file is long enough to hold.
+// beginArg reads the header of the next argument, such as $5, and returns the argument's size. It returns ErrTruncated
+// unless the file still holds that many bytes and a CRLF, so that a corrupt size causes no large allocation.
 func (r *Reader) beginArg() (int64, error) {
 	r.left--
 	line, err := r.line()
@@ -136,7 +139,9 @@ func (r *Reader) discard(bytes int64) error {
 	return err
 }
 
-// parseHeader returns the number in a line such as *3 or $5. readErr is the error of reading the line.
+// parseHeader returns the number in a RESP header line such as *3 or $5, whose first byte must be kind. readErr is the
+// error of reading the line. A wrong first byte is reported even at the end of the file, so that corruption is not
+// mistaken for truncation.
 func parseHeader(line []byte, readErr error, kind byte) (int64, error) {
 	switch {
 	case len(line) > 0 && line[0] != kind:
