@@ -15,8 +15,9 @@ type Area struct {
 // ScoreRange is a range of scores, without To.
 type ScoreRange struct{ From, To float64 }
 
-// ScoreRanges returns the ranges that contain the scores of all positions in the area, and of others around it. They
-// are in the order in which Redis searches, without overlaps.
+// ScoreRanges returns the ranges of sorted-set scores that a search of the area must scan. They contain all positions
+// in the area and some around it, so filter the members with [Area.Contains]. The ranges do not overlap, and are in the
+// order in which Redis searches.
 func (a *Area) ScoreRanges() []ScoreRange {
 	cells := a.cells()
 	ranges := make([]ScoreRange, len(cells))
@@ -39,7 +40,7 @@ func (a *Area) Contains(p Position) (metres float64, within bool) {
 	return metres, a.Box || metres <= a.Radius
 }
 
-// bounds returns the longitudes and latitudes that enclose the area.
+// bounds returns the bounding box of a circle or box, in degrees of longitude and latitude.
 func (a *Area) bounds() (west, south, east, north float64) {
 	width, height, reach := a.Radius, a.Radius, a.Center.Latitude
 	if a.Box {
@@ -56,7 +57,8 @@ func (a *Area) bounds() (west, south, east, north float64) {
 		a.Center.Latitude + rows
 }
 
-// cuts returns the number of cuts for which nine cells cover the area in most cases.
+// cuts returns the geohash precision for a search of the area, as Redis estimates it: how often the map is halved in
+// each direction, so that a block of 3 by 3 cells covers the area in most cases.
 func (a *Area) cuts() int {
 	reach := a.Radius
 	if a.Box {
@@ -69,7 +71,7 @@ func (a *Area) cuts() int {
 	for ; reach < halfEquator; reach *= 2 {
 		n++
 	}
-	if north := math.Abs(a.Center.Latitude); north > 80 { // cells are narrow there
+	if north := math.Abs(a.Center.Latitude); north > 80 { // cells are narrow near the poles, so use larger ones
 		n -= 2
 	} else if north > 66 {
 		n--
@@ -77,7 +79,9 @@ func (a *Area) cuts() int {
 	return min(max(n, 1), maxCuts)
 }
 
-// cells returns the cells to search, in order: the one with the centre, then its neighbours that overlap with the area.
+// cells returns the geohash cells that a search of the area must scan. For a circle or box, they are the cell with the
+// centre and then those of its eight neighbours that overlap the bounding box. The order is that of Redis, because
+// clients see it in unsorted results.
 func (a *Area) cells() []cell {
 	if a.Vertices != nil {
 		return a.polygonCells()
@@ -89,6 +93,8 @@ func (a *Area) cells() []cell {
 	_, bottom, _, _ := middle.beside(0, -1).bounds()
 	_, _, right, _ := middle.beside(1, 0).bounds()
 	left, _, _, _ := middle.beside(-1, 0).bounds()
+	// The precision is only an estimate. If the 3 by 3 block does not cover the bounding box, use cells of twice the
+	// size.
 	if cuts > 1 && (top < north || bottom > south || right < east || left > west) {
 		cuts--
 		middle = cellOf(a.Center, cuts, MaxLatitude)
@@ -97,6 +103,7 @@ func (a *Area) cells() []cell {
 	cells := []cell{middle}
 	for _, to := range [][2]int{{0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}} {
 		columns, rows := to[0], to[1]
+		// A neighbour is not needed if the middle cell already extends past the bounding box on that side.
 		beyond := rows > 0 && top > north || rows < 0 && bottom < south ||
 			columns > 0 && right > east || columns < 0 && left < west
 		if cuts > 1 && beyond {

@@ -1,9 +1,10 @@
 package geo
 
-// maxCuts is the number of cuts in each direction for which a cell is a score.
+// maxCuts is the highest geohash precision, in bits for each axis. The number of a cell of that precision is a score.
 const maxCuts = 26
 
-// cell is a cell of the map after the given number of cuts in each direction.
+// cell is a geohash cell: a rectangle of the grid that results from halving the map a number of times in each
+// direction.
 type cell struct {
 	column, row uint32
 	cuts        int

@@ -19,10 +19,12 @@ func Polygon(vertices []Position) Area {
 	return Area{Center: center, Vertices: vertices}
 }
 
-// encloses reports whether a ray from p to the east crosses an odd number of the polygon's edges.
+// encloses reports whether p lies inside the polygon, by ray casting: a ray from p to the east then crosses an odd
+// number of edges.
 func (a *Area) encloses(p Position) (odd bool) {
 	from := a.Vertices[len(a.Vertices)-1]
 	for _, to := range a.Vertices {
+		// Only an edge with one end on each side of p's latitude can cross the ray. It does if it passes east of p.
 		if from.Latitude > p.Latitude != (to.Latitude > p.Latitude) {
 			share := (p.Latitude - to.Latitude) / (from.Latitude - to.Latitude)
 			odd = odd != (p.Longitude < to.Longitude+share*(from.Longitude-to.Longitude))
@@ -35,7 +37,8 @@ func (a *Area) encloses(p Position) (odd bool) {
 // maxPolygonCells bounds the cells that are searched for a polygon. Each costs a seek; more would fit it more closely.
 const maxPolygonCells = 16
 
-// polygonCells returns the smallest cells of which at most maxPolygonCells cover the polygon's bounding box.
+// polygonCells returns the geohash cells that a search of the polygon must scan. It uses the highest precision at which
+// at most maxPolygonCells cells cover the polygon's bounding box.
 func (a *Area) polygonCells() (cells []cell) {
 	low, high := a.Vertices[0], a.Vertices[0]
 	for _, v := range a.Vertices {

@@ -34,7 +34,8 @@ func (p Position) Valid() bool {
 // Score returns the number of the smallest cell that contains the position.
 func (p Position) Score() uint64 { return cellOf(p, maxCuts, MaxLatitude).number() }
 
-// PositionOf returns the centre of the cell whose number is the score.
+// PositionOf decodes a sorted-set score into a position: the centre of the geohash cell with that number. The bits of
+// the score alternate between the cell's column and its row.
 func PositionOf(score float64) Position {
 	number := cast.Uint64(score)
 	west, south, east, north := cell{

@@ -2,7 +2,8 @@ package hyperloglog
 
 import "encoding/binary"
 
-// murmur64A is the hash MurmurHash64A by Austin Appleby.
+// murmur64A is the hash MurmurHash64A by Austin Appleby. Redis hashes the elements of a HyperLogLog with it, so
+// sketches are interchangeable only if the results match bit for bit.
 func murmur64A(data []byte, seed uint64) uint64 {
 	const m, r = 0xc6a4a7935bd1e995, 47
 	h := seed ^ uint64(len(data))*m

@@ -5,7 +5,8 @@ import "math"
 // Registers are those of one or several sketches: for each register its highest value among them.
 type Registers [numRegisters]byte
 
-// Merge raises each register to that of s, unless it is higher already. It returns false if s is damaged.
+// Merge adds a sketch to the union in r: each register becomes the maximum of its own value and that in s. It returns
+// false if s is corrupt, that is, if its sparse runs do not cover exactly all registers.
 func (r *Registers) Merge(s Sketch) bool {
 	if s.Dense() {
 		for i := range r {
@@ -31,7 +32,7 @@ func (r *Registers) Merge(s Sketch) bool {
 
 // Estimate estimates the number of different elements. Source: Otmar Ertl, "New cardinality estimation
 // algorithms for HyperLogLog sketches", arXiv:1702.01284, algorithm 6. Each product is rounded separately, so that all
-// processors get the same result.
+// CPUs get the same result: the float64 conversions prevent fused multiply-add instructions.
 func (r *Registers) Estimate() int64 {
 	var counts [1 << registerBits]int
 	for _, value := range r {
@@ -46,6 +47,9 @@ func (r *Registers) Estimate() int64 {
 	return int64(math.Round(0.5 / math.Ln2 * m * m / z))
 }
 
+// sigma is the function of that name in Ertl's HyperLogLog estimator, which corrects for empty registers. x is their
+// fraction. It sums an infinite series until a term no longer changes the result. The float64 conversions prevent fused
+// multiply-add instructions, so that all CPUs round alike.
 func sigma(x float64) float64 {
 	if x == 1 {
 		return math.Inf(1)
@@ -60,6 +64,9 @@ func sigma(x float64) float64 {
 	}
 }
 
+// tau is the function of that name in Ertl's HyperLogLog estimator, which corrects for registers at their maximum
+// value. x is the fraction of the other registers. It sums an infinite series until a term no longer changes the
+// result. The float64 conversions prevent fused multiply-add instructions, so that all CPUs round alike.
 func tau(x float64) float64 {
 	if x == 0 || x == 1 {
 		return 0

@@ -68,8 +68,9 @@ func (s Sketch) Add(element []byte) (next Sketch, changed, ok bool) {
 	return s.raise(place(element))
 }
 
-// Raise raises each register to that of r, unless it is higher already. It does so one by one, so that the sparse
-// encoding is the same as in Redis. With dense, the result has the dense encoding.
+// Raise merges r into the sketch, as PFMERGE does: each register becomes the maximum of both values. It updates the
+// registers one by one, so that the sparse encoding is the same as in Redis. With dense, the result has the dense
+// encoding. ok is false if s is corrupt.
 func (s Sketch) Raise(r *Registers, dense bool) (next Sketch, ok bool) {
 	next, ok = s, true
 	if dense {
@@ -102,7 +103,7 @@ func (s Sketch) raise(register int, value byte) (next Sketch, changed, ok bool) 
 	return s, true, true
 }
 
-// register returns a register of the dense encoding.
+// register returns register i of the dense encoding. Registers have six bits, so one may span two bytes.
 func (s Sketch) register(i int) byte {
 	at, shift := headerBytes+i*registerBits/8, i*registerBits%8
 	pair := uint16(s[at])
@@ -112,6 +113,7 @@ func (s Sketch) register(i int) byte {
 	return byte(pair >> shift & (1<<registerBits - 1))
 }
 
+// setRegister sets register i of the dense encoding. Registers have six bits, so one may span two bytes.
 func (s Sketch) setRegister(i int, value byte) {
 	at, shift := headerBytes+i*registerBits/8, i*registerBits%8
 	mask, pair := uint16(1<<registerBits-1)<<shift, uint16(value)<<shift
@@ -121,7 +123,8 @@ func (s Sketch) setRegister(i int, value byte) {
 	}
 }
 
-// toDense converts s to the dense encoding.
+// toDense converts s from the run-length (sparse) encoding to the dense one, which has six bits for each register. It
+// returns false if s is corrupt.
 func (s Sketch) toDense() (Sketch, bool) {
 	if s.Dense() {
 		return s, true

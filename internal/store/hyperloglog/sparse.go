@@ -9,7 +9,9 @@ type run struct {
 	bytes  int
 }
 
-// run decodes the run at a position.
+// run decodes the run of equal registers at a byte offset of the sparse encoding. The top bits select one of Redis's
+// three opcodes: 1vvvvvnn for registers of value v+1, 00nnnnnn for zeros, and 01nnnnnn with a second byte for many
+// zeros. The length is n+1.
 func (s Sketch) run(at int) run {
 	b := s[at]
 	switch {
@@ -39,8 +41,9 @@ func appendRun(dst []byte, value byte, length int) []byte {
 	return append(dst, 0x40|byte((length-1)>>8), byte(length-1))
 }
 
-// raiseSparse does what raise does in the sparse encoding, by splitting the run that contains the register. It changes
-// to the dense encoding if the value or the string gets too large.
+// raiseSparse sets a register of a run-length encoded sketch to value, unless it is at least that high already. It
+// splits the run that contains the register into up to three. It converts the sketch to the dense encoding if the value
+// or the sketch gets too large for the sparse one. ok is false if s is corrupt.
 func (s Sketch) raiseSparse(register int, value byte) (next Sketch, changed, ok bool) {
 	before, at, first := headerBytes, headerBytes, 0
 	var old run
@@ -50,6 +53,7 @@ func (s Sketch) raiseSparse(register int, value byte) (next Sketch, changed, ok 
 		}
 		before, first = at, first+old.length
 	}
+	// The runs end before the register, so the sketch is corrupt. With a larger value, toDense reports that below.
 	if at >= len(s) && value <= maxSparseValue {
 		return s, false, false
 	}
@@ -71,7 +75,8 @@ func (s Sketch) raiseSparse(register int, value byte) (next Sketch, changed, ok 
 	return slices.Replace(s, at, min(at+old.bytes, len(s)), runs...).joinRuns(before), true, true
 }
 
-// joinRuns merges equal neighbours among the five runs from a position on, as Redis does.
+// joinRuns merges adjacent runs of the same nonzero value after a run was split, to keep the sparse encoding short.
+// Like Redis, it takes only five steps from the byte offset at, so that both produce the same bytes.
 func (s Sketch) joinRuns(at int) Sketch {
 	for range 5 {
 		if at >= len(s) {

@@ -11,7 +11,8 @@ type builder struct {
 	read     int64
 }
 
-// open appends a cell. The cell before it is then complete, and joins its predecessor if both fit into one.
+// open appends a cell, the totals of the next key range, to the table that is being built. The cell before it is then
+// complete, and is merged with its predecessor if both fit into one, so that deletions do not leave many tiny cells.
 func (b *builder) open(next cell) {
 	if n := len(b.cells); n > 0 {
 		b.bigKeys += len(b.cells[n-1].big)
@@ -19,6 +20,7 @@ func (b *builder) open(next cell) {
 			b.cells = append(b.cells[:n-2], b.joined(b.cells[n-2], b.cells[n-1]))
 		}
 	}
+	// To bound memory, a full table merges its cells in pairs and doubles the cell size.
 	if len(b.cells) == maxCells {
 		for i := range maxCells / 2 {
 			b.cells[i] = b.joined(b.cells[2*i], b.cells[2*i+1])
@@ -28,6 +30,7 @@ func (b *builder) open(next cell) {
 	b.cells = append(b.cells, next)
 }
 
+// joined returns the cell that covers two adjacent cells. Its totals are valid only while those of both are.
 func (b *builder) joined(c, next cell) cell {
 	c.records, c.keys, c.expires = c.records+next.records, c.keys+next.keys, c.expires+next.expires
 	c.expireAtSum += next.expireAtSum
@@ -46,9 +49,12 @@ func (b *builder) bigLimit() int {
 	return MaxBigKeys
 }
 
-// add counts the next record.
+// add adds the next record, in key order, to the totals of the last cell. If that cell is full, it first starts a new
+// one. It also narrows the time during which the cell's cached totals are valid.
 func (b *builder) add(r *Record) {
 	b.read++
+	// The journal of written keys keeps only this prefix of a key. Keys that share it must stay in one cell, or a write
+	// could invalidate the wrong cell.
 	bound := r.Key[:min(len(r.Key), maxBoundBytes)]
 	if b.cells[len(b.cells)-1].records >= b.cellKeys && string(bound) > string(b.previous) {
 		b.open(newCell(separator(b.previous, bound)))
@@ -58,6 +64,7 @@ func (b *builder) add(r *Record) {
 		b.previous = append(b.previous[:0], bound...)
 	}
 	if r.Absent {
+		// The key may have expired just now, so a count for an earlier time must read the cell again.
 		c.validFrom = b.now
 		return
 	}
@@ -83,6 +90,8 @@ func separator(low, high []byte) string {
 	return string(high[:n+1])
 }
 
+// result sums the totals of all cells, and picks the biggest keys among them. Cells store sums of absolute expiry
+// times, which stay valid as time passes; result converts them to remaining TTLs.
 func (b *builder) result() Result {
 	r := Result{Read: b.read}
 	for i := range b.cells {

@@ -42,10 +42,13 @@ type Index struct {
 	recent [recentKeys]uint32
 }
 
-// Written records a write or deletion of a key. If it returns false the journal is full: discard the index.
+// Written appends a written or deleted key to the journal, so that the next count reads the key's cell again instead of
+// using its cached totals. It returns false if the journal is so long that nearly all cells must be read anyway: the
+// caller must then discard the index.
 func (x *Index) Written(key []byte) bool {
 	key = key[:min(len(key), maxBoundBytes)]
 	keys, recent := x.journal.keys, &x.recent[crc32.Checksum(key, castagnoli)%recentKeys]
+	// A key needs only one journal entry between two views, so hot keys do not fill the journal.
 	if at := int(*recent); at > 0 && bytes.Equal(keys[at:at+int(keys[at-1])], key) {
 		return true
 	}
@@ -63,7 +66,8 @@ func (x *Index) Written(key []byte) bool {
 	return true
 }
 
-// View returns the means to count the keys as they are now.
+// View returns a view that counts the keys as they are now, on any goroutine. It also trims from the journal the writes
+// that the latest cached count includes.
 func (x *Index) View() *View {
 	if t := x.latest.Load(); t != nil {
 		position := t.journal.end()
@@ -71,6 +75,7 @@ func (x *Index) View() *View {
 			x.journal = journal{start: position, keys: keys}
 		}
 	}
+	// The view's count includes all writes so far, so a key that is written again needs a new journal entry.
 	clear(x.recent[:])
 	return &View{latest: &x.latest, journal: x.journal}
 }

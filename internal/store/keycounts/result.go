@@ -60,7 +60,8 @@ type Result struct {
 	Read int64
 }
 
-// withBig inserts a key into a sorted list of at most limit keys.
+// withBig inserts a key into a top-k list, which is sorted by descending size and has at most limit keys. If the list
+// is full, the smallest key drops out.
 func withBig(list []BigKey, key BigKey, limit int) []BigKey {
 	at, _ := slices.BinarySearchFunc(list, key, func(a, b BigKey) int {
 		return cmp.Or(cmp.Compare(b.Weight(), a.Weight()), cmp.Compare(a.Name, b.Name))

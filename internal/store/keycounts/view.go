@@ -56,8 +56,9 @@ type View struct {
 	journal journal
 }
 
-// Count counts the keys at a time in milliseconds. scan must show the state in which the view was made. Count returns
-// false if scan has.
+// Count counts the keys at a time in milliseconds. It reuses the cached totals of the key ranges (cells) that have not
+// changed, reads the others with scan, and caches the result for the next count. scan must show the state in which the
+// view was made. Count returns false if scan has failed.
 func (v *View) Count(now int64, scan Scan) (Result, bool) {
 	base, stale := v.base(now)
 	b := builder{now: now, table: table{
@@ -69,6 +70,7 @@ func (v *View) Count(now int64, scan Scan) (Result, bool) {
 			i++
 			continue
 		}
+		// One scan reads a whole run of stale cells.
 		start, end := base.cells[i].start, ""
 		for i < len(stale) && stale[i] {
 			i++
@@ -81,6 +83,7 @@ func (v *View) Count(now int64, scan Scan) (Result, bool) {
 		}
 	}
 	if v.latest != nil {
+		// Views are counted concurrently. The table of an older view must not replace that of a newer one.
 		if old := v.latest.Load(); old == nil || old.journal.end() <= v.journal.end() {
 			v.latest.CompareAndSwap(old, &b.table)
 		}
@@ -88,7 +91,9 @@ func (v *View) Count(now int64, scan Scan) (Result, bool) {
 	return b.result(), true
 }
 
-// base returns the table to start from, and which of its cells must be read.
+// base returns the cached count to start from, and which of its cells (key ranges) are stale. A cell is stale if one of
+// its keys was written between that count and this view, or if its totals do not hold at the time now because of
+// expiry. Without a usable cached count, base returns a single stale cell that covers all keys.
 func (v *View) base(now int64) (t *table, stale []bool) {
 	var written []byte
 	known := false
@@ -108,6 +113,7 @@ func (v *View) base(now int64) (t *table, stale []bool) {
 		stale[i] = now < t.cells[i].validFrom || now >= t.cells[i].validUntil
 	}
 	for len(written) > 0 {
+		// Each key in the journal follows its length in one byte.
 		key := written[1 : 1+int(written[0])]
 		stale[sort.Search(len(t.cells), func(i int) bool { return t.cells[i].start > string(key) })-1] = true
 		written = written[1+len(key):]

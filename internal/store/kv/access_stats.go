@@ -18,7 +18,8 @@ type AccessStats struct {
 // it is replaced.
 func (m *ShardState) AccessStats() *AccessStats { return m.accessStats }
 
-// RecordLastUses makes a leader record the latest uses of keys from now on. It reports whether that is a change.
+// RecordLastUses makes a leader record when keys were last accessed, for OBJECT IDLETIME. It reports whether recording
+// was off before.
 func (m *ShardState) RecordLastUses(now int64) bool {
 	if m.lastUses != nil {
 		return false
@@ -27,7 +28,9 @@ func (m *ShardState) RecordLastUses(now int64) bool {
 	return true
 }
 
-// recordAccess records that a command has used its keys.
+// recordAccess updates the LRU and LFU statistics of a command's keys. One table serves eviction in databases with a
+// size limit, and a small one serves OBJECT IDLETIME in the others. As in Redis, TOUCH counts as an access even for a
+// client in NO-TOUCH mode.
 func (t *tx) recordAccess(op *command.Operation) {
 	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
 	if !limited && lastUses == nil || !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
@@ -49,7 +52,8 @@ func (s *AccessStats) covers(database uint8) bool {
 	return s != nil && int(database) < layout.Databases && s.of[database].MaxBytes != 0
 }
 
-// Used implements [command.Tx].
+// Used implements [command.Tx]. It returns a key's idle time in milliseconds and its LFU counter. Only databases with a
+// size limit track all keys. For other databases known is false, and idle is a lower bound.
 func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 	s := t.shard.accessStats
 	if !s.covers(t.database) {
@@ -65,8 +69,9 @@ func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
 // ForgetAccessStats must be called when a leadership ends.
 func (m *ShardState) ForgetAccessStats() { m.accessStats, m.lastUses = nil, nil }
 
-// GrowAccessStats enlarges the table of access statistics to hold all keys. Afterwards [ShardState.AccessStats] may
-// return another table.
+// GrowAccessStats enlarges the table of LRU and LFU statistics to fit the number of keys in databases with a size
+// limit, once those are counted. Readers on other goroutines share the old table, so it is replaced rather than
+// changed: afterwards [ShardState.AccessStats] may return another table.
 func (e *Evaluator) GrowAccessStats() {
 	l := e.limited
 	if l == nil || !l.held.known {

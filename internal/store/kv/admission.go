@@ -14,15 +14,19 @@ var errDatabaseFull = &katakv.Error{
 	Code: katakv.CodeFull, Message: "command not allowed when used memory > 'maxmemory'.",
 }
 
-// mayExecute returns the reason why a command is refused whatever its keys hold, or nil.
+// mayExecute is the admission check before a command runs. It returns an error if the shard accepts no writes, the disk
+// is nearly full, the command would change a CDC stream, or the database is over its size limit. Otherwise it returns
+// nil.
 func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	e := t.writer
 	if e == nil {
 		return nil
 	}
 	if t.sandbox != nil {
+		// A sandbox does not know the state of the shards. They repeat these checks when the results are committed.
 		t.sandbox.Demands.add(op)
 	}
+	// pending.trial is set while a committed cross-shard transaction is applied, which must not be refused any more.
 	if e.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
 		return e.WriteRefusal
@@ -82,7 +86,7 @@ func FeedStreams(m *placement.Map) []cdc.FeedStream {
 
 // An entry is at most katakv.MaxEntryBytes long, or no follower could receive it. Commands may change much more than
 // their own size: COPY a large value, or a script one byte in each chunk of a long string. So a command whose changes
-// do not fit behind those of others is rolled back, and executed in a later entry. If they would not fit into any
+// do not fit after those of others is rolled back, and executed in a later entry. If they would not fit into any
 // entry, it is refused.
 
 const (
@@ -98,8 +102,9 @@ const (
 	maxSweptBytes = katakv.MaxEntryBytes / 2
 )
 
-// mustFit refuses the current command if its changes do not fit into the entry, or on the disk. alone is the error if
-// they would not fit into any other entry either.
+// mustFit refuses the current command if its changes make the pending Raft entry too large, or do not fit on the disk.
+// If the changes would fit into an entry of their own, the refusal is errNoCapacity, and the command is executed again
+// in a later entry. Otherwise the refusal is alone, which the client sees.
 func (t *tx) mustFit(alone *katakv.Error) {
 	t.mustFitReserve()
 	switch size, before := t.writer.pending.bytes, t.writer.before.bytes; {

@@ -14,6 +14,8 @@ import (
 // readers read the changed lists and streams whole.
 const maxEditsBytes = 8 << 20
 
+// count returns how many records the pending entry has written and how many ranges it has flushed so far. Annotations
+// for CDC use these numbers as a position in the entry.
 func (w *writes) count() logical.EffectCount {
 	n := logical.EffectCount{Ranges: len(w.cleared)}
 	for i := range w.list {
@@ -24,8 +26,10 @@ func (w *writes) count() logical.EffectCount {
 	return n
 }
 
-// annotateParticipant calls apply, and annotates its effects as those of a transaction participant. Later writes of the
-// entry are appended instead of replacing these records, so that CDC attributes each change to its transaction.
+// annotateParticipant calls apply, which applies a participant of a cross-shard transaction, and annotates the
+// resulting effects with the transaction's id. Later writes of the entry are appended instead of replacing these
+// records, so that CDC attributes each change to its transaction. No annotation is needed if the transaction writes to
+// only one shard, or the change log is off.
 func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 	if p.Writers < 2 || !e.shard.meta.History.On() {
 		apply()
@@ -40,7 +44,8 @@ func (e *Evaluator) annotateParticipant(p *txn.Participant, apply func()) {
 
 func (e *Evaluator) journals() bool { return e.Journals && e.FeatureLevel >= feature.Annotations }
 
-// wantsEdits reports whether changes of a record's value are journaled. Readers read a new value whole.
+// wantsEdits reports whether changes of a record's elements are journaled for CDC. A value that the pending entry has
+// created needs no journal, because CDC reads it whole.
 func (e *Evaluator) wantsEdits(r *layout.Record) bool {
 	return e.journals() && r.HasEdits() && r.Creation.Index() != e.pending.index
 }
@@ -53,7 +58,9 @@ func (c *elements) Journal() *collection.Journal {
 	return c.journal
 }
 
-// annotateEdits records the change that has written a key's record. A nil journal stands for an unknown change.
+// annotateEdits attaches the element-level edits of a list or stream to the pending entry, so that CDC can report them
+// without reading the whole value. r is the key's new record. The edits are moved out of the journal j. A nil j stands
+// for an unknown change, which is marked as incomplete.
 func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, j *collection.Journal) {
 	if !e.wantsEdits(r) {
 		return
@@ -66,7 +73,8 @@ func (e *Evaluator) annotateEdits(database uint8, key []byte, r *layout.Record, 
 	a.Edits = append(a.Edits, edits)
 }
 
-// finalAnnotations returns the annotations of the pending entry, without edits if those would make it too large.
+// finalAnnotations returns the CDC annotations of the pending entry. It drops the element-level edits if they or the
+// entry are too large. CDC then reads the changed lists and streams whole.
 func (e *Evaluator) finalAnnotations() logical.Annotations {
 	const overhead = 32
 	a, size := e.pending.annotations, 0

@@ -74,7 +74,9 @@ func (a *Answers) SetPresentTime(now int64) { a.tx.clock.present = now }
 // read as it does writes.
 func NeedsLeader(r *command.Reply) bool { return r.Err == errLaterClock || r.Err == errLocked }
 
-// Read executes op, which must not write. Keys outside the shard's slots are refused with CodeNotLeader. The reply's
+// Read executes op, which must not write, without going through the Raft log. Keys outside the shard's slots are
+// refused with CodeNotLeader. If the result depends on a later time than that of the state, as when a key expires
+// before the time given to [Answers.SetLatestTime], the reply is an error for which [NeedsLeader] is true. The reply's
 // slices belong to the caller.
 func (a *Answers) Read(m *ShardState, op *command.Operation) command.Reply {
 	if op.Writes() {
@@ -99,9 +101,10 @@ func (m *ShardState) Read(r engine.Reader, op *command.Operation) command.Reply 
 	return a.Read(m, op)
 }
 
-// ReadAll executes several reads whose replies are sent together. latest is the highest present time of the shard:
-// strong reads use it as in [Answers.SetLatestTime], others as in [Answers.SetPresentTime]. Reads of collections are
-// limited as by [Answers.StopLongReads].
+// ReadAll executes several reads whose replies are sent together. latest is the highest time that the shard's leader
+// may have reached by now. All reads compute TTLs from it. A strong read that meets a key which expires by then is
+// referred to the leader: see [Answers.SetLatestTime]. Long reads of collections are stopped, so that they do not block
+// the core: see [Answers.StopLongReads].
 func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest int64, strong bool) []command.Reply {
 	replies := make([]command.Reply, len(ops))
 	a := NewAnswers(r)
@@ -119,9 +122,9 @@ func (m *ShardState) ReadAll(r engine.Reader, ops []command.Operation, latest in
 // NoCapacity is the reply to an operation that was not executed because the replies before it are large.
 func NoCapacity() command.Reply { return command.ErrorReply(errNoCapacity) }
 
-// AppendRecordsRead appends the engine keys of the records that an operation is expected to read, in the slots that are
-// wanted. The elements of collections and the chunks of long strings are not among them. It reuses the memory of keys
-// between the length of the slice and its capacity.
+// AppendRecordsRead appends the engine keys of the records that an operation is expected to read, so that the caller
+// can prefetch them. It includes only slots that are wanted, and no elements of collections or chunks of long strings.
+// To avoid allocations, it reuses the key buffers between the length of keys and its capacity.
 func AppendRecordsRead(keys [][]byte, op *command.Operation, wanted func(katakv.Slot) bool) [][]byte {
 	if t := txn.Of(op); t != nil {
 		for _, inner := range t.Commands {

@@ -7,7 +7,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Awaited are the keys for which clients wait, named as by [WaitedKey].
+// Awaited is the set of keys on which clients are blocked, as by BLPOP or XREAD. They are named as by [WaitedKey].
 type Awaited interface {
 	// Awaits reports whether clients wait for a key.
 	Awaits(key []byte) bool
@@ -28,9 +28,10 @@ func WaitedKey(database uint8, key []byte) string {
 	return string(layout.AppendRecordKey(nil, database, key))
 }
 
-// Changed returns the keys for which clients wait, by [Evaluator.Awaited], and that were written since the last call,
-// in that order. A key may be there several times. After [Evaluator.Entry] it also returns keys that the entry deletes
-// because they have expired.
+// Changed returns the keys with blocked clients ([Evaluator.Awaited]) that were written since the last call, in the
+// order of the writes, so that the replica can serve those clients. Each comes with the type that it holds now. A key
+// may appear several times. After [Evaluator.Entry] it also returns keys that the entry deletes because they have
+// expired.
 func (e *Evaluator) Changed() []Changed {
 	changed := make([]Changed, len(e.pending.changed))
 	for i, key := range e.pending.changed {
@@ -43,8 +44,9 @@ func (e *Evaluator) Changed() []Changed {
 	return changed
 }
 
-// MayHaveNewEntries reports whether readers who wait for entries of a changed key, named as by [WaitedKey], may find
-// something new. They cannot if the pending entry does not change the stream's last id, as with XACK and XDEL.
+// MayHaveNewEntries reports whether clients that are blocked reading a changed stream should be woken. key is named as
+// by [WaitedKey]. It returns false only if the pending Raft entry leaves the stream's last id unchanged, as XACK and
+// XDEL do. In any case of doubt it returns true, which costs only a needless wake-up.
 func (e *Evaluator) MayHaveNewEntries(key string) bool {
 	at, ok := e.pending.find([]byte(key))
 	if !ok || e.pending.list[at].Record == nil || e.pending.list[at].Record.DataType().Grew == nil {
@@ -56,6 +58,7 @@ func (e *Evaluator) MayHaveNewEntries(key string) bool {
 		return true
 	}
 	before, err := layout.DecodeRecord(data)
+	// Another creation revision means that the key was deleted and created again.
 	return err != nil || before.Kind != now.Kind || before.Creation != now.Creation ||
 		now.DataType().Grew(before.Payload, now.Payload)
 }
@@ -67,14 +70,14 @@ func (e *Evaluator) PendingChange(key string) katakv.Index {
 	return last.index
 }
 
-// recordCleared records that everything in a span was deleted.
+// recordCleared records a change of all keys with blocked clients in a flushed span.
 func (w *writes) recordCleared(span engine.Span) {
 	if w.awaited != nil {
 		w.changed = append(w.changed, w.awaited.AwaitedIn(span)...)
 	}
 }
 
-// recordChanged records a write of a key if clients wait for it.
+// recordChanged records a write of a key if clients are blocked on it, for [Evaluator.Changed].
 func (w *writes) recordChanged(key []byte) {
 	if w.awaited == nil || !w.awaited.Awaits(key) {
 		return

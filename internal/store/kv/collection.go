@@ -54,14 +54,15 @@ type elements struct {
 	record   layout.Record
 	changes  int
 	changing bool
-	// looking is set if the elements are read only to see whether they have expired. Damage is then only recorded in
-	// damaged: the next command that uses them reports it.
+	// looking is set if the elements are read only to see whether they have expired. Corruption then only sets damaged
+	// and refuses nothing: the next command that uses the elements reports it.
 	looking, damaged bool
 	// journal has the edits since the last Set; nil: nobody records them.
 	journal *collection.Journal
 }
 
-// Collection implements [command.Tx].
+// Collection implements [command.Tx]. It opens the collection under a key, which is empty if the key is absent. It
+// starts a savepoint, because a command can exceed a read limit after it has written elements.
 func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	t.allowRollback()
 	t.opened = true
@@ -70,7 +71,9 @@ func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	return c
 }
 
-// load returns the key's record, which it reads unless the cached one is up to date.
+// load returns the record of the collection's key, or an empty record if the key is absent. It reads the record again
+// only if some key was written since the last call. It keeps the cached record during a change, when that is newer than
+// the stored one. A key of another type refuses the command.
 func (c *elements) load() *layout.Record {
 	if c.changing || c.changes == c.tx.changes {
 		return &c.record
@@ -84,6 +87,7 @@ func (c *elements) load() *layout.Record {
 		c.tx.refuse(errWrongType)
 		return &c.record
 	}
+	// A borrowed head belongs to a write of the pending entry, so the command gets a copy.
 	if c.record = f.record; f.borrowed {
 		c.record.Payload = append([]byte{}, f.record.Payload...)
 	}
@@ -107,7 +111,8 @@ func (c *elements) Head() []byte {
 	return nil
 }
 
-// Expired implements [collection.Store].
+// Expired implements [collection.Store]. It reports whether the shard's time has reached the expiry time of a hash
+// field. A sandbox also notifies its host, because the command's result now depends on the time.
 func (c *elements) Expired(at int64) bool {
 	expired := c.tx.clock.reached(at)
 	if s := c.tx.sandbox; s != nil {
@@ -116,14 +121,17 @@ func (c *elements) Expired(at int64) bool {
 	return expired
 }
 
-// Damaged implements [collection.Store]. A command that was refused finds nothing any more, which is no damage.
+// Damaged implements [collection.Store]. It refuses the command because stored data is corrupt. A command that is
+// refused already sees all subkeys as absent, so its reports are ignored.
 func (c *elements) Damaged(what string) {
 	if c.damaged = true; !c.looking && c.tx.refusal == nil {
 		c.tx.refuseDamaged(c.key, fmt.Errorf("%v: %s", command.Type(c.kind), what))
 	}
 }
 
-// Subkey implements [collection.Store].
+// Subkey implements [collection.Store]. It returns the value of one subkey from the first source that knows it: the
+// pending entry, the leader's subkey cache, the proposed entries, or the engine. The read counts toward the command's
+// limits.
 func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	t, r := c.tx, c.load()
 	if r.Written == 0 || t.refusal != nil {
@@ -134,7 +142,7 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.Creation.Index() == t.writer.pending.index: // nobody else has subkeys of a new collection
+	case t.writer != nil && r.Creation.Index() == t.writer.pending.index: // a new collection has only pending subkeys
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
 			value, found = t.view.readBeforePending(t.key, t.view.subkeyGetter())
@@ -146,7 +154,9 @@ func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	return value, found
 }
 
-// Set implements [collection.Store].
+// Set implements [collection.Store]. It ends a change of the collection: it writes the key's record with the new
+// element count, head and revision, and keeps the TTL. Size 0 with a nil head deletes the key, its subkeys and its
+// expiry marker.
 func (c *elements) Set(size int, head []byte) {
 	t := c.tx
 	r := *c.load()
@@ -180,6 +190,7 @@ func (c *elements) Set(size int, head []byte) {
 		return
 	}
 	t.writer.pending.setRecord(t.database, c.key, r)
+	// The expiry marker tells the expiry sweep whether it must also delete subkeys, so it has to be kept current.
 	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
 		t.writer.records.putExpiryMarker(t.database, c.key, &r)
 	}
@@ -190,7 +201,8 @@ func (c *elements) Set(size int, head []byte) {
 	c.record = r
 }
 
-// SetSubkey implements [collection.Store].
+// SetSubkey implements [collection.Store]. It adds the write of one subkey to the pending entry. The first subkey of a
+// new collection allocates the creation revision, which is part of the engine keys of all its subkeys.
 func (c *elements) SetSubkey(name, value []byte) {
 	t, r := c.tx, c.load()
 	if r.Creation == 0 && t.refusal == nil {
@@ -199,9 +211,12 @@ func (c *elements) SetSubkey(name, value []byte) {
 	if t.refusal != nil {
 		return
 	}
+	// This write makes the collection large, but size accounting has no total for it yet. It must know that in case
+	// this entry also deletes the collection.
 	if l := t.writer.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
-		l.markSmall(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
+		l.markSmall(r.ValueID(t.database, c.slot))
 	}
+	// Written saturates at ManySubkeys, from which on the subkeys are deleted as one range.
 	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.writer.records.addsExtraKeys(c.slot)
 	t.meter.step()
@@ -218,7 +233,8 @@ func (c *elements) DeleteSubkey(name []byte) {
 	c.tx.writer.pending.delete(c.engineKey(name))
 }
 
-// DeleteSubkeys implements [collection.Store].
+// DeleteSubkeys implements [collection.Store]. It deletes the subkeys with names in [from, to). A large collection gets
+// one range deletion. In a small one the subkeys are deleted one by one, which is cheaper in Pebble.
 func (c *elements) DeleteSubkeys(from, to []byte) {
 	r := c.load()
 	if r.Written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
@@ -229,6 +245,7 @@ func (c *elements) DeleteSubkeys(from, to []byte) {
 		c.tx.writer.pending.deleteRange(c.engineKey(from), c.engineKey(to))
 		return
 	}
+	// The names are collected first, because a scan's visitor must not write to the collection.
 	var names [][]byte
 	c.Names(from, to, func(name []byte) bool {
 		names = append(names, bytes.Clone(name))
@@ -275,7 +292,8 @@ func (c *elements) Descend(from, to []byte, visit func(name, value []byte) bool)
 	c.walk(from, to, true, c.counted(visit))
 }
 
-// Last implements [collection.Store].
+// Last implements [collection.Store]. It returns the last subkey with a name in [from, to), from the leader's subkey
+// cache if possible, and otherwise by a descending scan.
 func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
 	if r := c.load(); c.mayScan(r) {
 		if name, value, found = c.cache().Last(r.ValueID(c.tx.database, c.slot), from, to); found {
@@ -303,13 +321,15 @@ func (c *elements) counted(visit func(name, value []byte) bool) func(name, value
 	}
 }
 
-// walk visits the subkeys between two names, including writes that are not applied yet.
+// walk visits the subkeys with names in [from, to), in descending order if down is set. It includes writes that are not
+// applied yet, and reads through the leader's subkey cache where there is one.
 func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byte) bool) {
 	t, r := c.tx, c.load()
 	if !c.mayScan(r) {
 		return
 	}
-	// A list bounds its scans of elements by its ends. Beyond them lie deleted ones, which the engine skips slowly.
+	// Tight keeps the cache from reading beyond the range. A list bounds its scans of elements by its two ends, and
+	// beyond those lie the tombstones of popped elements, which the engine skips slowly.
 	scan := subkeycache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
 	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")
 }
@@ -322,7 +342,9 @@ func (c *elements) cache() *subkeycache.Cache {
 	return c.tx.writer.pending.cache
 }
 
-// scanView is a [subkeycache.Source].
+// scanView is the [subkeycache.Source] that serves misses of the subkey cache. It scans a range of the collection's
+// subkeys in the engine, merged with the writes that are not applied yet, and passes their names without the key
+// prefix.
 func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) error {
 	span, prefixBytes := c.spanOf(r.From, r.To)
 	if string(span.Start) >= string(span.End) {
@@ -332,8 +354,9 @@ func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) erro
 	return c.tx.view.merge(span, r.Down, c.record.Creation.Index(), take)
 }
 
-// spanOf returns the span of the engine's keys of the subkeys between two names, and how many bytes of these keys
-// precede the names.
+// spanOf returns the span of engine keys for the subkeys with names in [from, to), and the length of the prefix that
+// precedes the name in each key. A nil to means no upper bound: the span then ends at the prefix of the next creation
+// revision.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
 	prefix := layout.AppendSubkeyPrefix(nil, c.tx.database, c.slot, c.record.Creation)
 	span = engine.Span{

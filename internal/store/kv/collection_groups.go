@@ -16,8 +16,10 @@ import (
 // So a collection that changes all the time is never packed, and a new revision replaces the one before.
 const groupReadsAt, groupSubkeysAt = 8, 9
 
-// CachedGroup implements [collection.Store]. Nothing is cached for commands that may write: they also see changes
-// that the engine does not have yet.
+// CachedGroup implements [collection.Store]. It returns the children of one tree node packed into one value from the
+// engine's cache, so that a read can search them in memory. It returns nil if the caller must scan the subkeys itself.
+// A group is packed only after g.Reads reads at the same revision, so a collection that changes all the time is never
+// packed. Nothing is cached for commands that may write: they also see changes that the engine does not have yet.
 func (c *elements) CachedGroup(g collection.Group) []byte {
 	t, r := c.tx, c.load()
 	keeper, ok := t.view.reader.(engine.Keeper)
@@ -27,6 +29,8 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 	t.key = append(append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), g.First), g.From...)
 	t.key[0] |= engine.DerivedBit
 	reads := 1
+	// The cached value is the collection's revision, a read counter, and the packed subkeys if there are any yet. A
+	// write changes the revision, which invalidates the value.
 	if kept := keeper.Derived(t.key); kept != nil && katakv.Revision(binary.BigEndian.Uint64(kept)) == r.Revision {
 		if len(kept) > groupSubkeysAt {
 			return kept[groupSubkeysAt:]
@@ -42,8 +46,9 @@ func (c *elements) CachedGroup(g collection.Group) []byte {
 	return packed
 }
 
-// pack reads the subkeys of a group and returns them packed, or nil. They count as one subkey: the state is checked
-// once, after all were read.
+// pack reads the children of one tree node from the engine and returns them packed into one value for the cache, or
+// nil. They count as one subkey toward the read limits. That one check comes after the scan, and also verifies that the
+// shard's state has not changed meanwhile.
 func (c *elements) pack(g collection.Group) []byte {
 	span, prefixBytes := c.spanOf(g.Bounds())
 	if string(span.Start) >= string(span.End) {

@@ -14,8 +14,9 @@ var ErrPanicked = katakv.Errorf(katakv.CodeInternal,
 // errAbandoned is ErrPanicked for a command that was rolled back. Its code is final, so that nodes do not retry it.
 var errAbandoned = &katakv.Error{Code: katakv.CodeInvalid, Message: ErrPanicked.Message}
 
-// call runs the function of a command. If that panics, the command is refused, together with the transaction or script
-// that contains it: its writes are only in the pending entry, from which they are rolled back.
+// call runs the function of a command, and recovers from a panic in it if that is safe. The command is then refused,
+// together with the transaction or script that contains it: its writes are only in the pending entry, from which they
+// are rolled back. If they cannot be rolled back, the panic continues.
 func (t *tx) call(op *command.Operation) command.Reply {
 	changes, returned := 0, false
 	if t.writer != nil {
@@ -35,8 +36,9 @@ func (t *tx) call(op *command.Operation) command.Reply {
 	return reply
 }
 
-// mayAbandon reports whether a half-executed command can be refused without any lasting effect. changes is the pending
-// entry's count of writes when the command began.
+// mayAbandon reports whether a command that has panicked can be refused without any lasting effect. That holds if it
+// has written nothing, or if a savepoint precedes all its writes. changes is the pending entry's count of writes when
+// the command began.
 func (e *Evaluator) mayAbandon(op *command.Operation, changes int) bool {
 	switch {
 	case e.pending.trial != nil: // its transaction is committed, and the other participants apply it too

@@ -19,8 +19,9 @@ const maxInlineCopyBytes = 2 << 20
 // Copy implements [command.Tx].
 func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
 
-// Move implements [command.Tx]. Within a slot, subkeys stay where they are: their engine keys do not contain the
-// client's key.
+// Move implements [command.Tx]. It renames a key. Within a slot only the record moves: the engine keys of subkeys do
+// not contain the client's key, so the cost does not depend on the size of the value. Between slots the value is
+// copied.
 func (t *tx) Move(from, to []byte) {
 	if slot.In(t.database, from) != slot.In(t.database, to) {
 		t.Transfer(from, t.database, to, true)
@@ -39,7 +40,8 @@ func (t *tx) InDatabase(database uint8, do func()) {
 	do()
 }
 
-// Transfer implements [command.Tx].
+// Transfer implements [command.Tx]. It copies the value and TTL of the key from to the key to in the given database,
+// and replaces any value there. With move it also deletes the source.
 func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
@@ -49,6 +51,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 		value = t.readLong(from, source.Slot, &r, 0, r.Size)
 	}
 	if move {
+		// If the source may not be written, this refuses the command before anything is copied.
 		t.mayWrite(from)
 	}
 	previous := t.useDatabase(database)
@@ -65,8 +68,10 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	}
 }
 
-// copyCollection copies a collection with all its subkeys. It is refused if there are more subkeys than a command may
-// read.
+// copyCollection copies a collection, whose record is r, with all its subkeys to the key to. The command is refused if
+// there are more subkeys than it may read. A copy to another slot that exceeds maxInlineCopyBytes is left to the
+// cross-shard executor. That builds the copy under a temporary staging key and runs the command again, which then only
+// renames the staging key.
 func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
 	if t.refusal != nil || !t.requireLevel(&r) {
 		return
@@ -91,13 +96,16 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
 	default:
+		// This error makes the node repeat the command in the cross-shard executor, which can stage the copy.
 		t.refuse(command.ErrLacksSlots)
 	}
 }
 
-// copySubkeys copies the subkeys of a collection to that of the record r in a slot. If bounded is set, it gives up and
-// returns false after maxInlineCopyBytes.
+// copySubkeys copies all subkeys of the collection source to the new collection with the record r in slot s, and counts
+// them in r. It returns false only if bounded is set and the copy exceeds maxInlineCopyBytes. If the command is refused
+// for reading too much, the result is still true.
 func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
+	// Unless elements are packed, their number shows in advance whether the copy would exceed the read limit.
 	if !bounded && !r.DataType().PacksElements && !t.meter.canRead(r.Size) {
 		return true
 	}
@@ -115,7 +123,8 @@ func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record,
 	return !bounded || size <= maxInlineCopyBytes
 }
 
-// detach deletes the record r of a key, but not its subkeys. The caller must attach it to a key of the same slot.
+// detach is the first half of a rename: it deletes the record r of a key and its expiry marker, but not its subkeys.
+// The caller must attach the record to a key of the same slot.
 func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return
@@ -124,7 +133,9 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
-	if r.IsCollection() && r.MayHaveSubkeys() { // tells logical decoding of the rename
+	// The next two deletions remove nothing, because no such subkeys exist. They are marks in the Raft entry, by which
+	// logical decoding (CDC, patches) recognizes the rename and its source key.
+	if r.IsCollection() && r.MayHaveSubkeys() {
 		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
 	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
@@ -133,7 +144,8 @@ func (t *tx) detach(key []byte, r *layout.Record) {
 	}
 }
 
-// attach replaces the value of a key with a detached record, and returns the new revision.
+// attach is the second half of a rename: it stores a detached record under a key, in place of any value there, and
+// returns the new revision. The record keeps its creation revision, and with that its subkeys.
 func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
@@ -145,14 +157,17 @@ func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	return r.Revision
 }
 
-// adoptStaged renames the staged copy of a collection to the key to. r is the present record of the collection.
+// adoptStaged completes the copy of a large collection in a sandbox. The subkeys were copied beforehand to the
+// temporary key staged, which it renames to the key to. r is the current record of the source. It returns false if the
+// staging key does not exist.
 func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, to []byte) (adopted bool) {
 	f := *t.lookup(staged)
 	if !f.stored {
 		return false
 	}
 	t.detach(staged, &f.record)
-	// The copy was read from the shard, so it lacks what the sandbox has changed in the source.
+	// The staged copy was read from the shard, so it lacks the sandbox's own changes to the source. Repeat them on the
+	// copy.
 	d, prefix, s := &t.writer.pending, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {

@@ -37,7 +37,7 @@ type Evaluator struct {
 	requests    requestTable
 	participant participant
 	expiries    expiries
-	// limited is nil unless the shard has databases with a limit: see [Evaluator.SetLimits].
+	// limited is nil unless the shard has databases with a size limit: see [Evaluator.SetLimits].
 	limited   *limited
 	elsewhere elsewhere
 	allLimits *placement.DatabaseLimits
@@ -112,9 +112,9 @@ type pendingEntry struct {
 	trial *locks.Trial
 }
 
-// requireLevel raises the entry's feature level to that of a collection's record, and refuses the command if the
-// cluster has not reached that level. Servers look at commands only: not into scripts, nor into the payload of a
-// RESTORE.
+// requireLevel raises the entry's feature level to the one that a collection's record needs, and refuses the command if
+// the cluster has not reached that level. The server's own check is not enough: it sees only the command, not what a
+// script calls or what the payload of a RESTORE contains.
 func (t *tx) requireLevel(r *layout.Record) (ok bool) {
 	level := max(feature.Collections, command.HeadLevel(r.ValueType(), r.Payload))
 	if level > t.writer.FeatureLevel {
@@ -179,7 +179,8 @@ func (e *Evaluator) Begin(index katakv.Index, stamp layout.Stamp) {
 	e.tx.begin()
 }
 
-// latest returns the state after all proposed entries.
+// latest returns the shard's clocks, counters and locks after all proposed entries: those of the last unapplied entry,
+// or else the applied ones.
 func (e *Evaluator) latest() state {
 	if last, ok := e.overlay.last(); ok {
 		return last.state
@@ -247,18 +248,20 @@ func (e *Evaluator) Bytes() int { return e.pending.bytes }
 // Full reports whether the entry has so many writes that it should take no further command.
 func (e *Evaluator) Full() bool { return e.pending.position > fullPosition }
 
-// maxOverlaidWrites is the size of the largest unapplied entry behind which further commands are executed.
+// maxOverlaidWrites is the size of the largest unapplied entry after which further commands are executed.
 const maxOverlaidWrites = 1 << 16
 
-// Congested reports whether further requests should wait until the last proposed entry is applied. Indexing its
-// effects for them would take longer than that, and their entries cannot be applied before it anyway.
+// Congested reports whether further requests should wait until the last proposed entry is applied, because that entry
+// is very large. Indexing its effects for their reads would take longer than the wait, and their entries cannot be
+// applied before it anyway.
 func (e *Evaluator) Congested() bool {
 	layers := e.overlay.layers
 	return len(layers) > 0 && layers[len(layers)-1].writes > maxOverlaidWrites
 }
 
-// Entry returns the payload of the entry, or nil if no entry is needed. It first adds the deletion of some expired
-// records and forgotten requests. An error means that the node must stop.
+// Entry finishes the pending Raft entry and returns its encoded payload, or nil if no entry is needed. If the entry is
+// not too large, Entry first adds background work: it deletes some expired keys, evicts keys from databases over their
+// limit, and deletes request ids whose retention has ended. An error means that the node must stop.
 func (e *Evaluator) Entry() ([]byte, error) {
 	d := &e.pending
 	sweeps := d.bytes <= maxSweptBytes && d.deletedSubkeys <= maxSummedSubkeys
@@ -327,9 +330,10 @@ func (e *Evaluator) Proposed(data []byte) []keyevent.Event {
 	d := &e.pending
 	// Invariant: the engine plus the overlay is the state after all proposed entries. The overlay refers to the encoded
 	// entry, because the buffers of the pending one are reused. It may hide the deletions of expired records, which
-	// come last: those records count as absent either way.
+	// come last: those records count as absent either way. With size limits they stay visible, or a later write of such
+	// a key would subtract the size of the old record a second time.
 	effects := head.Data
-	if e.limited == nil { // else the old size of a key must be known that is written again
+	if e.limited == nil {
 		effects = effects[:len(effects)-d.expired.Bytes]
 	}
 	events := d.events
@@ -393,7 +397,8 @@ func (e *Evaluator) nextRevision() (creation, revision katakv.Revision) {
 const fullPosition = layout.MaxPosition / 16
 
 // deleteSubkeys deletes the subkeys of a long string or a collection in the command's database. r is its record, which
-// is being deleted or replaced, so that nobody reads the subkeys any more. It does nothing for other records.
+// is being deleted or replaced, so that nobody reads the subkeys any more. A few small subkeys are deleted one by one,
+// which is cheaper in Pebble; otherwise one range deletion covers them all. It does nothing for other records.
 func (e *Evaluator) deleteSubkeys(s katakv.Slot, r *layout.Record) {
 	var subkeys [][]byte
 	size := 0

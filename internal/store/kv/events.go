@@ -30,14 +30,15 @@ func (t *tx) Event(class keyevent.Classes, name string, key []byte) {
 // publishesExpired reports whether clients may have subscribed to events of expired keys.
 func (e *Evaluator) publishesExpired() bool { return e.Events&keyevent.Expired != 0 }
 
-// addExpiredEvent adds the event that a record has expired, when a command replaces or deletes the record. It adds none
-// if an entry that is not applied yet has the event already.
+// addExpiredEvent is called when a command replaces or deletes a record that has expired but is still stored. It counts
+// the key as expired and emits the keyspace event, unless a proposed entry has emitted that event already.
 func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 	if !t.clock.expired(r) { // all fields of the hash have expired
 		t.Event(keyevent.Hash, "hexpired", key)
 		t.Event(keyevent.Generic, "del", key)
 		return
 	}
+	// A partly restored collection only looks expired. No client has ever seen it.
 	if r.ExpireAt == layout.Unfinished {
 		return
 	}
@@ -55,8 +56,9 @@ func (t *tx) addExpiredEvent(key []byte, r *layout.Record) {
 	t.Event(keyevent.Expired, "expired", key)
 }
 
-// addMissEvents adds events for keys that a read has not found, if clients subscribe to them. Events need an entry, so
-// a strong read that was answered without one is marked as late: the leader then executes it again with an entry.
+// addMissEvents emits a keymiss event for each key that a read has not found, if clients subscribe to such events.
+// Events are published with a Raft entry. So a strong read that runs outside the evaluator sets needsLater instead, and
+// the leader executes it again with an entry. Weaker reads, for which clock.latest is zero, emit nothing.
 func (t *tx) addMissEvents(op *command.Operation) {
 	if !t.shard.PublishesMisses || t.refusal != nil || t.writer == nil && t.clock.latest == 0 || !op.EmitsKeyMisses() {
 		return

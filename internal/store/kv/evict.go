@@ -17,9 +17,9 @@ import (
 // Once a database has more bytes than its limit, each entry that the leader makes also evicts keys, and entries are
 // made for that alone if there are no writes.
 //
-// A hand moves over the keys of the database, round and round. It looks at a group of them at a time, and the worst of
-// the group go. Keys lie in the order of hashes, so a group is a random sample, and no key is looked at twice before
-// all others were.
+// A cursor cycles over the keys of the database. It reads a group of keys at a time, and those that rank worst by the
+// eviction policy are evicted. Keys are stored in the order of hashes, so a group is a random sample, and no key is
+// sampled twice before all others were.
 
 const (
 	// groupKeys is how many keys make a group, and one in groupShare of them is evicted. A smaller fraction chooses
@@ -32,17 +32,16 @@ const (
 	evictionSteps, evictionStepsPerWrite, evictionBytesPerStep = 1024, 16, 256
 	// maxEvictionSteps limits for how long an entry with large values delays others: some ten milliseconds.
 	maxEvictionSteps = 1 << 15
-	// barrenRest is how long the leader waits, in milliseconds, before it looks again for keys that may be evicted when
-	// there were none.
+	// barrenRest is how long sampling pauses, in milliseconds, after it has found no evictable key.
 	barrenRest = 1000
 )
 
-// hand is where the search for keys to evict continues in a database.
+// hand is the cursor at which sampling for eviction continues in a database.
 type hand struct {
 	// at is the next engine key; nil: the first one.
 	at []byte
-	// found is set if the present round has found keys that may go. barren is set while there are none, and rest is
-	// until when nobody looks for new ones.
+	// found is set if the current cycle over the database has found evictable keys. The second flag is set after a
+	// whole cycle without any. Sampling then pauses until the time in the next field.
 	found, barren bool
 	rest          int64
 	// credit is the fraction of a key that earlier groups of several databases still owe this one.
@@ -60,6 +59,8 @@ type candidate struct {
 // now is the shard's time. The entry may find none.
 func (e *Evaluator) DeletionDue(now int64) bool { return e.ExpiryDue(now) || e.evictionDue(now) }
 
+// evictionDue reports whether the shard must evict keys, because a database exceeds its own size limit or all databases
+// together exceed the shared one.
 func (e *Evaluator) evictionDue(now int64) bool {
 	if e.limited == nil {
 		return false
@@ -72,7 +73,8 @@ func (e *Evaluator) evictionDue(now int64) bool {
 	return e.sharedExcess(e.limited.heldSize, now) > 0
 }
 
-// mustEvict reports whether keys must go from a database of a size, and may be there.
+// mustEvict reports whether a database of the given size is over its limit and eviction can help: its policy allows
+// eviction, its size has been counted, and sampling is not paused for lack of evictable keys.
 func (e *Evaluator) mustEvict(database int, size, now int64) bool {
 	l := e.limited
 	limit := &l.limits[database]
@@ -85,7 +87,8 @@ func (l *limited) bound(database int) int64 {
 	return min(cmp.Or(l.shedTo[database], math.MaxInt64), l.limits[database].MaxBytes)
 }
 
-// Shed starts to evict a percentage of each database that has an eviction policy, although it is within its limit. It
+// Shed frees space on a nearly full disk. It sets a target size that is percent below the current one for each database
+// with an eviction policy, even if the database is within its limit. Later entries evict down to that target. Shed
 // returns false if the sizes are not counted yet.
 func (e *Evaluator) Shed(percent int) bool {
 	l := e.limited
@@ -100,7 +103,8 @@ func (e *Evaluator) Shed(percent int) bool {
 	return true
 }
 
-// Shedding reports whether keys remain to be evicted for [Evaluator.Shed].
+// Shedding reports whether a database is still above the target size that [Evaluator.Shed] has set to free disk space,
+// and may have evictable keys.
 func (e *Evaluator) Shedding() bool {
 	if l := e.limited; l != nil {
 		for database, size := range l.shedTo {
@@ -119,12 +123,15 @@ func (e *Evaluator) StopShedding() {
 	}
 }
 
-// evict adds to the entry the deletion of keys from databases that exceed their limit.
+// evict adds evictions to the pending entry: first for the limit that all databases share, then for each database that
+// exceeds its own. It samples groups of keys and evicts the worst of each, until the database is slightly below its
+// limit or the entry's work budget is spent.
 func (e *Evaluator) evict() {
 	l, d := e.limited, &e.pending
 	if e.countGrowth(); l.recount { // the entry frees more than was counted
 		return
 	}
+	// The budget grows with the entry's own writes, so that eviction keeps up with the writers.
 	steps := evictionSteps + evictionStepsPerWrite*len(d.list) + d.bytes/evictionBytesPerStep
 	steps = min(steps, maxEvictionSteps)
 	e.evictShared(&steps)
@@ -143,7 +150,8 @@ func (e *Evaluator) evict() {
 	}
 }
 
-// spareReserved removes the reserved keys from a group, unless it has no others: the limit must still hold.
+// spareReserved removes the keys that a cross-shard executor has reserved from a sample of eviction candidates, because
+// evicting one would make the executor retry. If all keys are reserved it removes none: the size limit must still hold.
 func (e *Evaluator) spareReserved(group []candidate) []candidate {
 	reserved := func(c candidate) bool { return e.isReserved(c.database, c.key) }
 	if !e.HasReservations() || !slices.ContainsFunc(group, func(c candidate) bool { return !reserved(c) }) {
@@ -152,8 +160,8 @@ func (e *Evaluator) spareReserved(group []candidate) []candidate {
 	return slices.DeleteFunc(group, reserved)
 }
 
-// evictWorst evicts the worst keys of a group, or fewer if the database has come down to its goal. The
-// database may be [placement.AllDatabases].
+// evictWorst evicts the highest-ranked fraction of a sample of keys, and stops early once the database has shrunk to
+// goal bytes. Under a random policy the whole sample may be evicted. The database may be [placement.AllDatabases].
 func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	size := e.limited.size(int(database))
 	if size <= goal {
@@ -163,7 +171,7 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	if database == placement.AllDatabases && e.limited.holdsLargeValues() {
 		share = largeGroupShare
 	}
-	// If a large part of the database must go, as much of each group goes.
+	// The fraction is 1/share, or twice the fraction of the database that must be freed if that is more.
 	worst := (len(group) + share - 1) / share
 	worst = min(max(worst, int(int64(len(group))*2*(size-goal)/size)), len(group))
 	if e.limited.limits[database].Eviction.Random() {
@@ -179,7 +187,8 @@ func (e *Evaluator) evictWorst(database uint8, group []candidate, goal int64) {
 	}
 }
 
-// evictKey deletes a key, unless the pending entry has written it.
+// evictKey adds the eviction of a key to the pending entry, unless that entry has written the key. A key that has
+// expired already is deleted too, but is neither counted nor reported as evicted.
 func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t := &e.tx
 	t.begin()
@@ -198,7 +207,9 @@ func (e *Evaluator) evictKey(database uint8, key []byte) {
 	t.Delete(key)
 }
 
-// nextGroup appends up to count keys that may be evicted from a database to group, and moves the hand behind them.
+// nextGroup samples keys for eviction. It scans a database from its eviction cursor, appends up to count candidates to
+// group, and advances the cursor, which wraps around at the end. It subtracts the work from *steps, and stops when none
+// are left. For a volatile policy it scans the expiry markers, which exist only for keys with a TTL.
 func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, steps *int) []candidate {
 	l, slots := e.limited, *e.shard.meta.Slots
 	h, expiring := &l.hands[database], l.limits[database].Eviction.OnlyExpiring()
@@ -227,6 +238,7 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 	e.tx.fail(err, "look for keys to evict")
 	h.found = h.found || len(group) > before
 	if ended {
+		// If a whole cycle has found no candidate, sampling pauses. Otherwise every entry would scan in vain.
 		h.barren, h.rest = !h.found, e.pending.state.Time+barrenRest
 		h.at, h.found = nil, false
 	} else if h.found {
@@ -238,7 +250,9 @@ func (e *Evaluator) nextGroup(group []candidate, database uint8, count int, step
 // readBytesPerStep is how much of values is read in the time of one step.
 const readBytesPerStep = 4096
 
-// candidate returns a key that may be evicted, from its engine key: that of the record, or of the expiry marker.
+// candidate turns a scanned engine key into a ranked eviction candidate. The key is that of an expiry marker if
+// expiring is set, and else that of a record. ok is false for what is never evicted: CDC streams, staging keys, and
+// markers that stand for the TTL of a hash field.
 func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) (c candidate, ok bool) {
 	expiry := int64(0)
 	if expiring {
@@ -256,7 +270,7 @@ func (e *Evaluator) candidate(database uint8, key, value []byte, expiring bool) 
 	return c, true
 }
 
-// rankOf returns how urgently a key should go, by the policy of its database.
+// rankOf ranks a key by the eviction policy of its database. The key with the highest rank is evicted first.
 func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 	switch policy := e.limited.limits[database].Eviction; {
 	case policy.Random(): // an order that favors neither a database nor, over time, a key
@@ -268,6 +282,7 @@ func (e *Evaluator) rankOf(database uint8, key []byte, expireAt int64) uint64 {
 		if policy == placement.AllKeysLRU || policy == placement.VolatileLRU {
 			return uint64(use.Idle)
 		}
+		// LFU: the lowest frequency ranks highest, and the idle time in the low bits breaks ties.
 		return uint64(math.MaxUint8-use.Frequency)<<48 | uint64(use.Idle)
 	}
 }

@@ -28,11 +28,11 @@ const (
 	expireSteps = 400
 	// placeSteps is the cost of looking into a place, in steps. Deleting a record is one step.
 	placeSteps = 8
-	// expireInterval is the longest time between two portions of deletions. If less than a portion is due, the next one
-	// comes when it should be half full.
+	// expireInterval is the longest time between two batches of deletions. If less than a full batch is due, the next
+	// one comes when it should be half full.
 	expireInterval = 1000 // ms
 	// While there are requests, deletions may wait, so that a million keys that expire at once do not delay them.
-	// Portions then come each expireInterval until the oldest record has been due for expireLag, and then more and more
+	// Batches then come each expireInterval until the oldest record has been due for expireLag, and then more and more
 	// often, up to one each expireRest at expireMaxLag.
 	expireLag, expireMaxLag, expireRest = 30_000, 120_000, 10 // ms
 	// expirePatience is how long due deletions wait for an entry with requests, while there are any: an entry of their
@@ -58,9 +58,9 @@ type expiries struct {
 	// nextPlace is the position of the next place to scan.
 	nextPlace int
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
-	// records, and alone until when no entry is made for that purpose only. last is when the last portion was deleted.
+	// records, and alone until when no entry is made for that purpose only. last is when the last batch was deleted.
 	next, rest, alone, last int64
-	// busy is set if there were requests since the last portion.
+	// busy is set if there were requests since the last batch.
 	busy bool
 	// visited are the new states of the places that the pending entry has looked into. They count once the entry is
 	// proposed.
@@ -69,8 +69,8 @@ type expiries struct {
 	rebased, rebasing rebaseProgress
 }
 
-// place is what a leader knows about the markers in one place: none is earlier than first, and there are none if first
-// is zero. The place is left alone until rest.
+// place is what a leader knows about the expiry markers of one slot of database 0, or of one other database. No marker
+// is earlier than first, and there are none if first is zero. The place is not scanned before rest.
 type place struct{ first, rest int64 }
 
 // due returns when to look for expired records in the place.
@@ -92,7 +92,8 @@ type expiring struct {
 	at    int64
 }
 
-// expiryPlace returns the place in which a key's expiry marker lies.
+// expiryPlace returns the number of the place, the index of expiry markers, that a key belongs to. Each slot of
+// database 0 has one, and the places of the other databases follow.
 func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	if database == 0 {
 		return int(slot.Of(key) - m.meta.Slots.First)
@@ -100,7 +101,8 @@ func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	return m.meta.Slots.Len() + int(database) - 1
 }
 
-// expirySpan returns the span of the markers in a place whose time is at least from.
+// expirySpan returns the engine keys of the expiry markers in one place whose time is at least from. Places are
+// numbered with the shard's slots of database 0 first, and then one for each other database.
 func (m *ShardState) expirySpan(place int, from int64) engine.Span {
 	database, s := uint8(0), m.meta.Slots.First+katakv.Slot(place)
 	if beyond := place - m.meta.Slots.Len(); beyond >= 0 {
@@ -120,7 +122,8 @@ func (x *expiries) prepare(m *ShardState) {
 	}
 }
 
-// record registers that the engine holds an expiry marker.
+// record registers that the engine holds an expiry marker, so that the expiry sweep visits the marker's slot or
+// database when the time comes.
 func (x *expiries) record(m *ShardState, n expiring) {
 	x.prepare(m)
 	p := &x.places[n.place]
@@ -142,7 +145,9 @@ func (e *Evaluator) expiryDue(now int64) bool {
 	return e.shard.meta.Slots != nil && e.expiries.next <= now && e.expiries.rest <= now
 }
 
-// expire adds a portion of deletions of expired records to the entry.
+// expire is the active expiry sweep: it adds a bounded batch of deletions of expired keys to the pending entry, and
+// schedules the next batch. It visits the places (the expiry indexes of slots and databases) round-robin. After a clock
+// step it converts expiry times instead, and on a standby it deletes nothing.
 func (e *Evaluator) expire() {
 	x, now, left := &e.expiries, e.pending.state.Time, expireSteps
 	x.prepare(e.shard)
@@ -156,6 +161,7 @@ func (e *Evaluator) expire() {
 		e.hideExpired()
 		return
 	}
+	// A new leader must first find the slots with expiry markers. That gets at most half of the work budget.
 	look := left / 2
 	e.findExpiries(&look)
 	left -= expireSteps/2 - look
@@ -174,13 +180,17 @@ func (e *Evaluator) expire() {
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 }
 
-// pause sets when the next portion may follow one that has left so many steps unused. seen is set once the markers of
-// all slots are known, and subscribed if clients subscribe to events of expired keys.
+// pause schedules the next batch of the expiry sweep. left is the work budget that the last batch has not used. seen is
+// set once the expiry markers of all slots are known, and subscribed if clients subscribe to events of expired keys,
+// which shortens the pause.
 func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
+	// The sweep has caught up. Wait until half a batch should be due, at the rate at which keys have just expired.
 	if left > 0 && seen {
 		x.rest = now + min(max((now-x.last)*expireSteps/2/int64(expireSteps-left+1), expireRest), expireInterval)
 	}
 	x.alone = x.rest
+	// Client requests have priority. The sweep also waits a little longer before it gets a Raft entry of its own,
+	// because it can probably share one with them.
 	if x.busy {
 		x.rest = max(x.rest, now+restWhileBusy(now-x.next))
 		x.alone = max(x.rest, min(x.rest+expirePatience, now+expireInterval))
@@ -192,15 +202,16 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	x.busy = false
 }
 
-// restWhileBusy returns the shortest time between two portions while there are requests, if the oldest record has been
-// due for lag.
+// restWhileBusy returns the shortest pause between two batches of the expiry sweep while there are requests, if the
+// oldest key has been due for lag milliseconds. The pause shrinks linearly as the sweep falls behind.
 func restWhileBusy(lag int64) int64 {
 	behind := min(max(lag-expireLag, 0), expireMaxLag-expireLag)
 	return expireInterval - behind*(expireInterval-expireRest)/(expireMaxLag-expireLag)
 }
 
-// settle must be called when the entry was proposed or turned out to be unnecessary. The places that it has looked into
-// then get their new states.
+// settle commits the progress of the expiry sweep, and computes when the next key expires. It must be called when the
+// pending entry was proposed or turned out to be unnecessary. Progress is kept apart until then, because the keys of a
+// discarded entry must be found again.
 func (x *expiries) settle() {
 	if x.visited == nil {
 		return
@@ -214,15 +225,19 @@ func (x *expiries) settle() {
 			x.next = min(x.next, first)
 		}
 	}
+	// Some slots were not searched for expiry markers yet, so the sweep is due at once.
 	if x.unseen < len(x.places)-slot.Single {
 		x.next = 0
 	}
 }
 
-// findExpiries looks for the first expiry marker in each slot, since a new leader knows of none.
+// findExpiries finds the earliest expiry marker of each slot for a new leader, which knows of none. It continues where
+// the last call stopped, and subtracts its work from the budget *left. Each seek stops at the first marker that it
+// meets, so slots without markers cost nothing.
 func (e *Evaluator) findExpiries(left *int) {
 	x, slots := &e.expiries, *e.shard.meta.Slots
 	if x.unseen == 0 {
+		// The other databases are not searched here. Time 1 is long past, so the sweep will scan each of them.
 		for database := 1; database <= slot.Single; database++ {
 			if slots.Contains(slot.In(uint8(database), nil)) {
 				e.expiries.record(e.shard, expiring{slots.Len() + database - 1, 1})
@@ -249,13 +264,14 @@ func (e *Evaluator) findExpiries(left *int) {
 	}
 }
 
-// expireIn deletes the expired records of a place, up to the steps that are left, and records when the next one
-// expires.
+// expireIn deletes the expired keys of one place, the expiry index of a slot or database, in the order of their expiry
+// times and within the work budget *left. It records the time of the first marker that remains, and when to scan the
+// place again. Keys that a cross-shard transaction has locked are skipped, and so are the fields of reserved hashes.
 func (e *Evaluator) expireIn(at int, left *int) {
 	t, x, now := &e.tx, &e.expiries, e.pending.state.Time
 	from, before := x.places[at].first, *left
 	next := visited{at: at}
-	var locked int64 // when the first of the records expired that are locked
+	var locked int64 // expiry time of the first skipped key, at which the next scan must start
 	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
 		database, expireAt, key, err := layout.SplitExpiryKey(marker)
 		t.fail(err, "delete what has expired")
@@ -290,7 +306,8 @@ func (e *Evaluator) expireIn(at int, left *int) {
 	x.visited = append(x.visited, next)
 }
 
-// restOf returns for how long to leave a place alone in which so many records have expired within a time.
+// restOf returns for how long the expiry sweep skips a slot or database in which so many records have expired within a
+// time. At that rate about placeGathers records expire meanwhile, which pays for the next scan.
 func restOf(within int64, records int) int64 {
 	if records < 2 {
 		return placeRest
@@ -298,13 +315,15 @@ func restOf(within int64, records int) int64 {
 	return min(within*placeGathers/int64(records-1), placeRest)
 }
 
-// expireRecord deletes an expired record and its expiry marker, whose engine key and value are marker and value. The
-// marker always belongs to the present record: whoever replaces a record deletes its marker. For the marker of a hash's
-// fields, it returns false if more fields have expired than steps are left.
+// expireRecord handles one due expiry marker, whose engine key and value are marker and value: it deletes the expired
+// record and the marker. The marker always belongs to the current record, because whoever replaces a record deletes its
+// marker. If the marker is for the fields of a hash, it deletes the expired fields instead, and returns false if the
+// work budget *left did not cover them all.
 func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left *int) bool {
 	if e.tx.refusal != nil { // an earlier record was damaged
 		e.tx.begin()
 	}
+	// The marker was read from the engine, so entries that are not applied yet may have changed it.
 	p, written := e.tx.view.pendingWrite(marker)
 	if !written {
 		p, written = e.tx.view.proposed(marker)
@@ -319,6 +338,7 @@ func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left
 		return e.expireFields(database, bytes.Clone(key), bytes.Clone(marker), left)
 	}
 	e.expiredKeys++
+	// The value is subkeysMarker: the record must be read to delete its subkeys. Other records are deleted unread.
 	if len(value) > 0 {
 		e.tx.database, e.tx.last = database, found{}
 		e.tx.Delete(bytes.Clone(key))
@@ -353,13 +373,16 @@ func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool 
 // maxPurgedBytes limits the names of the fields that are deleted at a time, which may be large.
 const maxPurgedBytes = 1 << 20
 
-// expireFields deletes expired fields of a hash, as many as there are steps left, and the expiry marker that led to the
-// hash. It returns false if more fields have expired.
+// expireFields deletes expired fields of a hash within the work budget *left, and the key if no field remains. It
+// replaces the expiry marker that led to the hash with one for the next field to expire. It returns false if more
+// fields have expired already.
 func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) bool {
 	t := &e.tx
 	t.begin()
 	t.database = database
 	e.pending.delete(marker)
+	// Markers of fields outlive their hash, so the key may be gone or hold another type by now. A key whose own TTL has
+	// run out is left to its own marker.
 	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return true
 	} else if !f.present {

@@ -31,7 +31,8 @@ func (c *expiryClock) time() int64 {
 // expired reports whether a record has expired by the shard's time.
 func (c *expiryClock) expired(r *layout.Record) bool { return r.ExpireAt != 0 && c.reached(r.ExpireAt) }
 
-// reached reports whether the shard's time has reached at, when something expires.
+// reached reports whether the shard's time has reached the expiry time at. It also records when the answer depends on a
+// time that is not in the Raft log yet: the pending entry must then be proposed, or the read referred to the leader.
 func (c *expiryClock) reached(at int64) bool {
 	over := at <= c.time()
 	if over && c.pending != nil && at > c.pending.before.Time {
@@ -39,6 +40,7 @@ func (c *expiryClock) reached(at int64) bool {
 		// the entry has no effects.
 		c.pending.clocked = true
 	}
+	// By the leader's clock the key may have expired already, so only the leader can answer.
 	c.needsLater = c.needsLater || !over && at <= c.latest
 	return over
 }

@@ -61,7 +61,9 @@ func (r *FetchRange) Span(all engine.Span) engine.Span {
 	return all
 }
 
-// Fetch implements [command.Tx].
+// Fetch implements [command.Tx]. It reads a key for a cross-shard executor on another node. The reply has the key's
+// record, unless the query names a revision, and then a page of subkeys for each requested range, up to MaxFetchBytes
+// in all. The reply is nil if the key is absent or has another revision.
 func (t *tx) Fetch(key, query []byte) command.Reply {
 	q := codec.Decoder{Data: query}
 	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
@@ -79,11 +81,13 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 		if r.From, r.To = q.Bytes(), q.Bytes(); q.Failed {
 			return command.ErrorReply(errNoFetch)
 		}
+		// The first byte of a page is 1 if the page holds its whole range.
 		page, cost := []byte{1}, 0
 		if r.Budget = min(r.Budget, left); f.record.MayHaveSubkeys() {
 			page, cost = t.fetchSubkeys(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
+		// A complete page of an unbounded range holds all subkeys, so further ranges would add nothing.
 		if page[0] == 1 && len(r.From)+len(r.To) == 0 {
 			break
 		}
@@ -91,7 +95,9 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: replies}
 }
 
-// fetchSubkeys returns the encoded subkeys of one range, and how much of the budget they take.
+// fetchSubkeys encodes the subkeys of one range of a value for a cross-shard executor, up to the range's budget, and
+// returns how much of the budget they take. The first byte of the page is 1 if the page holds the whole range, and 0 if
+// it was cut off.
 func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
@@ -102,6 +108,7 @@ func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost i
 		name := key[len(all.Start):]
 		size := len(name) + len(value) + FetchSubkeyCost
 		if r.Flags&FetchFew != 0 {
+			// This minimum cost makes the budget run out after fewSubkeys subkeys.
 			size = max(size, r.Budget/fewSubkeys)
 		}
 		if cost+size > r.Budget && (cost > 0 || r.Flags&FetchNeeded == 0) {
@@ -114,7 +121,8 @@ func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost i
 	return page, cost
 }
 
-// DecodeFetched visits the subkeys in the reply to one range, and reports whether the range has no others.
+// DecodeFetched decodes one page of the reply to a fetch, and visits its subkeys. complete reports whether the page
+// holds all subkeys of the requested range. ok is false if the page is malformed.
 func DecodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
 	d := codec.Decoder{Data: page}
 	complete = d.Uvarint(1) == 1

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// counter finds out what the pending entry changes in the sizes of databases. It looks at each write once.
+// counter is the state of computing how the pending entry changes the sizes of databases. Each write is counted once.
 type counter struct {
 	counted int // writes of the pending entry that were looked at
 	ranges  int // how many of them are in [writes.ranges]
@@ -16,7 +16,7 @@ type counter struct {
 	// deleted as one range.
 	subkeys map[layout.ValueID]int64
 	large   map[layout.ValueID]bool
-	// few are collections that are deleted as a range although they were not large before the entry.
+	// [counter.few] holds collections that are deleted as a range although they were not large before the entry.
 	few map[layout.ValueID]bool
 }
 
@@ -27,7 +27,8 @@ const maxSummedSubkeys = 1 << 16
 // beginEntry must be called when an entry begins.
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
-// markSmall must be called before a collection that was not large before the entry is deleted as a range.
+// markSmall must be called before a collection that was not large before the entry is deleted as a range. Size
+// accounting keeps totals only for large values, so it must read this one's subkeys to learn what the deletion frees.
 func (l *limited) markSmall(of layout.ValueID) {
 	if l.counter.few == nil {
 		l.counter.few = map[layout.ValueID]bool{}
@@ -35,9 +36,12 @@ func (l *limited) markSmall(of layout.ValueID) {
 	l.counter.few[of] = true
 }
 
-// countGrowth looks at the writes that were added to the pending entry since the last call.
+// countGrowth computes how the pending entry changes the bytes and key counts of databases with a size limit. It is
+// incremental: it processes only the writes that were added since the last call.
 func (e *Evaluator) countGrowth() {
 	l, d := e.limited, &e.pending
+	// Reading the old size of so many subkeys would block the core, so the databases are measured anew in the
+	// background.
 	if l.counter.counted == 0 && d.deletedSubkeys > maxSummedSubkeys {
 		l.recount = true
 		return
@@ -49,6 +53,7 @@ func (e *Evaluator) countGrowth() {
 		at := l.counter.counted
 		w := &d.list[at]
 		record := layout.IsRecordKey(w.Key)
+		// Track the position in d.ranges, so that subkeyBytesBefore can leave out what earlier ranges have deleted.
 		if c := &l.counter; c.ranges < len(d.ranges) && w.Effect == layout.EffectDeleteRange &&
 			bytes.Equal(w.Key, d.ranges[c.ranges].Start) {
 			c.ranges++
@@ -71,8 +76,9 @@ func (e *Evaluator) countGrowth() {
 	}
 }
 
-// countCleared counts deletions of whole databases. If only some slots of a database are flushed, everything is counted
-// anew.
+// countCleared accounts for the pending entry's flushes in the sizes of databases with a limit. A database that is
+// flushed in all slots of the shard restarts at zero. If only some slots are flushed, the freed size is unknown, and
+// the databases must be measured anew.
 func (e *Evaluator) countCleared() {
 	l := e.limited
 	for database := range uint8(layout.Databases) {
@@ -91,7 +97,9 @@ func (e *Evaluator) countCleared() {
 	}
 }
 
-// countRecord counts a write or deletion of a record.
+// countRecord adds the write or deletion of a record to the pending entry's change in database size: it subtracts the
+// old record and adds the new one. It also tracks large values, whose subkeys have a running total so that their
+// deletion can be counted without reading them.
 func (e *Evaluator) countRecord(w *layout.Write) {
 	l, database := e.limited, layout.DatabaseOf(w.Key)
 	var was layout.Record
@@ -118,14 +126,15 @@ func (e *Evaluator) countRecord(w *layout.Write) {
 	}
 }
 
-// countSubkey counts a write or deletion of a subkey.
+// countSubkey adds the write or deletion of a subkey to the pending entry's change in database size: the new size minus
+// the old one.
 func (e *Evaluator) countSubkey(w *layout.Write) {
 	of, _ := layout.SplitSubkey(w.Key)
 	change := int64(0)
 	if w.Effect == layout.EffectPut {
 		change = int64(len(w.Key) + len(w.Value))
 	}
-	if of.Creation.Index() != e.pending.index { // else nobody has written the subkey before
+	if of.Creation.Index() != e.pending.index { // a value that this entry has created has no older subkeys
 		if old, present := e.tx.view.readBeforePending(w.Key, engine.Reader.Get); present {
 			change -= int64(len(w.Key) + len(old))
 		}
@@ -141,15 +150,19 @@ func (l *limited) addSubkeyBytes(of layout.ValueID, change int64) {
 	l.counter.subkeys[of] += change
 }
 
-// countRange counts a deletion of all subkeys of a string or collection, or of some of them.
+// countRange subtracts a range deletion of subkeys from the size of their database. For a part of a collection, or for
+// a small one, it reads the deleted subkeys. For a whole large value it only records the deletion, and the value's
+// running total is subtracted later.
 func (e *Evaluator) countRange(w *layout.Write) {
 	l := e.limited
 	of, name := layout.SplitSubkey(w.Key)
+	// A range that starts at a name deletes only some subkeys. One that starts at the bare prefix deletes the whole
+	// value.
 	if len(name) > 0 {
 		l.addSubkeyBytes(of, -e.subkeyBytesBefore(of, w.Key, w.Value))
 		return
 	}
-	l.growth.bytes[of.Database] -= l.counter.subkeys[of] // of this entry
+	l.growth.bytes[of.Database] -= l.counter.subkeys[of] // what this entry has written to the value
 	delete(l.counter.subkeys, of)
 	if l.counter.few[of] {
 		l.growth.bytes[of.Database] -= e.subkeyBytesBefore(of, nil, nil)
@@ -158,8 +171,10 @@ func (e *Evaluator) countRange(w *layout.Write) {
 	l.growth.large = append(l.growth.large, largeChange{of: of, gone: true})
 }
 
-// subkeyBytesBefore returns the size of a collection's subkeys before the pending entry. If from is set, it counts only
-// those between two engine keys that no earlier range of the entry has deleted.
+// subkeyBytesBefore reads a collection's subkeys as they were before the pending entry, and returns their size for the
+// accounting of database sizes. If from is set, it counts only those between two engine keys that no earlier range of
+// the entry has deleted, so that none is subtracted twice. After maxSummedSubkeys it gives up, and has the databases
+// measured anew in the background.
 func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	span := engine.Span{Start: from, End: to}
@@ -181,7 +196,8 @@ func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum i
 	return sum
 }
 
-// endGrowth returns what the whole entry changes.
+// endGrowth completes the size accounting of the pending entry, and returns the entry's change in the bytes and key
+// counts of databases with a limit. That includes the changes to the running totals of large values.
 func (e *Evaluator) endGrowth() *growth {
 	l := e.limited
 	e.countGrowth()
@@ -190,6 +206,7 @@ func (e *Evaluator) endGrowth() *growth {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}
 	}
+	// The expiry sweep's deletions are not in the list of writes, so countGrowth has not seen them.
 	for _, key := range e.pending.expired.Records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
 			if old, present := e.tx.view.readBeforePending(key, engine.Reader.Get); present {

@@ -110,7 +110,7 @@ func (e *Evaluator) executeIdempotent(op *command.Operation) command.Reply {
 	if op.AnySlot && reply.LacksSlots() && !op.Idempotent.FromNode() { // a workspace executes it under the same id
 		return reply
 	}
-	if op.Wait != nil && reply.NoElements() { // the client may go on waiting: see Evaluator.RememberTimeout
+	if op.Wait != nil && reply.NoElements() { // the client may keep waiting: see Evaluator.RememberTimeout
 		return reply
 	}
 	// An operation that has changed nothing may be executed again, unless a late retry could then change something
@@ -177,7 +177,7 @@ func decided(reply *command.Reply, idempotent *command.Idempotent) bool {
 		return false
 	case katakv.CodeClosed, katakv.CodeReadOnly:
 		// A client's retry must succeed once the shard accepts writes again. A node's retry must not: it repeats a
-		// whole pipeline, and the write would take effect behind later scripts whose replies are remembered.
+		// whole pipeline, and the write would take effect after later scripts whose replies are remembered.
 		return idempotent.FromNode()
 	}
 	return true
@@ -187,7 +187,10 @@ func decided(reply *command.Reply, idempotent *command.Idempotent) bool {
 // the remembered reply then.
 var errKnownRequest = katakv.Errorf(katakv.CodeReused, "another attempt has already executed this request")
 
-// Recall implements [command.Tx].
+// Recall implements [command.Tx]. It looks up the stored reply to a cross-shard request in the slot of key, so that a
+// retry is not executed again. It returns that reply as the only element of an array, or nil if the request has not
+// been executed. An id that was used for other commands (another fingerprint), or that a later request of its sequence
+// has superseded, yields an error.
 func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	s := slot.In(t.database, key)
 	if !t.mayUse(s, key) { // a transaction that has locked the key may be about to remember the request
@@ -198,6 +201,7 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	switch {
 	case seq.released():
 		return command.ErrorReply(command.ErrReleasedRequest)
+	// A stored LacksSlots error only says that the shard could not execute the request alone. Nothing was changed then.
 	case !found || known.Reply.LacksSlots():
 		return command.Reply{}
 	case known.Fingerprint != fingerprint:
@@ -206,8 +210,9 @@ func (t *tx) Recall(key, id []byte, fingerprint uint64) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{known.Reply}}
 }
 
-// Remember implements [command.Tx]. The trial run of a transaction participant only checks that the reply can be
-// stored.
+// Remember implements [command.Tx]. It stores the reply to a cross-shard request under its request id, in the slot of
+// key, so that retries are not executed again. It refuses the command if another attempt has stored a reply already.
+// The trial run that prepares a transaction participant only checks that the reply can be stored.
 func (t *tx) Remember(key []byte, r *txn.Remembered) {
 	if !t.mayWrite(key) {
 		return

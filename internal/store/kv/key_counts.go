@@ -13,10 +13,12 @@ import (
 // databases cost nothing.
 type keyCountIndexes [slot.Single + 1]*keycounts.Index
 
-// record invalidates the cached counts that an effect changes. c may be nil.
+// record invalidates the cached key counts that an applied effect changes. A write of one record is journaled in the
+// index of its database. A range deletion or a full journal discards the index. c may be nil.
 func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 	switch {
 	case c == nil || !layout.IsRecordKey(key):
+	// Database 0 has a key prefix of its own. All other databases share one, so a range there may cover any of them.
 	case kind == layout.EffectDeleteRange && key[0] == layout.PrefixRecord:
 		c[0] = nil
 	case kind == layout.EffectDeleteRange:
@@ -28,8 +30,9 @@ func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
 	}
 }
 
-// ShareKeyCounts lets the operations reuse cached key counts when they read frozen, which must be a copy of m as it is
-// now.
+// ShareKeyCounts lets operations that count keys reuse the cached counts when they run on another goroutine. It gives
+// frozen, which must be a copy of m as it is now, a view of the cache for each database that they count. A database's
+// cache is created on first use, so that writes to databases that nobody counts cost nothing.
 func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation) {
 	for i := range ops {
 		db := ops[i].DB
@@ -49,7 +52,9 @@ func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation)
 	}
 }
 
-// KeyCounts implements [command.Tx].
+// KeyCounts implements [command.Tx]. It counts the keys of the command's database in the slots of w, and finds the
+// biggest. Cached counts cover the whole shard, so a count of only some slots reads every key, as does one without a
+// cache. next is the slot after the last counted one, or 0 if the count is incomplete.
 func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
 	view := t.shard.keyCountViews[t.database]
 	if view == nil || !t.shard.coversDatabase(t.database, w) {
@@ -87,7 +92,9 @@ func keyCountRecord(name []byte, v command.KeyInfo) keycounts.Record {
 	}
 }
 
-// scanForKeyCounts is a [keycounts.Scan] of the shard's records in the command's database.
+// scanForKeyCounts is the [keycounts.Scan] that reads the key ranges whose cached counts are stale. It visits the
+// records of the command's database between two engine keys; an empty bound is open. Expired keys and staging keys are
+// reported as absent. It returns false if the scan has failed or was canceled.
 func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) bool {
 	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
 	if start != "" {
@@ -107,6 +114,8 @@ func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) 
 		}
 		counted = keyCountRecord(name, valueOf(&r))
 		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, layout.SlotOf(key), &r)
+		// A hash disappears without a write when its last field expires, so its count holds only until the next field
+		// does.
 		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
 			counted.RecheckAt = at
 		}

@@ -35,7 +35,9 @@ func (t *tx) Database() uint8 { return t.database }
 // OperationSlot implements [command.Tx].
 func (t *tx) OperationSlot() katakv.Slot { return t.op.Slot() }
 
-// Walk implements [command.Tx].
+// Walk implements [command.Tx]. It visits the live keys of the command's database in the slots of w, including writes
+// that are not applied yet, for commands such as SCAN and KEYS. It returns the slot after the last visited one, or 0 if
+// it stopped early or was refused.
 func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v command.KeyInfo) bool) (next int) {
 	if !t.ownsSlot(w.First) {
 		return 0
@@ -66,7 +68,9 @@ func (t *tx) Walk(w command.Walk, visit func(s katakv.Slot, key []byte, v comman
 	return int(w.Last) + 1
 }
 
-// recordSpan returns the span of the records of a walk, or false if there are none.
+// recordSpan returns the engine keys of the records that a walk visits, or false if there are none. Database 0 is
+// spread over all slots. Any other database lives in one home slot, ordered by the hash of the key, and a walk resumes
+// there at w.Hash.
 func recordSpan(database uint8, w *command.Walk) (engine.Span, bool) {
 	if database == 0 {
 		return layout.SlotSpan(layout.PrefixRecord, slot.Range{First: w.First, Last: w.Last}), true
@@ -93,8 +97,9 @@ type walker struct {
 	prefix, target []byte
 }
 
-// skip implements [engine.Skip] for the keys without the prefix. It seeks only at the second such key before a target:
-// in a small database, a step gets there at less cost.
+// skip implements [engine.Skip], so that a walk for a key prefix can jump over other keys. It returns the engine key to
+// seek to, or nil to step to the next key. At the first key without the prefix it only computes the target. It seeks if
+// the next key is still before that target: in a small database, a step gets there at less cost.
 func (k *walker) skip(key []byte) []byte {
 	if string(key) < string(k.target) {
 		if k.keys > 0 {
@@ -103,6 +108,7 @@ func (k *walker) skip(key []byte) []byte {
 		return k.target
 	}
 	if at, name := layout.SlotOf(key), layout.ClientKey(key); !bytes.HasPrefix(name, k.prefix) {
+		// Keys are sorted within a slot. Past the prefix, the next match can only be in a later slot.
 		if string(name) > string(k.prefix) {
 			at++
 		}
@@ -111,11 +117,13 @@ func (k *walker) skip(key []byte) []byte {
 	return nil
 }
 
-// stored visits a record from the engine, after the unapplied writes below its key.
+// stored visits one record of the engine's scan, merged in key order with the writes that are not applied yet. It
+// reports whether the walk continues.
 func (k *walker) stored(key, data []byte) bool {
 	if !k.upTo(key) {
 		return false
 	}
+	// An unapplied write or flush supersedes the stored record. The next call of upTo visits the new value.
 	if len(k.unapplied) > 0 && k.unapplied[0] == string(key) || k.tx.view.cleared(key) {
 		return true
 	}
@@ -128,7 +136,8 @@ func (k *walker) stored(key, data []byte) bool {
 	return k.take(key, &r, !k.tx.gone(layout.ClientKey(key), s, &r)) && k.continues(len(key)+len(data))
 }
 
-// continues accounts for what was read, and reports whether the walk continues.
+// continues counts one record of the given size against the limits of a brief walk, and reports whether the walk
+// continues. Every walkedAtOnce records it also checks whether the request was canceled.
 func (k *walker) continues(size int) bool {
 	k.seen++
 	if k.seen%walkedAtOnce == 0 && k.tx.meter.goOn != nil && !k.tx.meter.goOn() {
@@ -142,7 +151,8 @@ func (k *walker) continues(size int) bool {
 	return !k.stopped
 }
 
-// upTo visits the unapplied writes below a key, or all if it is nil, and reports whether the walk continues.
+// upTo visits the keys with unapplied writes that sort before an engine key, or all remaining ones if key is nil. That
+// merges them into the engine's scan in order. It reports whether the walk continues.
 func (k *walker) upTo(key []byte) bool {
 	for len(k.unapplied) > 0 && !k.stopped && k.failure == nil && (key == nil || k.unapplied[0] < string(key)) {
 		next := []byte(k.unapplied[0])
@@ -163,7 +173,9 @@ func (k *walker) take(key []byte, r *layout.Record, present bool) bool {
 // flushed are the prefixes of what is deleted when a database is flushed. Remembered requests stay.
 var flushed = []byte{layout.PrefixSubkey, layout.PrefixRecord, layout.PrefixExpiry}
 
-// Flush implements [command.Tx].
+// Flush implements [command.Tx]. It deletes the keys of the command's database in the slots of w, or of all databases
+// if all is set, by range deletions of records, subkeys and expiry markers. It returns the slot after the last flushed
+// one, or 0 if the command was refused.
 func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	invariant.Check(t.writer != nil, "a command that reads deletes slots %d to %d", w.First, w.Last)
 	if t.refusal != nil || !t.ownsSlot(w.First) {
@@ -174,6 +186,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	if t.locks.inParticipant && !t.ownsSlot(w.Last) || t.awaitsTransactions(slots) {
 		return 0
 	}
+	// A transaction participant that is being prepared locks everything that it will flush.
 	if t.locks.acquiring != nil {
 		t.locks.acquiring.AddFlush(slots, t.database, all)
 	}
@@ -183,6 +196,7 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 			spans = append(spans, layout.SlotSpan(prefix, slots))
 		}
 		if all {
+			// The databases other than 0 are stored under the upper-case form of each prefix.
 			span := layout.SlotSpan(prefix-layout.Capital, slots)
 			if home := slot.In(slot.Scripts, nil); slots.Contains(home) {
 				// The internal databases, of scripts and functions, come last and stay.
@@ -198,7 +212,8 @@ func (t *tx) Flush(w command.Walk, all bool) (next int) {
 	return int(slots.Last) + 1
 }
 
-// HoldsKeys implements [command.Tx].
+// HoldsKeys implements [command.Tx]. It reports whether the engine holds a record of the command's database, expired or
+// not, in slot s or a later slot of the shard.
 func (t *tx) HoldsKeys(s katakv.Slot) bool {
 	if !t.ownsSlot(s) {
 		return false

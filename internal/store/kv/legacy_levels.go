@@ -12,13 +12,15 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
-// applyCommands applies an entry of an older release. It holds commands, which every replica executes, instead of
-// effects.
+// applyCommands applies a Raft entry that an older release has written. Such an entry holds commands, which every
+// replica executes, instead of their effects.
 func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
+	// The commands read the engine, so it must hold all earlier entries.
 	if err := w.Commit(); err != nil {
 		return err
 	}
 	meta := &m.meta
+	// The commands write straight to the batch, so everything that is derived from effects misses their changes.
 	m.recent.forgotten, m.keyCounts = index, nil
 	m.dirtyKeys.Interrupt()
 	s := commandlog.Shard{
@@ -44,8 +46,8 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 	return nil
 }
 
-// changeMap applies changes of the cluster map from an entry of an older release. A change that does not fit the map is
-// skipped.
+// changeMap applies changes of the cluster map from a Raft entry of an older release. Each change builds on the map in
+// the open batch, or else on the stored one. A change that is invalid for the map is skipped.
 func (w *Writer) changeMap(changes [][]byte) error {
 	for _, change := range changes {
 		encoded := w.openMap

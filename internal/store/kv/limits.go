@@ -13,8 +13,9 @@ import (
 	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
-// SetLimits sets the limits on the cluster's databases, of which each shard has its share; nil: there are none. It
-// costs nothing if all is as the last time.
+// SetLimits sets the size limits of the cluster's databases, of which each shard enforces its share; nil: there are
+// none. If the set of databases with a limit changes, their sizes must be measured anew. A call with the same pointer
+// as the last time costs nothing.
 func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	if all == e.allLimits {
 		return
@@ -34,6 +35,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	}
 	if l == nil || !sameDatabases(&l.limits, &limits) {
 		l = &limited{held: newHeld()}
+		// The size changes of the entries proposed so far were not counted, so the measurement must wait for them.
 		if last, ok := e.overlay.last(); ok {
 			l.untracked = last.index
 		}
@@ -44,6 +46,7 @@ func (e *Evaluator) SetLimits(all *placement.DatabaseLimits) {
 	if e.shard.accessStats == nil {
 		e.shard.accessStats = &AccessStats{Table: lrustats.New(0, e.shard.meta.Time)}
 	}
+	// Readers on other goroutines share the old value, so it is replaced rather than changed.
 	e.shard.accessStats = &AccessStats{Table: e.shard.accessStats.Table, of: limits}
 }
 
@@ -54,7 +57,8 @@ func sameDatabases(a, b *placement.DatabaseLimits) bool {
 	})
 }
 
-// proposed adds what an entry changes, once it is in the log.
+// proposed adds the size changes g of the proposed entry at index to the database sizes. If the changes are unknown, it
+// discards the sizes, which are then measured anew after that entry is applied.
 func (l *limited) proposed(index katakv.Index, g *growth) {
 	if l.recount || g == nil {
 		l.held, l.measuring, l.untracked = newHeld(), nil, index
@@ -85,13 +89,14 @@ func (e *Evaluator) Sizes() (sizes []DatabaseSize, evicted uint64) {
 	return sizes, e.evictedKeys
 }
 
-// A leader counts the bytes of the databases with a limit: those of the engine's keys and values for records and their
-// subkeys. It is told the first count by somebody who reads everything from a snapshot of the engine (see [Measure]),
-// and adds what each of its own entries changes. For that it reads the old value of whatever it writes.
+// A leader counts the bytes of the databases with a size limit: those of the engine's keys and values for records and
+// their subkeys. A background scan of an engine snapshot provides the initial count (see [Measure]). The leader adds
+// what each of its own entries changes, for which it reads the old value of whatever it writes.
 //
 // Nothing of this is stored. A new leader counts anew.
 
-// limited is what a leader knows of the databases with a limit. A nil one belongs to a shard without any.
+// limited is a leader's size accounting and eviction state for the databases with a size limit. It is nil in a shard
+// without any.
 type limited struct {
 	limits placement.DatabaseLimits
 	// held is the state after all proposed entries, and growth what the pending entry changes.
@@ -113,10 +118,11 @@ type limited struct {
 // held has the sizes of databases.
 type held struct {
 	bytes, keys [layout.Databases]int64
-	// large has the bytes of the subkeys of long strings and collections whose subkeys are deleted as one range: nobody
-	// reads them then.
+	// large has the total bytes of the subkeys of each large string or collection. Those are deleted as one range
+	// without being read, so the total must be known in advance.
 	large map[layout.ValueID]int64
-	// gone are large ones that were deleted while somebody counts, and flushed such databases. The count has them.
+	// gone and flushed hold the large values and the databases that were deleted during the initial count, whose
+	// snapshot still includes them.
 	gone    map[layout.ValueID]bool
 	flushed [layout.Databases]bool
 	// known is set once the first count is there. Before that, the sizes are only what has changed since the snapshot.
@@ -138,7 +144,8 @@ type largeChange struct {
 	gone  bool
 }
 
-// add adds what an entry changes.
+// add applies one entry's size changes to the sizes of the databases. A flush resets a database first. The deletion of
+// a large value subtracts the running total of its subkeys.
 func (h *held) add(g *growth) {
 	for database, flushed := range g.flushed {
 		if flushed {
@@ -155,13 +162,16 @@ func (h *held) add(g *growth) {
 		}
 		h.bytes[c.of.Database] -= h.large[c.of]
 		delete(h.large, c.of)
+		// The initial count is still running, and its snapshot may include the value. [held.complete] subtracts that.
 		if !h.known {
 			h.gone[c.of] = true
 		}
 	}
 }
 
-// complete adds the first count to what has changed since.
+// complete adds the initial count, which a background scan has made of a snapshot, to the size changes since that
+// snapshot. It leaves out the databases that were flushed and the large values that were deleted meanwhile. Afterwards
+// the sizes are absolute.
 func (h *held) complete(first *Measured) {
 	for database, flushed := range h.flushed {
 		if !flushed {
@@ -188,7 +198,8 @@ func (l *limited) counts(database uint8) bool {
 	return int(database) < layout.Databases && l.limits[database].MaxBytes > 0
 }
 
-// size returns the size of a database, or of [placement.AllDatabases], after the pending entry.
+// size returns the bytes of a database, or of [placement.AllDatabases], including what has been counted of the pending
+// entry. Eviction compares it with the limit.
 func (l *limited) size(database int) int64 {
 	if database == placement.AllDatabases {
 		var sum int64
@@ -201,6 +212,7 @@ func (l *limited) size(database int) int64 {
 		return l.growth.bytes[database]
 	}
 	size := l.held.bytes[database] + l.growth.bytes[database]
+	// The subkeys of deleted large values are not in growth.bytes. Only their running totals say what is freed.
 	for _, c := range l.growth.large {
 		if c.gone && int(c.of.Database) == database {
 			size -= l.held.large[c.of]
@@ -226,13 +238,16 @@ type Measured struct {
 	large       map[layout.ValueID]int64
 }
 
-// BeginMeasure returns the request to count what databases hold, if a limit needs that and nobody counts yet. The
-// reader must hold what [Evaluator.Applied] was told last. view returns a snapshot of it, which Run closes.
+// BeginMeasure returns a job that counts the initial sizes of the databases with a limit, for another goroutine to run.
+// It returns nil if no count is needed, one is running, or entries with uncounted changes are not applied yet. The
+// reader must be at the index that was last passed to [Evaluator.Applied]. view returns a snapshot of it, which Run
+// closes.
 func (e *Evaluator) BeginMeasure(view func() engine.Snapshot) *Measure {
 	l := e.limited
 	if l == nil || l.held.known || l.measuring != nil || e.shard.meta.Applied < l.untracked {
 		return nil
 	}
+	// The snapshot lacks the entries that are proposed but not applied, so the changes since it begin with those.
 	l.held = newHeld()
 	for i := range e.overlay.layers {
 		l.held.add(e.overlay.layers[i].growth)
@@ -250,11 +265,13 @@ func (e *Evaluator) BeginMeasure(view func() engine.Snapshot) *Measure {
 // errStopped ends a count that nobody needs any more.
 var errStopped = errors.New("the node is stopping")
 
-// measuredAtOnce is how many engine keys are counted before Run asks again whether to go on: about a millisecond's
+// measuredAtOnce is how many engine keys are counted before Run checks for cancellation again: about a millisecond's
 // worth.
 const measuredAtOnce = 4096
 
-// Run counts. It stops with an error soon after goOn has returned false.
+// Run scans the snapshot, and sums the bytes and keys of each database with a size limit. It also sums the subkeys of
+// each large value, so that a later deletion of the value can be counted without reading them. It closes the snapshot.
+// It stops with an error soon after goOn has returned false.
 func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 	done := &Measured{Shard: m.Shard, measure: m, large: map[layout.ValueID]int64{}}
 	seen := 0
@@ -270,6 +287,7 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 			done.bytes[database] += int64(len(key) + len(value))
 			done.keys[database]++
 			if r, err := layout.DecodeRecord(value); err == nil && r.IsLarge() {
+				// Only the record says whether a value is large. This registers it for the scan of subkeys below.
 				done.large[r.ValueID(database, layout.SlotOf(key))] = 0
 			}
 			return step()
@@ -293,7 +311,8 @@ func (m *Measure) Run(goOn func() bool) (*Measured, error) {
 // Drop is for a Measure that nobody runs.
 func (m *Measure) Drop() { _ = m.view.Close() } // nothing was read
 
-// Measured takes the result of the last Measure. Others are ignored.
+// Measured completes the database sizes with the result of the running Measure. It ignores the result of any other,
+// which lacks the entries since.
 func (e *Evaluator) Measured(m *Measured) {
 	if l := e.limited; l != nil && l.measuring == m.measure && !l.held.known {
 		l.held.complete(m)

@@ -44,7 +44,8 @@ type lockGuard struct {
 	scheduledAt int64
 }
 
-// held returns the locks that the present command must not pass.
+// held returns the locks of cross-shard transactions that block the current command. Outside an evaluator they are
+// those of the applied state. In an evaluator they include the proposed and pending entries.
 func (g *lockGuard) held() locks.Table {
 	switch {
 	case g.pending == nil:
@@ -132,8 +133,9 @@ type Transaction struct {
 	Locks bool
 }
 
-// Transactions returns all transactions over several slots that the shard has anything of, by the order of their
-// records.
+// Transactions lists the cross-shard transactions of which the shard stores a prepared participant, an applied record
+// or the decision, in the order of their records. Callers use it to finish transactions that their coordinator has left
+// unfinished. The records of one transaction in several slots are merged into one element.
 func (m *ShardState) Transactions(r engine.Reader) (all []Transaction, err error) {
 	known := make(map[txn.ID]int)
 	span := layout.SlotSpan(layout.PrefixTransaction, *m.meta.Slots)

@@ -34,7 +34,9 @@ func (t *tx) oldChunk(key []byte, s katakv.Slot, r *layout.Record, number int) [
 	return chunk
 }
 
-// Write implements [command.Tx].
+// Write implements [command.Tx]. It overwrites a string with data from offset at on, as for SETRANGE and APPEND, and
+// keeps the TTL. It extends the string if necessary. A short string is rewritten whole. Of a long string, only the
+// affected chunks and the record are written.
 func (t *tx) Write(key []byte, at int, data []byte) {
 	if !t.mayWrite(key) {
 		return
@@ -60,6 +62,7 @@ func (t *tx) Write(key []byte, at int, data []byte) {
 	}
 	first := min(at, old.Size) / layout.ChunkBytes * layout.ChunkBytes // a gap after the old end is filled with zeros
 	changed := make([]byte, min((at+len(data)+layout.ChunkBytes-1)/layout.ChunkBytes*layout.ChunkBytes, size)-first)
+	// changed covers whole chunks. Only the first and the last can keep old bytes, so only those are read.
 	copy(changed, t.oldChunk(key, s, &old, first/layout.ChunkBytes))
 	if last := (len(changed) - 1) / layout.ChunkBytes * layout.ChunkBytes; last > 0 {
 		copy(changed[last:], t.oldChunk(key, s, &old, (first+last)/layout.ChunkBytes))

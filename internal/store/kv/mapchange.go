@@ -14,7 +14,8 @@ var errNoMeta = &katakv.Error{Code: katakv.CodeInvalid, Message: "only the meta 
 
 var encodedBarrier = placement.EncodeChange(placement.Barrier())
 
-// ChangeMap implements [command.Tx]. The entry holds the whole new map, so that other replicas need not compute it.
+// ChangeMap implements [command.Tx]. On the meta shard, it applies an encoded change to the cluster map and replies
+// with the map's epoch. The Raft entry holds the whole new map, so that other replicas need not compute it.
 func (t *tx) ChangeMap(change []byte) command.Reply {
 	if t.shard.shard != katakv.MetaShard {
 		return command.ErrorReply(errNoMeta)
@@ -36,10 +37,11 @@ func (t *tx) ChangeMap(change []byte) command.Reply {
 	return command.IntReply(int64(epoch))
 }
 
-// changedMap applies an encoded change to an encoded map. It returns nil if the map already is as the change wants it,
-// perhaps because an earlier attempt has succeeded. Either way, the map of epoch contains the change.
+// changedMap applies an encoded change to an encoded cluster map. next is nil if the map needs no change, perhaps
+// because an earlier attempt has succeeded. Either way, the map of epoch contains the change. refusal rejects an
+// invalid change, whereas err means that the stored map is corrupt.
 func changedMap(encoded, change []byte) (next []byte, epoch katakv.Epoch, refusal *katakv.Error, err error) {
-	if bytes.Equal(change, encodedBarrier) { // reads of settings send it, so it must be cheap even for a large map
+	if bytes.Equal(change, encodedBarrier) { // a no-op that reads of settings send: avoid decoding a large map
 		epoch, err = placement.DecodeEpoch(encoded)
 		return nil, epoch, nil, err
 	}

@@ -115,7 +115,9 @@ func (c *elements) Budget() *collection.Budget {
 	return &c.tx.meter.budget
 }
 
-// addToReply adds n bytes to the size of the reply, and reports whether they fit.
+// addToReply adds n bytes to the size of the current command's reply, and reports whether they fit. A reply that is too
+// large by itself refuses the command for good. One that only exceeds the limit together with the request's earlier
+// replies gets errNoCapacity, and the command is executed again later.
 func (m *meter) addToReply(n int) bool {
 	m.own += n
 	switch {
@@ -127,8 +129,9 @@ func (m *meter) addToReply(n int) bool {
 	return m.refusal == nil
 }
 
-// mayReadMore counts n bytes that a command has read of a collection, and refuses the command if that was too much or
-// it takes too long. It reports whether the command may read on.
+// mayReadMore counts one subkey of n bytes that a command has read, and reports whether the command may continue. It
+// refuses the command if that has exceeded a read limit, would delay other requests for too long, was canceled, or
+// reads a state that has changed meanwhile.
 func (m *meter) mayReadMore(n int) bool {
 	if m.step(); m.skimming {
 		m.skimmedSubkeys, m.skimmedBytes = m.skimmedSubkeys+1, m.skimmedBytes+n
@@ -136,6 +139,7 @@ func (m *meter) mayReadMore(n int) bool {
 		m.visited, m.subkeys = m.visited+n, m.subkeys+1
 	}
 	if m.subkeysLeft > 0 {
+		// Zero means no limit, so 1 stands for an exhausted budget.
 		m.subkeysLeft = max(m.subkeysLeft-1-n/briefSubkeyBytes, 1)
 	}
 	switch {

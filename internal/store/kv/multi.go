@@ -15,10 +15,13 @@ const replyBytes = 12
 var errLargeTransaction = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 	"the transaction changes more than %d MiB: nothing was changed; split it up", maxChangeBytes>>20)}
 
-// Execute implements [command.Tx].
+// Execute implements [command.Tx]. It executes the commands of a MULTI transaction in order, and returns their replies.
+// As in Redis, an ordinary error of one command does not stop the others. If a command is refused or hits a limit that
+// Redis does not have, the whole transaction is refused and rolled back, and the result is nil.
 func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	t.allowRollback()
 	for i := range commands {
+		// All commands must pass admission before the first one runs.
 		if err := t.mayExecute(&commands[i]); err != nil {
 			t.refuse(err)
 			return nil
@@ -35,7 +38,7 @@ func (t *tx) Execute(commands []command.Operation) []command.Reply {
 	if t.limitsReply && tooManyReplies(replies) {
 		t.refuse(errLargeReply)
 	}
-	t.opened = false // next has counted all replies
+	t.opened = false // [tx.next] has counted all replies
 	return replies
 }
 
@@ -49,8 +52,9 @@ func (t *tx) abortedBy(reply *command.Reply) bool {
 	return true
 }
 
-// next executes one command of a transaction or script, unless it has a refusal. It returns false if the whole
-// transaction is refused.
+// next executes one command of a transaction or script, and counts its reply and writes against the limits. If refusal
+// is not nil, that error is the reply and the command does not run. It returns false if the whole transaction is
+// refused.
 func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, bool) {
 	t.last, t.opened, t.deletes = found{}, false, false
 	reply := command.Reply{Kind: command.ReplyError, Err: refusal}
@@ -62,6 +66,7 @@ func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, 
 	}
 	t.recordAccess(op)
 	t.addMissEvents(op)
+	// The values of a string command were counted when it read them. Those from a collection are counted only here.
 	if t.opened {
 		t.meter.addToReply(bytesOf(&reply))
 	} else {
@@ -73,7 +78,9 @@ func (t *tx) next(refusal *katakv.Error, op *command.Operation) (command.Reply, 
 	return reply, t.refusal == nil
 }
 
-// Attempt implements [command.Tx]. What the commands have read does not count towards the size of the reply.
+// Attempt implements [command.Tx]. It runs a script atomically: do executes commands through run, and their writes are
+// rolled back unless do returns true. The replies of those commands go only to the script, so they have a size limit of
+// their own and do not count toward the client's reply.
 func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool)) command.Reply {
 	t.allowRollback()
 	var before savepoint
@@ -92,7 +99,9 @@ func (t *tx) Attempt(do func(run func(*command.Operation) (command.Reply, bool))
 	return reply
 }
 
-// runScript is the part of Attempt that observes the commands of the script.
+// runScript calls do, the body of a script, with the function that executes the script's commands. If the operation
+// asks for it, the keys that the script has read are added to the reply. counts is false if the script's writes must be
+// rolled back.
 func (t *tx) runScript(
 	do func(run func(*command.Operation) (command.Reply, bool)) (command.Reply, bool),
 ) (reply command.Reply, counts bool) {
@@ -105,6 +114,8 @@ func (t *tx) runScript(
 	reply, counts = do(t.script.run)
 	reads, limitation := t.script.reads, t.script.limitation
 	t.script = runningScript{run: t.script.run}
+	// If the script has failed at a limit that Redis does not have, an enclosing transaction must abort. The
+	// transaction recognizes that by the error code.
 	inTransaction := !t.op.Spec.Flags.Has(command.SpecScript) || t.sandbox != nil
 	if inTransaction && !counts && limitation != nil && reply.Kind == command.ReplyError {
 		reply.Err = &katakv.Error{Code: limitation.Code, Message: reply.Err.Message} // Lua has lost the code
@@ -123,6 +134,9 @@ type runningScript struct {
 	run func(*command.Operation) (command.Reply, bool)
 }
 
+// runForScript executes one command that a script calls, in the command's own database. It records the command's reads
+// if the operation reports them, and whether the command has hit a limit that Redis does not have. It returns false if
+// the whole script is refused.
 func (t *tx) runForScript(op *command.Operation) (command.Reply, bool) {
 	if t.script.reads != nil {
 		t.script.reads.Record(op)
@@ -150,7 +164,7 @@ func valueBytes(r *command.Reply) int {
 	return n
 }
 
-// bytesBeside is what a reply takes besides the values that were read for it.
+// bytesBeside returns the size of a reply without its values: a fixed overhead for each element, and error messages.
 func bytesBeside(r *command.Reply) int {
 	n := replyBytes
 	if r.Kind == command.ReplyError {
@@ -162,7 +176,7 @@ func bytesBeside(r *command.Reply) int {
 	return n
 }
 
-// CountSubscribers implements [command.Tx].
+// CountSubscribers implements [command.Tx]. It returns the number of receivers for a message that a script publishes.
 func (t *tx) CountSubscribers(channel []byte, sharded bool, budget *command.MatchBudget) int {
 	switch {
 	case t.FeatureLevel() < feature.ScriptShardChannels || t.writer.Subscribers == nil:

@@ -73,7 +73,9 @@ func (o *overlay) add(l layer, cleared []engine.Span) {
 	}
 }
 
-// showExpired shows the deletions of expired records to all further look-ups.
+// showExpired makes the expiry sweep's deletions in all proposed entries visible to lookups, which normally skip them.
+// Size accounting needs them once a database has a limit. The lookup indexes are reset, to be rebuilt with those
+// deletions.
 func (o *overlay) showExpired() {
 	for i := range o.layers {
 		l := &o.layers[i]
@@ -90,11 +92,13 @@ func (o *overlay) effectsOn(key []byte) *effectIndex {
 	return &o.others
 }
 
-// find returns the newest effect on a key, or false if no entry in the overlay changes it.
+// find returns the newest effect on an engine key among the entries that are proposed but not applied, or false if none
+// of them changes the key. A range deletion that covers the key counts as its deletion.
 func (o *overlay) find(key []byte) (keyEffect, bool) {
 	if len(o.layers) == 0 {
 		return keyEffect{}, false
 	}
+	// Entries are indexed only on demand, because most are applied before any lookup.
 	x := o.effectsOn(key)
 	for ; x.upTo < len(o.layers); x.upTo++ {
 		l := &o.layers[x.upTo]
@@ -128,7 +132,7 @@ func (l *layer) each(visit func(kind layout.Effect, key, value []byte)) {
 	}
 }
 
-// drop removes the entries up to index.
+// drop removes the entries up to index from the overlay and its lookup indexes, once the engine holds their effects.
 func (o *overlay) drop(index katakv.Index) {
 	for len(o.cleared) > 0 && o.cleared[0].index <= index {
 		o.cleared = o.cleared[1:]
@@ -145,7 +149,7 @@ func (o *overlay) drop(index katakv.Index) {
 	if n == 0 {
 		return
 	}
-	// Only applied effects may go. If a later entry writes the same key, its effect must go on hiding the engine's
+	// Only applied effects may go. If a later entry writes the same key, its effect must keep hiding the engine's
 	// value.
 	applied := func(p keyEffect) bool { return p.index <= index }
 	o.subkeys.byKey.DropWhile(applied)

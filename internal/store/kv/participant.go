@@ -34,6 +34,9 @@ var errNotPrimary = &katakv.Error{
 	Code: katakv.CodeInvalid, Message: "invalid transaction step: the anchor slot decides, other slots only follow",
 }
 
+// step executes one step of the two-phase commit for transaction id in slot s, and returns the transaction's state
+// there. The primary participant commits or aborts. The others apply or drop their prepared commands. Other steps only
+// query the state, or delete the stored decision once it is no longer needed.
 func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	// Steps may be repeated, and come from the coordinator and from nodes that take over. They all get the same outcome
 	// because a stored commit is looked at first, and only the primary participant decides.
@@ -86,8 +89,9 @@ func (x *participant) step(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	return txn.State{Outcome: txn.Logged, Slots: x.slotsOf(&logged)}
 }
 
-// stepUnprepared answers a step for a transaction of which the shard has neither a prepared participant nor the
-// decision to commit.
+// stepUnprepared answers a step of the two-phase commit for a transaction of which the slot has neither a prepared
+// participant nor a commit record. StepAsk and StepAbort abort the transaction here for good. Other steps only report
+// an earlier abort.
 func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) txn.State {
 	aborted := txn.State{Outcome: txn.Aborted}
 	if r, found := x.remembered(locks.AbortedID(s, id)); found && x.pending.state.Clock < r.Until {
@@ -105,7 +109,7 @@ func (x *participant) stepUnprepared(id txn.ID, s katakv.Slot, step txn.Step) tx
 // decide logs the decision at the primary participant, and applies or drops that participant in the same entry.
 func (x *participant) decide(id txn.ID, s katakv.Slot, logged *locks.Prepared, commit bool) txn.State {
 	// The decision replaces the prepared participant in one entry. If the primary had neither for a moment, a node that
-	// asked then would take a committed transaction for aborted.
+	// asked then would treat a committed transaction as aborted.
 	x.endPrepared(s, id, logged, commit)
 	if !commit {
 		x.refusePrepare(id, s)
@@ -123,7 +127,9 @@ func (x *participant) recordCommit(id txn.ID, s katakv.Slot, slots []katakv.Slot
 	x.pending.transactions++
 }
 
-// refusePrepare remembers that the transaction was aborted, so that the slot rejects a late request to prepare it.
+// refusePrepare stores an abort record for a transaction, so that the slot rejects a late request to prepare it. The
+// record is kept in the table of request ids, which deletes it after the retention time. If that table is full, the
+// step is refused.
 func (x *participant) refusePrepare(transaction txn.ID, s katakv.Slot) {
 	id := locks.AbortedID(s, transaction)
 	x.requests.discard(id)
@@ -159,10 +165,11 @@ func (x *participant) slotsOf(logged *locks.Prepared) []katakv.Slot {
 	return p.Slots
 }
 
-// logPrepared adds the prepared participant to the pending entry, which locks its keys. changed is about how many bytes
-// its commands write.
+// logPrepared adds the record of a prepared participant to the pending Raft entry, and locks the participant's keys.
+// changed is about how many bytes its commands write. The participant is refused if those would not fit into one entry.
 func (x *participant) logPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared, changed int) {
 	d := x.pending
+	// At commit, a participant without Changes is not executed again. These two cases need that even without writes.
 	if p.Idempotent != nil {
 		logged.Changes++ // the slots will remember the replies
 		changed += min(len(p.Commands)+len(p.Watched), katakv.SlotCount) * slotReserve
@@ -219,7 +226,9 @@ type slotShare struct {
 	fingerprint uint64
 }
 
-// sharesOf divides a participant by slots.
+// sharesOf groups the commands of a transaction participant by slot, and computes a fingerprint of each group. Each
+// slot stores the replies to its own commands under the request id, so that a retry finds them even after a shard
+// split. A slot that has only watched keys gets a group without commands.
 func sharesOf(p *txn.Participant) []slotShare {
 	var shares []slotShare
 	at := make(map[katakv.Slot]int)
@@ -241,8 +250,9 @@ func sharesOf(p *txn.Participant) []slotShare {
 	return shares
 }
 
-// recallReplies returns the answer that the slots remember of an earlier attempt with the same request id. That attempt
-// had all of them in one participant, since shards are never merged.
+// recallReplies checks whether a cross-shard transaction with a request id is a retry. If so, it reassembles the
+// participant's answer from the replies that each slot has stored. It refuses the operation if the id was used for
+// other commands or is superseded, or if the request is new and the table of request ids is full.
 func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantAnswer, recalled bool) {
 	shares, known := sharesOf(p), 0
 	answer = txn.ParticipantAnswer{Outcome: txn.ParticipantRecalled, Replies: make([]command.Reply, len(p.Commands))}
@@ -263,6 +273,7 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 			x.refuse(errOtherRequest)
 			return answer, false
 		case r.Reply.Kind == command.ReplyNil:
+			// A stored nil means that the earlier attempt found a watched key changed.
 			return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}, true
 		}
 		known++
@@ -271,6 +282,8 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 		}
 	}
 	switch {
+	// Shards are never merged, so an earlier attempt had all these slots in one participant, and stored all their
+	// replies together. If only some slots know the id, it belongs to another request.
 	case known > 0 && known < len(shares):
 		x.refuse(errOtherRequest)
 	case known == 0 && x.pending.state.Remembered >= x.requests.budget.forClient(&seq):
@@ -279,7 +292,8 @@ func (x *participant) recallReplies(p *txn.Participant) (answer txn.ParticipantA
 	return answer, known > 0 && x.refusal == nil
 }
 
-// rememberReplies stores a participant's replies under the request id of its transaction. nil means that a watched key
+// rememberReplies stores a participant's replies under the request id of its transaction, for retries. Each slot stores
+// the replies to its own commands, so that they follow the slot in a shard split. Nil replies record that a watched key
 // has changed.
 func (x *participant) rememberReplies(p *txn.Participant, replies []command.Reply) {
 	shares := sharesOf(p)

@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// ApplyPatch implements [command.Tx].
+// ApplyPatch implements [command.Tx]. It applies a change that was computed elsewhere, by a cross-shard executor or a
+// primary cluster, and emits the patch's keyspace events. It returns the key's new revision, or zero if there is none.
 func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 	t.allowRollback()
 	defer t.useDatabase(t.useDatabase(p.DB))
@@ -26,7 +27,9 @@ func (t *tx) ApplyPatch(p *patch.Patch) (revision katakv.Revision) {
 		revision = t.renameAll(p.Renames)
 	case p.Kind == patch.KindDelete:
 		old := *t.lookupEvenDamaged(p.Key)
-		if !old.present && startsWithSet(p.Events) { // overwritten unread, then deleted
+		// The executor has set the key without reading it, and then deleted it. Only the shard knows that the key was
+		// new.
+		if !old.present && startsWithSet(p.Events) {
 			t.Event(keyevent.New, "new", p.Key)
 		}
 		t.writer.records.deleteFieldsMarker(t.database, p.Key, &old.record)
@@ -46,7 +49,9 @@ func (t *tx) useDatabase(database uint8) (previous uint8) {
 	return previous
 }
 
-// patchValue applies a [patch.KindReplace] or [patch.KindUpdate].
+// patchValue writes a key's record and subkeys from a patch, and returns the new revision. A [patch.KindReplace]
+// discards the old value. A [patch.KindUpdate] changes some subkeys of the stored value, and is refused if that is
+// missing or of another kind.
 func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	old, r := *t.lookupEvenDamaged(p.Key), recordOfPatch(p)
 	if r.IsCollection() && !t.requireLevel(&r) {
@@ -77,6 +82,7 @@ func (t *tx) patchValue(p *patch.Patch) katakv.Revision {
 	}
 	t.last = found{}
 	t.writer.annotateEdits(t.database, p.Key, &r, &collection.Journal{Edits: p.Edits, Incomplete: !p.HasEdits})
+	// The expiry markers are rewritten only if something that they encode has changed.
 	if r.ExpireAt == was.ExpireAt && r.MayHaveSubkeys() == was.MayHaveSubkeys() &&
 		layout.NextFieldExpiry(&r) == layout.NextFieldExpiry(&was) {
 		t.writer.pending.setRecord(t.database, p.Key, r)
@@ -130,7 +136,8 @@ func (c *elements) applyChanges(changes []patch.SubkeyChange) {
 	}
 }
 
-// renameAll applies a [patch.KindRename], and returns the new revision of the first target.
+// renameAll applies the renames of a [patch.KindRename], and returns the new revision of the first target. It detaches
+// all sources before it writes any target, because one rename's target may be another's source, as in a swap.
 func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	records := make([]layout.Record, len(renames))
 	for i, r := range renames {
@@ -152,7 +159,9 @@ func (t *tx) renameAll(renames []patch.Rename) (first katakv.Revision) {
 	return first
 }
 
-// AddChunk implements [command.Tx].
+// AddChunk implements [command.Tx]. It writes one chunk of a collection that is being restored from a backup. The first
+// chunk replaces any value of the key. Until the last chunk, the record has the expiry time [layout.Unfinished], so
+// clients see the key as absent. A later chunk is ignored unless the key still holds the same unfinished collection.
 func (t *tx) AddChunk(key []byte, p *patch.Chunk, expireAt int64) {
 	if !t.mayWrite(key) {
 		return

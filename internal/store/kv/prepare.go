@@ -24,7 +24,9 @@ const (
 	slotReserve = 2*katakv.MaxRequestIDBytes + 128
 )
 
-// PrepareParticipant implements [command.Tx].
+// PrepareParticipant implements [command.Tx]. It is the first phase of the two-phase commit on this shard: it prepares
+// the participant, and replies with a [txn.ParticipantAnswer]. If a key is locked, it decides whether the participant
+// waits or reports a conflict to the coordinator.
 func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	e := t.writer
 	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
@@ -58,6 +60,10 @@ func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
 	return answer.Reply()
 }
 
+// prepare prepares this shard's participant of a cross-shard transaction. It executes the commands in a trial run to
+// learn their replies and the keys that they use, and rolls their writes back. It then logs the commands and locks
+// those keys, so that executing them again at commit gives the same result. A retry of a request that was executed
+// before gets the stored answer.
 func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	e := t.writer
 	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
@@ -109,7 +115,7 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	if t.refusal != nil {
 		return txn.ParticipantAnswer{}
 	}
-	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // else the split might wait for ever
+	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // new locks there could starve the split
 		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
 	}
 	if !unchanged {
@@ -125,7 +131,9 @@ func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
 	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: replies}
 }
 
-// executeParticipant executes the commands of a participant. It returns false if a watched key has another revision.
+// executeParticipant executes the commands of a transaction participant, both in the trial run that prepares it and at
+// commit. unchanged is false if a watched key has changed; then no command runs. If a command is refused, there are no
+// replies and t.refusal is set.
 func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
 	t.locks.inParticipant = true
 	defer func() { t.locks.inParticipant = false }()
@@ -145,11 +153,12 @@ func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, un
 		}
 		replies = append(replies, reply)
 	}
-	t.opened = false // next has counted all replies
+	t.opened = false // [tx.next] has counted all replies
 	return replies, true
 }
 
-// revisionOf returns the present revision of what is watched.
+// revisionOf returns the current revision of a watched key, to validate a transaction. If a whole database is watched,
+// it returns a digest of all its keys and their revisions instead.
 func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
 	if !w.AllKeys {
 		return t.Find(w.Key).Revision
@@ -183,7 +192,8 @@ func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *l
 	return replies
 }
 
-// StepTransaction implements [command.Tx].
+// StepTransaction implements [command.Tx]. It executes a step of the two-phase commit that follows the prepare, such as
+// commit, abort or apply, and replies with the transaction's state in slot s.
 func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
 	if !t.ownsSlot(s) {
 		return command.Reply{}
@@ -201,7 +211,9 @@ func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Re
 // it would miss the deadline for proposing a write.
 const maxScheduleWait = 1400
 
-// awaitsSchedule reports whether a participant has arrived before its time, and blocks it if so.
+// awaitsSchedule reports whether a transaction participant has arrived before the time for which its executor has
+// computed it, and blocks the participant until then if so. That time is the earliest From of its watched keys. A
+// participant that is more than maxScheduleWait early is not blocked, and fails validation instead.
 func (t *tx) awaitsSchedule(p *txn.Participant) bool {
 	at, now := int64(math.MaxInt64), t.clock.time()
 	for i := range p.Watched {

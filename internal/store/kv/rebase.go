@@ -34,10 +34,13 @@ func (v *view) decodeRecord(data []byte) (layout.Record, error) {
 // Rebased reports whether the proposed entries convert all records for the shard's pending clock step.
 func (e *Evaluator) Rebased() bool { return e.expiries.rebased.done }
 
-// rebase adds the conversion of a portion of records to the entry, and returns the progress after it.
+// rebase continues the background conversion of expiry times after a clock step. It scans a bounded batch of expiry
+// markers from the saved position, and adds each key's record with its shifted expiry time to the pending entry. It
+// returns the position to resume from. It stops at a key that a transaction has locked, and resumes there later.
 func (e *Evaluator) rebase() rebaseProgress {
 	t, slots, left := &e.tx, *e.shard.meta.Slots, rebaseSteps
 	progress := rebaseProgress{done: true}
+	// The markers of the other databases sort before those of database 0, so one resume key serves both spans.
 	for _, prefix := range []byte{layout.PrefixExpiry - layout.Capital, layout.PrefixExpiry} {
 		span := layout.SlotSpan(prefix, slots)
 		if from := e.expiries.rebased.next; bytes.Compare(from, span.Start) > 0 {
@@ -65,8 +68,9 @@ func (e *Evaluator) rebase() rebaseProgress {
 	return progress
 }
 
-// rebaseKey stores the converted record of a key and moves its expiry markers, unless that is done or not needed. It
-// changes nothing that a command can see.
+// rebaseKey rewrites a key's record with its expiry times shifted by the pending clock step, and moves its expiry
+// markers to the new times. Commands see no change, because reads shift the times already. It does nothing if the
+// pending entry has written the key, or the record needs no shift.
 func (e *Evaluator) rebaseKey(database uint8, key []byte) {
 	if e.pending.hasRecord(database, key) {
 		return
@@ -101,7 +105,9 @@ func (e *Evaluator) dropObsoleteMarker(database uint8, key []byte, at int64) {
 // IsFollowing reports whether the shard applies the changes of a primary cluster, whose clock its expiry times are in.
 func (e *Evaluator) IsFollowing() bool { return e.tx.view.standby(e.shard.shard).following }
 
-// applyClockStep applies an entry with [layout.EntryClockStep].
+// applyClockStep applies an entry with [layout.EntryClockStep], which follows a correction of the wall clock. It stores
+// the step and sets the shard's time to that of the entry, if it has one. This is the only way in which that time can
+// go back. The cached key counts depend on expiry times, and are dropped.
 func (m *ShardState) applyClockStep(e *layout.Entry) (err error) {
 	if m.meta.Step, err = layout.DecodeClockStep(e.Data); err != nil || e.Stamp.Time == 0 {
 		return err

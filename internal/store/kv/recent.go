@@ -15,8 +15,9 @@ import (
 type Recent struct {
 	applied katakv.Index
 	locks   locks.Table
-	// deletions are ordered by index, and only appended to. They tell a dated read since when a key may be absent.
-	// Deletions up to the index forgotten may be missing.
+	// deletions are ordered by index, and only appended to. From them a read of several shards
+	// ([command.Operation.Dated]) learns since when a key is absent. Deletions up to the index forgotten may be
+	// missing.
 	deletions []deletion
 	forgotten katakv.Index
 	writes    recentWrites
@@ -40,7 +41,8 @@ func (m *ShardState) Recent() Recent { return m.recent }
 // HasLocks reports whether transactions have locked keys.
 func (r *Recent) HasLocks() bool { return len(r.locks) > 0 }
 
-// record updates r with an effect of the entry at index.
+// record updates a replica's in-memory state with one applied effect of the entry at index: the recent writes for
+// WATCH, the recent deletions for consistent reads of several shards, and the locks of prepared transactions.
 func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byte) error {
 	isRecord := layout.IsRecordKey(key)
 	if isRecord && kind != layout.EffectDeleteRange {
@@ -50,6 +52,7 @@ func (r *Recent) record(index katakv.Index, kind layout.Effect, key, value []byt
 	case isRecord && kind == layout.EffectDelete && len(key) >= layout.SlotKeyBytes:
 		r.recordDeletion(deletion{index, layout.SlotOf(key)})
 	case isRecord && kind == layout.EffectDeleteRange:
+		// A flush does not name its keys, so any absent key may have existed until this entry.
 		r.deletions, r.forgotten = nil, index
 	case locks.IsPreparedKey(key) && kind == layout.EffectDelete:
 		r.locks = r.locks.Without(locks.SplitTransactionKey(key))
@@ -82,16 +85,19 @@ func (r *Recent) absentSince(s katakv.Slot) katakv.Index {
 	return r.forgotten
 }
 
-// dating determines the versions of the shard for which a dated read is valid.
+// dating computes the range of shard versions in which the result of a read is valid. A read of several shards, such as
+// MGET, compares these ranges to find a consistent snapshot without locks.
 type dating struct {
 	clock   *expiryClock
 	recent  *Recent
 	pending *pendingEntry // nil outside an evaluator
-	// since is the version from which on the keys that the read has looked up are as it has found them.
+	// since is the version since which none of the keys that the read has looked up has changed.
 	since command.Version
 }
 
-// versionOf returns a version of the shard since which a key of a slot is as a dated read has found it.
+// versionOf returns a version of the shard (log index and time) since which a key in slot s has been in the state f. A
+// read of several shards uses it to check that its results form a consistent snapshot. If the exact version is unknown,
+// versionOf returns a later one, which can only cause a retry.
 func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 	switch {
 	case f.present:
@@ -108,8 +114,8 @@ func (d *dating) versionOf(s katakv.Slot, f *found) command.Version {
 	return command.Version{Index: d.recent.absentSince(s)}
 }
 
-// settled returns the newest version of the shard that has taken effect as a whole, by the time at which a read is
-// answered.
+// settled returns the newest version of the shard (log index and time) up to which all writes are visible to the
+// current read. A read of several shards uses it to check that its results form a consistent snapshot.
 func (d *dating) settled() command.Version {
 	var v command.Version
 	var open locks.Table
@@ -118,7 +124,8 @@ func (d *dating) settled() command.Version {
 	} else {
 		v, open = command.Version{Index: d.pending.index - 1, Time: d.pending.before.Time}, d.pending.before.locks
 	}
-	for _, l := range open { // the writes of a participant will have the revisions of its trial
+	// A prepared transaction's writes are not visible yet, but will get revisions at the index of its prepare.
+	for _, l := range open {
 		v.Index = min(v.Index, l.Index-1)
 	}
 	return v

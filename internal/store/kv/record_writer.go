@@ -29,7 +29,9 @@ const (
 // many writes. A larger block would pass too many deleted keys in one step.
 const extraKeysBlock = 64
 
-// mayHaveExtraKeys reports whether there may be subkeys or expiry markers in a slot.
+// mayHaveExtraKeys reports whether a slot may have subkeys or expiry markers. If it has none, SET can overwrite a
+// record without reading the old one. The answer is cached. Searches are expensive, so the first one covers a block of
+// adjacent slots, and a single slot is searched only if its block has such keys.
 func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	at := w.extraKeysAt(s)
 	if *at == extraKeysUnknown {
@@ -43,7 +45,8 @@ func (w *recordWriter) mayHaveExtraKeys(s katakv.Slot) bool {
 	return *at == extraKeysSome
 }
 
-// searchExtraKeys marks slots with ifFound if the engine has extra keys in any of them, else with extraKeysNone.
+// searchExtraKeys searches the engine for subkeys and expiry markers in a range of slots, in all databases, and caches
+// the result for each slot: ifFound if there are any, else extraKeysNone.
 func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 	result := uint8(extraKeysNone)
 	for _, prefix := range []byte{layout.PrefixSubkey, layout.PrefixExpiry} {
@@ -53,7 +56,7 @@ func (w *recordWriter) searchExtraKeys(slots slot.Range, ifFound uint8) {
 		}
 	}
 	for s := slots.First; s <= slots.Last; s++ {
-		if at := w.extraKeysAt(s); *at != extraKeysSome { // the engine lacks what is not applied yet
+		if at := w.extraKeysAt(s); *at != extraKeysSome { // keep it: the engine lacks unapplied writes
 			*at = result
 		}
 	}
@@ -69,7 +72,8 @@ func (w *recordWriter) extraKeysAt(s katakv.Slot) *uint8 {
 	return &w.extraKeys[s-w.meta.Slots.First]
 }
 
-// put writes a record and its expiry markers.
+// put writes a record and its expiry markers, by which the expiry sweep finds the key and the fields of a hash. A
+// partly restored collection gets no marker: it only looks expired, and must not be deleted.
 func (w *recordWriter) put(database uint8, key []byte, r layout.Record) {
 	if w.pending.setRecord(database, key, r); r.ExpireAt == layout.Unfinished {
 		return

@@ -21,10 +21,10 @@ import (
 const replayBatchBytes = 4 << 20
 
 // Replay rebuilds the state that shards had at an index of their logs, in an engine that nothing else uses: it installs
-// copies, which are snapshot streams, and applies the changes behind them as replicas do.
+// copies, which are snapshot streams, and applies the changes after them as replicas do.
 //
 //	err := r.Install(shard, slots, stream)            // a copy
-//	child, err := r.Apply(shard, index, payload)      // for every change behind it
+//	child, err := r.Apply(shard, index, payload)      // for every change after it
 //	err = r.Advance(shard, index)                     // there are no others up to this index
 //	err = r.FinishTransactions()                      // at the very end: then the engine holds everything
 //
@@ -40,8 +40,9 @@ func NewReplay(e engine.Engine) *Replay {
 	return &Replay{engine: e, writer: NewWriter(e), shards: make(map[katakv.ShardID]*ShardState)}
 }
 
-// Install installs a copy of shard with these slots. stream calls add with the chunks of the copy, one after the other;
-// they are not kept. No other shard of the replay may hold any of the slots.
+// Install loads a snapshot of a shard with these slots into the replay's engine, as the base for the changes that
+// follow. stream calls add with the chunks of the snapshot in order; they are not kept. No other shard of the replay
+// may hold any of the slots.
 func (r *Replay) Install(shard katakv.ShardID, slots slot.Range, stream func(add func([]byte) error) error) error {
 	if err := r.Commit(); err != nil {
 		return err
@@ -49,6 +50,7 @@ func (r *Replay) Install(shard katakv.ShardID, slots slot.Range, stream func(add
 	if err := inventory.CheckFree(r.engine, shard, &slots); err != nil {
 		return err
 	}
+	// The replica id, 1, is arbitrary: this replica never joins a Raft group.
 	in, err := snapshot.NewInstaller(r.engine, shard, 1, &slots)
 	if err != nil {
 		return err
@@ -80,8 +82,9 @@ func (r *Replay) Meta(shard katakv.ShardID) *layout.Meta {
 	return nil
 }
 
-// Apply applies the change at index of a shard's log. Changes must come in order; one that the shard has is skipped. If
-// the change is a split, child is the new shard, and otherwise zero.
+// Apply applies the archived Raft entry at index to a shard that is being restored. Entries must come in order; one
+// that the shard has already is skipped. If the entry is a split, child is the new shard, and otherwise zero. The
+// engine batch is committed only when it is large, or after a split, whose new shard is opened from the engine.
 func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte) (child katakv.ShardID, err error) {
 	m := r.shards[shard]
 	if m == nil {
@@ -112,7 +115,7 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 	if err := r.writer.Commit(); err != nil {
 		return 0, err
 	}
-	r.writer.MapChanged() // nobody asks for it
+	r.writer.MapChanged() // discards the new cluster map, which a replay does not need
 	for _, child = range r.writer.Splits() {
 		if err := r.open(child); err != nil {
 			return 0, err
@@ -121,7 +124,8 @@ func (r *Replay) Apply(shard katakv.ShardID, index katakv.Index, payload []byte)
 	return child, nil
 }
 
-// Advance records that the shard's log has no more changes up to index.
+// Advance moves a shard's applied index forward to index, when its log has no more changes up to there. It applies an
+// empty entry, so that the writer stores the new index.
 func (r *Replay) Advance(shard katakv.ShardID, index katakv.Index) error {
 	m := r.shards[shard]
 	if m == nil {
@@ -151,9 +155,9 @@ func (r *Replay) Drop(shard katakv.ShardID) error {
 // Commit makes everything that was applied visible in the engine, for a look at it before the end.
 func (r *Replay) Commit() error { return r.writer.Commit() }
 
-// FinishTransactions decides the transactions over several slots that were under way. It applies those whose
-// participants are all prepared, since their clients may have had a reply, and drops the others. Call it when all
-// shards are at the wanted moment: no later change can be applied after it.
+// FinishTransactions resolves the cross-shard transactions that were in progress at the restore point. It applies those
+// whose participants are all prepared, since their clients may have had a reply, and drops the others. Call it when all
+// shards are at the restore point: no later change can be applied after it.
 func (r *Replay) FinishTransactions() error {
 	if err := r.Commit(); err != nil {
 		return err
@@ -180,8 +184,9 @@ func (r *Replay) FinishTransactions() error {
 	return nil
 }
 
-// finish applies or drops all participants of a transaction. t.Slots are the slots that have one, or its applied
-// record.
+// finish resolves one cross-shard transaction in a restore, in place of its coordinator. The transaction commits if its
+// primary participant has committed, or if all participants are prepared. Otherwise it aborts. The other participants
+// then apply or drop their commands. t.Slots are the slots that have a participant, or its applied record.
 func (r *Replay) finish(t Transaction) error {
 	state, err := r.step(t.ID, t.Primary, txn.StepAsk)
 	if err != nil {
@@ -206,7 +211,8 @@ func (r *Replay) finish(t Transaction) error {
 	return err
 }
 
-// step has a slot do a step of a transaction, as its leader would.
+// step executes one step of the two-phase commit on the restored shard that owns slot s, and returns the transaction's
+// state. It does what a leader would, without Raft: it evaluates the step, and applies the resulting entry at once.
 func (r *Replay) step(id txn.ID, s katakv.Slot, step txn.Step) (txn.State, error) {
 	var m *ShardState
 	for _, shard := range r.shards {

@@ -16,8 +16,8 @@ func (e *Evaluator) SetRequestBudget(b RequestBudget) { e.requests.budget = b }
 
 func shareBytes(shares int) int64 { return int64(max(shares, 1)) * katakv.MaxRememberedBytes }
 
-// forClient returns the size from which the shard refuses a client's request. Known sequences hardly grow, so they
-// continue for longer.
+// forClient returns the size of the table of request ids from which the shard refuses a client's new request. A request
+// of a known sequence replaces that sequence's record and hardly grows the table, so it gets a higher limit.
 func (b RequestBudget) forClient(seq *sequence) int64 {
 	if seq.found {
 		return shareBytes(b.InheritedShares) * 5 / 4

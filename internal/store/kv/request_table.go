@@ -24,6 +24,7 @@ func (q *requestTable) discard(id layout.RequestID) {
 	}
 }
 
+// rememberReply stores the reply to a request under its id, for retries, until the request's retention time ends.
 func (q *requestTable) rememberReply(
 	id layout.RequestID, idempotent *command.Idempotent, fingerprint uint64, reply *command.Reply,
 ) {
@@ -39,7 +40,8 @@ func (q *requestTable) endOfRetention(retention time.Duration) int64 {
 	return q.pending.state.Clock + max(retention.Milliseconds(), 1)
 }
 
-// remember adds a request to the remembered ones.
+// remember stores a request and its reply under the request id, and adds its size to the table's. It also writes a
+// forget key, an index entry ordered by the end of retention, by which the sweep finds the request to delete it.
 func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	key, forget, data := id.Key(), id.ForgetKey(r.Until), layout.EncodeRequest(r)
 	invariant.Check(len(data) <= layout.RequestHeaderBytes+maxEncodedReplyBytes,
@@ -52,8 +54,9 @@ func (q *requestTable) remember(id layout.RequestID, r *layout.Request) {
 	q.pending.state.Remembered += cost
 }
 
-// forget deletes a remembered request. It returns false if a proposed entry, which is not applied yet, has deleted it
-// already.
+// forget deletes a stored request and its forget key, the index entry for the end of its retention at until, and
+// subtracts the request's size from the table's. It returns false if a proposed entry, which is not applied yet, has
+// deleted the request already.
 func (q *requestTable) forget(id layout.RequestID, until int64) bool {
 	key := id.ForgetKey(until)
 	value, found := q.raw(key)
@@ -84,13 +87,15 @@ func (q *requestTable) sweepDue() bool {
 	return s.Remembered > 0 && q.meta.Slots != nil && s.Clock >= s.SweepAt
 }
 
-// sweep continues the round through the slots for so many steps.
+// sweep deletes stored requests whose retention has ended, for up to so many steps. It continues a round through the
+// slots at SweepSlot, which is replicated with the entry. At the end of a round it schedules the next one.
 func (q *requestTable) sweep(steps int) {
 	s := &q.pending.state
 	for steps > 0 && q.failure == nil && q.pending.bytes <= maxSweptBytes {
 		if !q.sweepFrom(&steps) {
 			continue
 		}
+		// A round has two halves: database 0, and then the other databases, for which SweepSlot is offset by SlotCount.
 		if s.SweepSlot < katakv.SlotCount {
 			s.SweepSlot = katakv.SlotCount
 			continue
@@ -100,8 +105,10 @@ func (q *requestTable) sweep(steps int) {
 	}
 }
 
-// sweepFrom deletes the forgotten requests of the next slot that remembers any. It returns true at the end of a half of
-// the round: the slots of database 0, or those of the others.
+// sweepFrom deletes stored requests whose retention has ended, from the cursor SweepSlot on, and subtracts its work
+// from *steps. It stops at the first request that is still retained, or when the steps run out, and advances the
+// cursor. It returns true at the end of a half of the round: the slots of database 0, or those of the other databases,
+// for which the cursor is offset by SlotCount.
 func (q *requestTable) sweepFrom(steps *int) (done bool) {
 	s, slots := &q.pending.state, *q.meta.Slots
 	prefix, half := byte(layout.PrefixForget), katakv.Slot(0)
@@ -120,13 +127,15 @@ func (q *requestTable) sweepFrom(steps *int) (done bool) {
 			done, s.SweepSlot = false, half+id.Slot
 			return false
 		}
+		// A slot's forget keys are ordered by time, so the rest of this slot is still retained too.
 		if until > s.Clock {
 			*steps--
 			done, s.SweepSlot = false, half+id.Slot+1
 			return false
 		}
 		id.ID = append([]byte(nil), id.ID...)
-		// Requests that unapplied entries delete are no step, or a leader far ahead of its engine would get no further.
+		// A request that an unapplied entry has deleted costs no step. Otherwise a leader far ahead of its engine would
+		// spend all steps on such requests, and make no progress.
 		if q.forget(id, until) {
 			*steps--
 		}

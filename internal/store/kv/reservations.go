@@ -56,7 +56,8 @@ func (r *reservation) precedes(other *reservation) bool {
 	return r.Holder == other.Holder || r.Priority > 0 && held.MayBeAwaitedBy(r.Holder, r.Priority)
 }
 
-// find returns the reservation of a key at a time of the shard's clock.
+// find returns the reservation (advisory lock) of a key, unless it has expired by now, a time of the shard's clock.
+// Once in each ReservationLife it also deletes all expired reservations.
 func (all *reservations) find(key UsedKey, now int64) (reservation, bool) {
 	if now >= all.sweepAt {
 		all.sweepAt = now + ReservationLife
@@ -89,7 +90,8 @@ func (e *Evaluator) isReserved(database uint8, key []byte) bool {
 	return found
 }
 
-// reserved reports whether an operation must not use a key because it is reserved, and refuses it if so.
+// reserved reports whether a write must wait because a cross-shard executor has reserved the key with an advisory lock,
+// and refuses the operation if so. Reads never wait, and neither does a committed participant that is being applied.
 func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) bool {
 	if g.pending == nil || len(g.reservations.byKey) == 0 || g.pending.trial != nil || op == nil || !op.Writes() {
 		return false
@@ -98,6 +100,8 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 	if !found || g.passed == r.Reservation {
 		return false
 	}
+	// The holder's own commit passes, and so does a participant of higher priority. The check reads all arguments of
+	// the operation, so its result is cached.
 	if txn.Passes(op, r.Reservation) {
 		g.passed = r.Reservation
 		return false
@@ -106,7 +110,10 @@ func (g *lockGuard) reserved(database uint8, key []byte, op *command.Operation) 
 	return true
 }
 
-// Reserve implements [command.Tx].
+// Reserve implements [command.Tx]. It takes or renews an advisory lock on a key for a cross-shard executor, and returns
+// the key's revision. The lock exists only in the leader's memory and expires by itself. If another holder has
+// precedence, the command waits. If the table is full, the key is not reserved, which only risks a retry of the
+// executor.
 func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 	all, now := &t.writer.reservations, t.writer.pending.state.Clock
 	id, r := UsedKey{t.database, string(key)}, reservation{wanted, now + ReservationLife}
@@ -127,7 +134,8 @@ func (t *tx) Reserve(key []byte, wanted txn.Reservation) katakv.Revision {
 	return revision
 }
 
-// Unreserve implements [command.Tx].
+// Unreserve implements [command.Tx]. It releases the advisory lock on a key if holder still has it, and counts the
+// release so that blocked writes are retried.
 func (t *tx) Unreserve(key []byte, holder txn.ID) {
 	e, id := t.writer, UsedKey{t.database, string(key)}
 	if !t.ownsSlot(slot.In(t.database, key)) || e.pending.trial != nil { // the participant's trial has released the key

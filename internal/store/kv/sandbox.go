@@ -76,7 +76,8 @@ func (d *Demands) add(op *command.Operation) {
 	d.Writes, d.DenyOOM = d.Writes || op.DeclaresWrites(), d.DenyOOM || op.DenyOOM()
 }
 
-// NewSandbox returns a sandbox. Call Begin first.
+// NewSandbox returns a sandbox, in which a cross-shard executor runs commands on data that host supplies. It is an
+// evaluator for an imaginary shard that owns all slots. Call Begin first.
 func NewSandbox(host SandboxHost, limits SandboxLimits) *Sandbox {
 	e := NewEvaluator(host, &ShardState{meta: layout.Meta{Slots: new(slot.All)}})
 	e.MaxValueBytes, e.FeatureLevel = limits.MaxValueBytes, limits.FeatureLevel
@@ -93,8 +94,9 @@ func (s *Sandbox) Begin(index katakv.Index) {
 	s.e.Begin(index, layout.Stamp{})
 }
 
-// Run calls do, which executes commands at a time, and rolls their changes back if they are refused. Runs with the same
-// seed and number make the same random choices.
+// Run calls do, which executes commands as of the time now. If they are refused, it rolls back their changes and their
+// Demands, and returns the refusal. Runs with the same seed and number make the same random choices, so that a run can
+// be repeated.
 func (s *Sandbox) Run(now int64, seed, number uint64, do func()) (refusal *katakv.Error) {
 	t, demands := &s.e.tx, s.Demands
 	t.begin()
@@ -142,7 +144,9 @@ func (s *Sandbox) Patches() ([]patch.Patch, []logical.WrittenRecord, []keyevent.
 var errOnlyCopies = katakv.Errorf(katakv.CodeCrossSlot,
 	"a cross-slot transaction cannot iterate over the keyspace: run that command outside the transaction")
 
-// nextOrGuess is [tx.next], except that the host of a sandbox may guess the reply to a command that lacks data.
+// nextOrGuess executes one command of a transaction or script. In a sandbox, the command may need data that has not
+// been fetched from its shard yet. The host may then supply a guessed reply, so that the script continues and reveals
+// what else it needs. Such a run is refused at its end, and repeated with the data.
 func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	if t.sandbox == nil || !t.sandbox.host.MayGuess(op) {
 		return t.next(t.mayExecute(op), op)
@@ -157,7 +161,9 @@ func (t *tx) nextOrGuess(op *command.Operation) (command.Reply, bool) {
 	return reply, ok
 }
 
-// Ask implements [command.Tx].
+// Ask implements [command.Tx]. In a sandbox, it returns another shard's reply to a read, or false if the reply must be
+// fetched first. A shard cannot send such a request, and always returns false. If the operation may use several slots,
+// it is refused with ErrLacksSlots, so that the node repeats it in the cross-shard executor.
 func (t *tx) Ask(op command.Operation) (command.Reply, bool) {
 	if t.sandbox != nil {
 		reply, ok, err := t.sandbox.host.Ask(op)
@@ -178,7 +184,9 @@ func (t *tx) DatabaseZero() uint8 {
 	return 0
 }
 
-// WrittenKeys implements [command.Tx].
+// WrittenKeys implements [command.Tx]. It visits each key of the command's database that the sandbox has written, with
+// whether the key existed before and what it holds now. Commands such as KEYS and DBSIZE use it to correct the replies
+// of the shards, which lack those writes. Outside a sandbox it visits nothing.
 func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInfo)) {
 	if t.sandbox == nil {
 		return
@@ -190,6 +198,7 @@ func (t *tx) WrittenKeys(visit func(key []byte, existed bool, now command.KeyInf
 			continue
 		}
 		key := bytes.Clone(layout.ClientKey(engineKey))
+		// A key may be in the list several times. It is visited once, at its last write.
 		if last, _ := d.find(engineKey); last != i || command.IsStaging(key) {
 			continue
 		}

@@ -33,7 +33,9 @@ var errScanBesideWrites = &katakv.Error{
 	Message: "a scan cannot follow writes to the same shard in one batch: send it by itself",
 }
 
-// Page implements [command.Tx].
+// Page implements [command.Tx]. It returns one page of the shard's keys with a prefix, with their values, and the
+// cursor for the next page. Keys are sorted only within a slot, so the scan may need a seek in each slot. A page
+// therefore ends after maxPageSeeks seeks, even if it is empty.
 func (t *tx) Page(scan internode.Scan) command.Reply {
 	if !t.ownsSlot(scan.Slot) {
 		return command.Reply{}
@@ -44,6 +46,7 @@ func (t *tx) Page(scan internode.Scan) command.Reply {
 	last := t.shard.meta.Slots.Last
 	s := scanner{tx: t, prefix: scan.Prefix, slot: scan.Slot, start: scan.Start}
 	lastWanted := last
+	// A prefix with a complete hash tag confines all matching keys to one slot.
 	if only, ok := slot.OfPrefix(scan.Prefix); ok {
 		lastWanted = min(last, only)
 		if only > s.slot {
@@ -74,8 +77,9 @@ type scanner struct {
 	full  bool
 }
 
-// seek reads from the present position up to the first key without the prefix, or until the page is full. If it finds
-// neither, it ends after the slot last.
+// seek scans the engine from the scanner's cursor, and adds the live keys with the prefix to the page. It stops at the
+// first key without the prefix, or when the page is full, and moves the cursor to where the scan continues. If neither
+// happens, the cursor moves past the slot last.
 func (s *scanner) seek(last katakv.Slot) {
 	span := layout.SlotSpan(layout.PrefixRecord, slot.Range{First: s.slot, Last: last})
 	span.Start = append(span.Start, s.prefix...)
@@ -98,7 +102,9 @@ func (s *scanner) seek(last katakv.Slot) {
 			s.tx.refuseDamaged(key, err)
 			return false
 		}
-		late := s.tx.clock.needsLater // scans go by the time in the state, and are never late
+		// Expiry checks may set needsLater, which refers a read to the leader. A scan uses the replica's own time, so
+		// the flag is restored.
+		late := s.tx.clock.needsLater
 		if record.ExpiredAt(s.tx.Now()) || s.tx.allFieldsExpired(key, at, &record) {
 			s.tx.clock.needsLater = late
 			return true
@@ -122,7 +128,9 @@ func (s *scanner) skip(at katakv.Slot, key []byte) {
 	s.slot, s.start = at, nil
 }
 
-// take adds a record to the page. If the page is full, the next one begins with that record.
+// take adds a key to the page of a scan: a string with its value, a collection with only its type and number of
+// elements. If the page is full, it sets the cursor to this key instead. The first key of a page always fits, so that
+// the scan makes progress.
 func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
 	size := len(key) + r.Size
 	if r.IsCollection() {
@@ -146,7 +154,8 @@ func (s *scanner) take(at katakv.Slot, key []byte, r *layout.Record) {
 	s.page.Records = append(s.page.Records, next)
 }
 
-// Changes implements [command.Tx].
+// Changes implements [command.Tx]. It returns a page of the shard's change log, for CDC and other readers of changes.
+// It reads only applied entries, so it is refused in a batch with writes.
 func (t *tx) Changes(q cdc.Query) command.Reply {
 	meta := &t.shard.meta
 	switch {

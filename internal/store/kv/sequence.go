@@ -41,8 +41,10 @@ type replyPlace struct {
 	slot     katakv.Slot
 }
 
-// sequenceOf reads the sequence of a request id. It does so at any feature level, because a new leader may have an
-// older cluster map than the one that has written the record.
+// sequenceOf parses a request id of the form that the Go client uses, a sequence name and a number, and reads the
+// stored record of that sequence. The record has the number of the latest request, the watermark, and that request's
+// replies. Any other id yields the zero value. It reads the record at any feature level, because a new leader may have
+// an older cluster map than the one that has written it.
 func (t *tx) sequenceOf(id []byte) sequence {
 	v := &t.view
 	name, number, ok := requestid.Parse(id)
@@ -67,7 +69,8 @@ func (t *tx) sequenceOf(id []byte) sequence {
 	return s
 }
 
-// released reports whether the request is below the watermark. It may have been executed, and must not be again.
+// released reports whether a later request of the sequence has superseded this one, whose reply is then gone. The
+// request may have been executed, and must not be again.
 func (s *sequence) released() bool { return s.number < s.record.Number }
 
 // recall returns what a slot stores about a request of the sequence s, even if its retention time is over.
@@ -79,7 +82,8 @@ func (v *view) recall(s *sequence, id layout.RequestID) (r layout.Request, found
 	return v.remembered(id)
 }
 
-// store remembers replies to a request of the sequence s. Any ordinary records of them must have been forgotten.
+// store stores the replies to a request for retries: in the record of its sequence s if that accepts them, and
+// otherwise as one ordinary record for each slot. The caller must have deleted any ordinary records of the request.
 func (q *requestTable) store(s *sequence, idempotent *command.Idempotent, replies ...layout.SlotReply) {
 	switch {
 	case s.released():
@@ -95,7 +99,9 @@ func (q *requestTable) store(s *sequence, idempotent *command.Idempotent, replie
 	}
 }
 
-// accepts reports whether replies are stored in the record of the sequence.
+// accepts reports whether replies are stored in the record of the sequence, rather than as ordinary records of their
+// own. A new request always replaces the record's contents. Further replies to the same request are added only while
+// the record is small, because each addition rewrites it.
 func (s *sequence) accepts(replies []layout.SlotReply) bool {
 	switch {
 	case !s.found:
@@ -103,7 +109,7 @@ func (s *sequence) accepts(replies []layout.SlotReply) bool {
 	case s.number > s.record.Number || s.record.Bytes() <= maxExtendedBytes:
 		return true
 	}
-	for i := range replies { // a reply in the record would hide the ordinary one
+	for i := range replies { // an old reply in the record must be replaced: it would hide a new ordinary one
 		if _, replaces := s.replies[replyPlace{replies[i].Database, replies[i].Slot}]; replaces {
 			return true
 		}
@@ -111,7 +117,8 @@ func (s *sequence) accepts(replies []layout.SlotReply) bool {
 	return false
 }
 
-// advance raises the watermark of a sequence to its request, and stores replies to that.
+// advance rewrites the record of a sequence of request ids with the number of the current request, the new watermark,
+// and that request's replies. It extends the record's retention, and updates the size of the table.
 func (q *requestTable) advance(s *sequence, retention time.Duration, replies []layout.SlotReply) {
 	d, old := q.pending, &s.record
 	next := layout.Sequence{Until: old.Until, Number: s.number}
@@ -123,6 +130,7 @@ func (q *requestTable) advance(s *sequence, retention time.Duration, replies []l
 	if until := q.endOfRetention(retention); !s.found {
 		next.Until = until
 	} else if until > old.Until {
+		// The extra time lets the next requests keep the forget key, the index entry that schedules the deletion.
 		next.Until = until + retention.Milliseconds()/renewalsPerRetention
 		d.delete(s.id.ForgetKey(old.Until))
 	}

@@ -66,6 +66,7 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	m := &ShardState{shard: shard, meta: meta, random: seed}
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
 	m.dirtyKeys.Shard, m.dirtyKeys.Meta = shard, &m.meta
+	// Writes and deletions from before this point are unknown. Locks are rebuilt from the stored prepared transactions.
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {
@@ -116,6 +117,9 @@ func (m *ShardState) CheckSlots(ops []command.Operation) *katakv.Error {
 	return nil
 }
 
+// checkSlots returns an error with CodeNotLeader if an operation needs a slot that the shard does not own, as after a
+// split. An operation that targets a slot, a database or the function library needs only its own slot. Any other needs
+// the slots of all its keys.
 func (m *ShardState) checkSlots(op *command.Operation) *katakv.Error {
 	switch op.Spec.Target {
 	case command.TargetSlot, command.TargetDatabase, command.TargetFunctions:

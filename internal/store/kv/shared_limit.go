@@ -9,14 +9,15 @@ import (
 // All databases may share one limit. Package quota decides how much each shard evicts. Within a shard, the keys of all
 // databases compete by the eviction policy, as in Redis.
 
-// elsewhere is what the other shards hold.
+// elsewhere is the reported size of the other shards.
 type elsewhere struct {
 	usages    []quota.Usage
 	bytes     int64
 	evictable bool
 }
 
-// SetUsages sets what the shards of the cluster hold. It ignores reports on the slots of this shard.
+// SetUsages sets the reported sizes of the cluster's shards, which count toward the size limit that all databases
+// share. It ignores reports that overlap this shard's slots, because the evaluator has newer numbers for those.
 func (e *Evaluator) SetUsages(all []quota.Usage) {
 	others := elsewhere{usages: e.elsewhere.usages[:0]}
 	for _, u := range all {
@@ -37,6 +38,8 @@ func (e *Evaluator) Usage() quota.Usage {
 	return e.usage(l.heldSize, func(h *hand) bool { return h.barren })
 }
 
+// usage builds the shard's report for the shared size limit, with the bytes of each database that is not empty. size
+// returns those bytes. pinned says from a database's eviction cursor whether it has no evictable keys.
 func (e *Evaluator) usage(size func(int) int64, pinned func(*hand) bool) quota.Usage {
 	var databases []quota.Database
 	for database := range layout.Databases {
@@ -79,7 +82,9 @@ func (e *Evaluator) sharedLimitFull() bool {
 	return l.shared().Eviction == placement.NoEviction || !e.Usage().Evictable() && !e.elsewhere.evictable
 }
 
-// sharedExcess returns how many bytes this shard must evict for the shared limit, if it has the given sizes.
+// sharedExcess returns how many bytes this shard must evict for the size limit that all databases share, if size
+// returns the sizes of its databases. That is its part of the cluster's excess, plus some slack so that eviction does
+// not run for every write.
 func (e *Evaluator) sharedExcess(size func(int) int64, now int64) int64 {
 	limit, over := e.limited.shared(), e.overSharedLimit(size)
 	if over <= 0 || limit.Eviction == placement.NoEviction {
@@ -101,10 +106,12 @@ func (l *limited) holdsLargeValues() bool {
 	return l.heldSize(placement.AllDatabases) > keys*readBytesPerStep
 }
 
-// rests reports whether the hand has recently found nothing to evict.
+// rests reports whether sampling is paused, because a recent cycle over the database has found nothing to evict.
 func (h *hand) rests(now int64) bool { return h.barren && h.rest > now }
 
-// evictShared adds to the entry the deletion of this shard's excess.
+// evictShared adds evictions to the pending entry if the cluster exceeds the size limit that all databases share. It
+// evicts this shard's part of the excess, from samples in which the keys of all databases compete. It subtracts its
+// work from the budget *steps.
 func (e *Evaluator) evictShared(steps *int) {
 	l, d := e.limited, &e.pending
 	if l.shared().MaxBytes == 0 {
@@ -131,7 +138,8 @@ func (e *Evaluator) evictShared(steps *int) {
 	}
 }
 
-// evictableDatabases returns the databases that may have keys to evict.
+// evictableDatabases returns the databases that may have keys to evict: they are not empty, and no recent search has
+// found them without candidates.
 func (e *Evaluator) evictableDatabases() (databases []uint8) {
 	l := e.limited
 	for database := range layout.Databases {
@@ -142,7 +150,8 @@ func (e *Evaluator) evictableDatabases() (databases []uint8) {
 	return databases
 }
 
-// nextMixedGroup returns a sample of several databases, each in proportion to its number of keys.
+// nextMixedGroup returns a sample of eviction candidates from several databases, each in proportion to its number of
+// keys. It subtracts its work from the budget *steps.
 func (e *Evaluator) nextMixedGroup(databases []uint8, steps *int) []candidate {
 	l, group := e.limited, make([]candidate, 0, groupKeys+len(databases))
 	if len(databases) == 1 {
@@ -152,10 +161,11 @@ func (e *Evaluator) nextMixedGroup(databases []uint8, steps *int) []candidate {
 	for _, database := range databases {
 		total += l.held.keys[database]
 	}
-	// A group that lacks the keys of one database would expose those of the others, however recently they were used.
-	// So the group is completed even if the steps run out, or a hand reaches the end of its database.
+	// If a sample lacked the keys of one database, those of the others would be evicted however recently they were
+	// used. So the sample is completed even if the steps run out, or a cursor wraps around at the end of its database.
 	for _, database := range databases {
-		// Rounding up would scan a database of a few keys for every group, with all the tombstones between them.
+		// credit carries fractions of a key over to the next sample. Rounding up would scan a database of a few keys
+		// for every sample, with all the tombstones between them.
 		h := &l.hands[database]
 		h.credit += float64(l.held.keys[database]) * min(groupKeys/float64(max(total, 1)), 1)
 		count, before, left := int(h.credit), len(group), evictionSteps

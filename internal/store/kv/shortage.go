@@ -48,8 +48,9 @@ type footprint struct {
 	adds bool
 }
 
-// mayUseReserve returns the refusal for a command that a shortage rules out whatever its effects are. For any other
-// command it starts measuring them.
+// mayUseReserve is the admission check for a command while the disk is nearly full. It returns an error for a write
+// that is ruled out whatever its effects are. For any other write it starts a savepoint and measures the effects, so
+// that mustFitReserve can roll the command back if it adds data.
 func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 	e := t.writer
 	if !op.DeclaresWrites() || txn.IsReservation(op) {
@@ -70,7 +71,9 @@ func (t *tx) mayUseReserve(op *command.Operation) *katakv.Error {
 	return nil
 }
 
-// mustFitReserve refuses the current command if what it has written so far needs space that the shard does not have.
+// mustFitReserve refuses the current command, while the disk is nearly full, if its writes so far need space that the
+// shard does not have. A command may grow the data only if it creates no key, Redis would accept it when out of memory,
+// and the shortage is not limited to deletions. Even a deletion is refused if logging it takes too much space.
 func (t *tx) mustFitReserve() {
 	e := t.writer
 	switch f := &e.pending.footprint; {
@@ -82,7 +85,9 @@ func (t *tx) mustFitReserve() {
 	}
 }
 
-// weigh adds a write to the footprint, before the write is added to the list.
+// weigh adds the net size change of a write to the current command's footprint, which decides whether the command is
+// admitted on a nearly full disk. It must be called before the write is added to the list, while the old value is still
+// visible.
 func (w *writes) weigh(next *layout.Write) {
 	f := &w.footprint
 	switch layout.PrefixOf(next.Key) {
@@ -94,6 +99,7 @@ func (w *writes) weigh(next *layout.Write) {
 	case layout.EffectDeleteRange:
 		w.weighRange(engine.Span{Start: next.Key, End: next.Value})
 	case layout.EffectDelete:
+		// Reading old values is costly. After so many, the size of the key is enough to show that space is freed.
 		if f.deletions++; f.deletions > maxWeighedDeletions {
 			f.growth -= len(next.Key)
 		} else {
@@ -106,7 +112,9 @@ func (w *writes) weigh(next *layout.Write) {
 	}
 }
 
-// weighRange adds the deletion of a range to the footprint.
+// weighRange subtracts a range deletion from the current command's footprint, which decides whether the command is
+// admitted on a nearly full disk. It reads only the first few keys: a lower bound is enough to show that space is
+// freed.
 func (w *writes) weighRange(span engine.Span) {
 	left := maxWeighedRangeKeys
 	w.footprint.growth -= len(span.Start) // its keys may not be applied yet

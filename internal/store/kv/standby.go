@@ -36,7 +36,8 @@ func (s *standbyRecord) encode() []byte {
 	return append(data, s.sweep...)
 }
 
-// standby returns the shard's record, including writes that are not applied yet.
+// standby returns the shard's replication state as a standby, including writes that are not applied yet. It returns the
+// zero value if the shard has never replicated from a primary cluster.
 func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	data, found := v.raw(layout.MetaKey(shard, layout.SubStandby))
 	if !found {
@@ -53,8 +54,9 @@ func (v *view) standby(shard katakv.ShardID) (s standbyRecord) {
 	return s
 }
 
-// hideExpired takes the place of the expiry sweep in a standby. It only advances the shard's time, by which KEYS and
-// DBSIZE leave out expired keys.
+// hideExpired replaces the expiry sweep in a standby, which must not delete expired keys because the primary cluster
+// may have extended their TTLs. If a key is due, it only forces a Raft entry that advances the shard's time, by which
+// KEYS and DBSIZE leave out expired keys.
 func (e *Evaluator) hideExpired() {
 	x, now := &e.expiries, e.pending.state.Time
 	look := expireSteps
@@ -67,12 +69,16 @@ func (e *Evaluator) hideExpired() {
 	}
 }
 
-// ApplyStandby implements [internode.StandbyShard].
+// ApplyStandby implements [internode.StandbyShard]. It applies the shard's share of a batch of changes from the primary
+// cluster, and replies with the position that the shard has reached. The position is stored in the same Raft entry as
+// the changes, and steps up to it are skipped, so a request may be repeated. It stops early if the entry gets large;
+// the sender then continues from the position.
 func (t *tx) ApplyStandby(a internode.StandbyApply) command.Reply {
 	if !t.ownsSlot(a.Slots.First) {
 		return command.Reply{}
 	}
 	e, s := t.writer, t.view.standby(t.shard.shard)
+	// Batch 0 only queries the position. An old batch, or one that was made for other slots, changes nothing either.
 	if a.Batch == 0 || a.Batch < s.position.Batch || a.Slots != *t.shard.meta.Slots {
 		return internode.StandbyApplied{Slots: *t.shard.meta.Slots, Position: s.position}.Reply()
 	}
@@ -116,7 +122,8 @@ type standbyApplier struct {
 	notifies bool // clients may have subscribed to key events
 }
 
-// applyStep applies the shard's share of a step, and reports whether it is finished.
+// applyStep applies one replication step from the primary cluster, as far as it concerns the shard's slots. A step is a
+// patch, or the beginning or end of a base copy. It returns false if the step is unfinished, and must be sent again.
 func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord) (finished bool) {
 	own := *a.meta.Slots
 	slots := slot.Range{First: max(step.Slots.First, own.First), Last: min(step.Slots.Last, own.Last)}
@@ -125,10 +132,13 @@ func (a *standbyApplier) applyStep(step *internode.StandbyStep, s *standbyRecord
 	case step.Kind == internode.StandbyPatch:
 		a.applyPatch(step.Data, slots)
 	case step.Kind == internode.StandbyBeginCopy:
+		// Existing keys count as stale until the copy overwrites them, which gives them a revision after this index.
 		if s.stale, s.sweep = 0, nil; a.hasRecords(slots) {
 			s.stale = a.pending.index
 		}
 	case s.stale != 0:
+		// The copy has ended, so keys that are still stale do not exist on the primary. Data[0] is the highest database
+		// that was copied.
 		s.sweep = a.deleteStale(slots, s, step.Data[0])
 		return s.sweep == nil
 	}
@@ -142,8 +152,9 @@ func (a *standbyApplier) hasRecords(slots slot.Range) (found bool) {
 	return found
 }
 
-// deleteStale deletes a portion of the keys in some slots that a base copy has not written. It returns the engine key
-// from which to continue, or nil at the end. Loaded scripts, and streams that this cluster fills itself, stay.
+// deleteStale runs after a base copy from the primary cluster. It deletes a bounded batch of the keys that the copy has
+// not written, which it recognizes by a revision at or before the index s.stale. It returns the engine key from which
+// to continue, or nil at the end. Loaded scripts, and CDC streams that this cluster fills itself, stay.
 func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDatabase uint8) (next []byte) {
 	keys, size := 0, 0
 	for _, span := range layout.RecordSpans(slots) {
@@ -168,6 +179,9 @@ func (a *standbyApplier) deleteStale(slots slot.Range, s *standbyRecord, lastDat
 	return next
 }
 
+// deleteIfStale deletes the record under the engine key at if a base copy from the primary cluster has not written it:
+// its revision is at or before the index stale, or it is damaged. It spares what the copy does not cover: loaded
+// scripts, this cluster's own CDC streams, and the databases above lastDatabase except that of the index definitions.
 func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 	database, key, err := layout.SplitRecordKey(at)
 	t.fail(err, "delete stale keys")
@@ -176,13 +190,15 @@ func (t *tx) deleteIfStale(at []byte, stale katakv.Index, lastDatabase uint8) {
 		return
 	}
 	t.database, t.last = database, found{}
+	// The caller has scanned only the engine. This lookup also sees writes of the copy that are not applied yet.
 	if f := t.lookupEvenDamaged(key); f.damage != nil || f.stored && f.record.Revision.Index() <= stale {
 		t.Delete(key)
 	}
 }
 
-// applyPatch applies an encoded patch, of which a flush is limited to some slots. A stream that this cluster
-// fills with its own changes stays as it is.
+// applyPatch applies an encoded patch from the primary cluster. A flush is limited to the given slots. A CDC stream
+// that this cluster fills with its own changes stays as it is. If clients subscribe to keyspace events, the change is
+// reported as a generic del or restore.
 func (a *standbyApplier) applyPatch(data []byte, slots slot.Range) {
 	p, err := patch.Parse(data)
 	switch {

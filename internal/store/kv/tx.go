@@ -34,7 +34,8 @@ type tx struct {
 	op       *command.Operation // the one that is being executed
 	// last caches the last record that was looked up: commands ask what a key holds, and then for its bytes.
 	last found
-	// opened is set if the command has opened a collection. Then the meter counts its whole reply.
+	// opened is set if the command has opened a collection. The meter then counts its whole reply at the end, whereas
+	// the bytes of strings are counted as they are read.
 	opened bool
 	// limitsReply is set if the command is refused unless its reply can be remembered.
 	limitsReply bool
@@ -104,13 +105,16 @@ func (t *tx) execute(op *command.Operation) command.Reply {
 	return t.run(op)
 }
 
-// run is execute for a caller that has called begin.
+// run executes one operation and returns its reply: it checks admission, calls the command's function, and enforces the
+// size limits. If the operation is refused at any point, its writes are rolled back and the refusal is the reply. The
+// caller must have called begin.
 func (t *tx) run(op *command.Operation) command.Reply {
 	if op.AsksLeader() {
 		return command.ErrorReply(errNoLeader)
 	}
 	t.database, t.op = op.DB, op
-	// If one of several keys is damaged, writes to the others are rolled back. Other commands on strings change little
+	// A savepoint has a cost, so it is made only if the command may be refused after a write: one of several keys may
+	// be damaged, the entry may overflow, or a key may be locked or reserved. Other commands on strings change little
 	// more than the largest value, which always fits into a small entry.
 	if e := t.writer; e != nil &&
 		(op.NumKeys() > 1 || e.pending.bytes > smallEntryBytes || len(t.locks.held()) > 0 || e.HasReservations()) {
@@ -136,6 +140,7 @@ func (t *tx) run(op *command.Operation) command.Reply {
 	if t.refusal != nil {
 		return command.ErrorReply(t.refusal)
 	}
+	// A read of several shards also needs the range of versions in which this reply is valid.
 	if op.Dated {
 		return command.DatedReply(reply, t.dating.since, t.dating.settled())
 	}
@@ -174,7 +179,9 @@ func (t *tx) lookup(key []byte) *found {
 	return f
 }
 
-// lookupEvenDamaged is lookup for commands that delete or replace the record: a damaged one does not make them fail.
+// lookupEvenDamaged returns the record under a client's key, after checking the key's slot and locks. Unlike lookup, it
+// does not refuse the command if the record is corrupt, so that a command can delete or replace such a key. The result
+// is cached, and valid until the next lookup or write.
 func (t *tx) lookupEvenDamaged(key []byte) *found {
 	if t.last.key != nil && bytes.Equal(t.last.key, key) {
 		return &t.last
@@ -193,7 +200,8 @@ func (t *tx) lookupEvenDamaged(key []byte) *found {
 	return &t.last
 }
 
-// readRecord fills in t.last.
+// readRecord reads the current record of a client's key in slot s into t.last, including writes that are not applied
+// yet. It checks no locks.
 func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.key = layout.AppendRecordKeyAt(t.key[:0], t.database, s, key)
 	// The newest write counts: that of the pending entry, then those of proposed entries, then the engine's. Skipping a
@@ -210,7 +218,8 @@ func (t *tx) readRecord(s katakv.Slot, key []byte) {
 	t.readStored(s, key, t.key)
 }
 
-// readStored fills in t.last with the record under an engine key before the pending entry.
+// readStored reads the record under an engine key into t.last, as it was before the pending entry. An expired record is
+// marked as stored but not present. A corrupt one only sets t.last.damage.
 func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 	data, present := t.view.readBeforePending(engineKey, engine.Reader.GetShared)
 	if !present {
@@ -222,6 +231,7 @@ func (t *tx) readStored(s katakv.Slot, key, engineKey []byte) {
 		return
 	}
 	t.last.record, t.last.stored = r, true
+	// A sandbox's host must learn that the result depends on the key having expired.
 	if t.last.present = !t.gone(key, s, &r); !t.last.present && t.sandbox != nil {
 		t.sandbox.host.KeyExpired(t.database, key)
 	}
@@ -243,12 +253,14 @@ func (t *tx) gone(key []byte, s katakv.Slot, r *layout.Record) bool {
 	return t.clock.expired(r) || t.allFieldsExpired(key, s, r)
 }
 
-// ownsSlot reports whether the shard has the slot, and refuses the command if not.
+// ownsSlot reports whether the shard owns slot s, and refuses the command if not.
 func (t *tx) ownsSlot(s katakv.Slot) bool {
 	err := t.shard.checkSlot(s)
 	if err == nil {
 		return true
 	}
+	// The operation was routed correctly, but also needs a key of another shard. ErrLacksSlots makes the node repeat it
+	// across shards, instead of refreshing its cluster map.
 	if t.Reach() == command.OwnShard && t.shard.checkSlot(t.op.Slot()) == nil {
 		err = command.ErrLacksSlots
 	}
@@ -289,7 +301,8 @@ func valueOf(r *layout.Record) command.KeyInfo {
 	return command.KeyInfo{Type: r.ValueType(), Size: r.Size, Revision: r.Revision, ExpireAt: r.ExpireAt}
 }
 
-// Read implements [command.Tx].
+// Read implements [command.Tx]. It returns the bytes [from, to) of a string, and counts them toward the size limit of
+// the reply. Of a long string it reads only the chunks in that range.
 func (t *tx) Read(key []byte, from, to int) []byte {
 	f := t.lookup(key)
 	if !t.meter.addToReply(to - from) {
@@ -302,6 +315,7 @@ func (t *tx) Read(key []byte, from, to int) []byte {
 	case f.record.Kind == layout.KindLong:
 		return t.readLong(key, slot.In(t.database, key), &f.record, from, to)
 	}
+	// The payload belongs to a write of the pending entry, which a reply must not share.
 	if f.borrowed {
 		return append([]byte{}, f.record.Payload[from:to]...)
 	}
@@ -325,7 +339,8 @@ func (t *tx) mayWrite(key []byte) bool {
 	return true
 }
 
-// Set implements [command.Tx].
+// Set implements [command.Tx]. It stores a string under a key in place of any value, and returns the new revision. A
+// long string is stored in chunks. If expireAt has passed already, the key is deleted instead.
 func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
@@ -356,7 +371,9 @@ func (t *tx) Set(key, value []byte, expireAt int64) katakv.Revision {
 	return revision
 }
 
-// Expire implements [command.Tx].
+// Expire implements [command.Tx]. It sets the expiry time of an existing key, or removes the TTL if expireAt is zero.
+// It rewrites the record with a new revision, and moves the expiry marker by which the expiry sweep finds the key. A
+// time that has passed deletes the key.
 func (t *tx) Expire(key []byte, expireAt int64) {
 	if !t.mayWrite(key) {
 		return
@@ -372,7 +389,8 @@ func (t *tx) Expire(key []byte, expireAt int64) {
 	t.writer.records.put(t.database, key, r)
 }
 
-// Delete implements [command.Tx].
+// Delete implements [command.Tx]. It deletes a key with its subkeys and its expiry marker, even if the record is
+// corrupt.
 func (t *tx) Delete(key []byte) {
 	if !t.mayWrite(key) {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// ordered returns the subkeys that the pending entry has written or deleted, sorted.
+// ordered returns the subkeys that the pending entry has written or deleted, sorted, for scans of collections. The tree
+// is built on demand, and each call adds only the writes since the last one.
 func (w *writes) ordered() *subkeytree.Tree {
 	if w.unapplied == nil {
 		w.unapplied, w.inOrder, w.gaps = subkeytree.New(), 0, subkeytree.Gaps{}
@@ -22,7 +23,8 @@ func (w *writes) ordered() *subkeytree.Tree {
 	return w.unapplied
 }
 
-// ordered returns the subkeys that proposed entries have written or deleted, sorted.
+// ordered returns the subkeys that proposed entries have written or deleted, sorted, for scans of collections. The tree
+// is built on demand, and each call adds only the entries since the last one.
 func (o *overlay) ordered() *subkeytree.Tree {
 	if o.unapplied == nil {
 		o.unapplied = subkeytree.New()
@@ -40,7 +42,8 @@ func (o *overlay) ordered() *subkeytree.Tree {
 	return o.unapplied
 }
 
-// forget removes the subkeys of an entry that is applied.
+// forget removes the subkeys of an applied entry from the sorted tree of unapplied subkeys. A subkey that a later entry
+// has written again stays.
 func (o *overlay) forget(l *layer) {
 	l.each(func(_ layout.Effect, key, _ []byte) {
 		if layout.IsSubkey(key) {
@@ -51,9 +54,9 @@ func (o *overlay) forget(l *layer) {
 	})
 }
 
-// merge visits the subkeys in a span as they are after all writes, including those that are not applied yet. The span
-// must lie within one collection, which was created at the index created. The deletion of a whole collection needs no
-// attention: nobody reads its subkeys again.
+// merge scans the subkeys in a span, in descending order if down is set. It merges the engine's subkeys with the writes
+// of the proposed and pending entries. The span must lie within one collection, which was created at the index created.
+// The deletion of a whole collection needs no attention: nobody reads its subkeys again.
 func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
 	if v.pending == nil {
 		if down {
@@ -61,6 +64,8 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 		}
 		return v.reader.Scan(span, visit)
 	}
+	// Gaps are spans that the pending entry is known to have emptied. The scan skips them, and records a new one if it
+	// passes many deleted subkeys before its first result. Otherwise repeated pops would take quadratic time.
 	pending, known := v.pending.ordered(), &v.pending.gaps
 	rest, passed, found := known.Trim(span, down), known.Passed, false
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
@@ -76,8 +81,9 @@ func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit fu
 	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
-// mergeAhead is merge with the given deleted ranges of the pending entry, and cursors over unapplied subkeys, the
-// newest first.
+// mergeAhead scans the subkeys of one collection in a span, and merges the engine's with unapplied writes. ahead are
+// cursors over those writes, newest first. It leaves out what the range deletions of proposed entries, and those in
+// pendingRanges, have deleted. created is the index at which the collection was created.
 func (v *view) mergeAhead(
 	span engine.Span, down bool, created katakv.Index, pendingRanges []engine.Span,
 	visit func(key, value []byte) bool, ahead ...*subkeytree.Cursor,
@@ -87,6 +93,7 @@ func (v *view) mergeAhead(
 		spans = deleted.remainder(span, down)
 	}
 	resolve := func(p subkeytree.Subkey) subkeytree.Subkey {
+		// A proposed entry has written the subkey, and a later entry's range deletion may hide it.
 		if p.Index != 0 {
 			p.Present = p.Present && !deleted.hide(&p)
 			return p
@@ -110,11 +117,14 @@ func (v *view) mergeAhead(
 // Invariant: the last write of a subkey in an entry is its state after the entry. So the entry's ranges hide only what
 // older entries and the engine hold.
 
-// recordRange must be called before the deletion of a range of subkeys is appended to the list.
+// recordRange must be called before the deletion of a range of subkeys is appended to the list. It remembers the range,
+// so that reads skip what older entries and the engine hold there.
 func (w *writes) recordRange(span engine.Span) {
-	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // nobody reads a deleted value again
+	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // a whole value, which nobody reads again
 		return
 	}
+	// Reads treat the entry's last write of a subkey as final, whatever its ranges are. So subkeys that the entry has
+	// written in this range need deletions of their own.
 	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
 	w.ordered().AscendRange(start, end, func(p subkeytree.Subkey) bool {
 		if w.list[p.At].Effect == layout.EffectPut {
@@ -132,7 +142,8 @@ func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || withi
 // deletedRanges are ranges that unapplied entries delete.
 type deletedRanges []clearing
 
-// deletedIn returns the ranges of proposed entries, and those among pendingRanges, that overlap a span.
+// deletedIn returns the unapplied range deletions that overlap a span, each with the index of its entry: those of the
+// proposed entries, and those among pendingRanges. A scan of the engine must skip them.
 func (v *view) deletedIn(span engine.Span, pendingRanges []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {

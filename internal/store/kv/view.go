@@ -31,7 +31,7 @@ func (v *verdict) Refuse(err *katakv.Error) { v.refuse(err) }
 
 // fail refuses the current command because of an error that is not the client's, unless err is nil. The first one
 // counts. An [Evaluator] also returns the error, and the node must stop, because the state cannot be trusted. [Answers]
-// only reply with it, and go on with the next read.
+// only reply with it, and continue with the next read.
 func (v *verdict) fail(err error, doing string) {
 	if err != nil && v.failure == nil {
 		v.failure = fmt.Errorf("%s: %w", doing, err)
@@ -62,7 +62,9 @@ func (v *view) raw(key []byte) (value []byte, present bool) {
 	return v.readBeforePending(key, engine.Reader.Get)
 }
 
-// readBeforePending is raw without the writes of the pending entry. get is the method that reads the engine.
+// readBeforePending returns the value under an engine key without the pending entry's writes of that key: from the
+// newest proposed entry that changes it, or else from the engine. get is the method that reads the engine. An I/O error
+// fails the command, and the key is reported as absent.
 func (v *view) readBeforePending(
 	key []byte, get func(engine.Reader, []byte) ([]byte, error),
 ) (value []byte, present bool) {
@@ -104,8 +106,9 @@ func (v *view) proposed(key []byte) (keyEffect, bool) {
 	return v.overlay.find(key)
 }
 
-// subkeyGetter returns the method that reads subkeys from the engine. What a command only reads may well be read again;
-// what it changes has another value then.
+// subkeyGetter returns the method that reads subkeys from the engine. Read-only commands go through the value cache,
+// because what they read is likely to be read again. Commands that write bypass it, because they are about to change
+// the subkey.
 func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 	if v.pending == nil {
 		return engine.Reader.GetShared
@@ -113,7 +116,8 @@ func (v *view) subkeyGetter() func(engine.Reader, []byte) ([]byte, error) {
 	return engine.Reader.Get
 }
 
-// unapplied returns the engine keys in a span that have unapplied writes, ascending.
+// unapplied returns the engine keys in a span that the proposed entries or the pending entry write or delete, sorted
+// and without duplicates. A walk over keys merges them into its scan of the engine.
 func (v *view) unapplied(span engine.Span) []string {
 	if v.pending == nil {
 		return nil

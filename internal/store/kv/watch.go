@@ -40,7 +40,8 @@ type recentWrite struct {
 // writeHash returns 64 bits, so that other keys practically never abort a transaction.
 func writeHash(key []byte) uint64 { return xxh3.Hash(key) }
 
-// add records that the entry at index has written or deleted a record. clock is the shard's.
+// add records that the entry at index has written or deleted a record, for WATCH. clock is the shard's. To bound
+// memory, writes are kept in two generations: when the current one is full or old, the previous one is forgotten.
 func (w *recentWrites) add(index katakv.Index, clock int64, key []byte) {
 	n := len(w.current)
 	due := n >= maxGenerationWrites || n >= minGenerationWrites && clock-w.began >= generationMillis
@@ -53,7 +54,9 @@ func (w *recentWrites) add(index katakv.Index, clock int64, key []byte) {
 	w.current = append(w.current, recentWrite{index: index, hash: writeHash(key)})
 }
 
-// mayHaveWritten reports whether an entry after index may have written or deleted a record.
+// mayHaveWritten reports whether an applied entry after index may have written or deleted the record under an engine
+// key. WATCH needs that for absent keys, which have no revision. It also returns true if the writes since index are no
+// longer all known, or if hashes collide: that aborts a transaction needlessly, but safely.
 func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
 	hash := writeHash(key)
 	for _, generation := range [...][]recentWrite{w.current, w.previous} {
@@ -69,11 +72,13 @@ func (w *recentWrites) mayHaveWritten(key []byte, index katakv.Index) bool {
 	return index < w.forgotten
 }
 
-// AbsentSince implements [command.Tx].
+// AbsentSince implements [command.Tx]. It returns the log index from which WATCH observes an absent key: every later
+// write of the key gets a higher index.
 func (t *tx) AbsentSince(key []byte) katakv.Index {
 	// The record of an expired key is deleted first. Otherwise its later deletion would count as a change.
 	expired := t.lookup(key).stored
 	if t.writer == nil {
+		// A read cannot delete the record, so it is referred to the leader's evaluator.
 		t.clock.needsLater = t.clock.needsLater || expired
 		return t.dating.recent.applied
 	}
@@ -87,7 +92,9 @@ func (t *tx) AbsentSince(key []byte) katakv.Index {
 	return d.index - 1 // the pending entry may never be proposed, and then another one gets its index
 }
 
-// WrittenAfter implements [command.Tx].
+// WrittenAfter implements [command.Tx]. It reports whether an entry after index may have written or deleted a key, so
+// that WATCH detects a key that was created and deleted again. An evaluator also checks the pending and proposed
+// entries.
 func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 	record := layout.AppendRecordKey(nil, t.database, key)
 	if t.writer == nil {
@@ -98,7 +105,9 @@ func (t *tx) WrittenAfter(key []byte, index katakv.Index) bool {
 		t.shard.recent.writes.mayHaveWritten(record, index)
 }
 
-// writesAfter reports whether a proposed entry after index writes or deletes a key. Range deletions do not count.
+// writesAfter reports whether a proposed entry after index writes or deletes a key, for WATCH. Range deletions do not
+// count, because a flush does not change a key that is absent. The lookup includes them, so it only serves as a quick
+// filter before the entries are searched.
 func (o *overlay) writesAfter(key []byte, index katakv.Index) (found bool) {
 	if newest, ok := o.find(key); !ok || newest.index <= index {
 		return false

@@ -145,7 +145,9 @@ func (w *Writer) MapChanged() []byte {
 	return encoded
 }
 
-// beginEntry stops the node unless the entry is the next one of the shard, and ends the timeline of an earlier term.
+// beginEntry prepares to apply the entry at index, and stops the node unless that is the shard's next entry. If the
+// entry has a new term, it ends the change log's timeline of the earlier term. It also prepares the log of dirty keys
+// for search indexes.
 func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term) error {
 	if index > katakv.MaxRevision.Index() || index != m.meta.Applied+1 || term < m.meta.AppliedTerm {
 		invariant.Check(false, "%v: apply entry %d of term %d after entry %d of term %d; no index is above %d",
@@ -175,6 +177,8 @@ func (w *Writer) touch(m *ShardState) {
 	}
 }
 
+// writeMeta adds a shard's Meta record, with its applied index, to the batch. This happens at every commit, so the
+// record is encoded directly into the batch, and the Raft configuration is encoded again only when it has changed.
 func (w *Writer) writeMeta(m *ShardState) {
 	if m.confOf != m.meta.ConfState {
 		m.conf, m.confOf = layout.AppendConf(m.conf[:0], m.meta.ConfState), m.meta.ConfState
@@ -264,10 +268,13 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 	return nil
 }
 
-// applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
+// applySplit applies a shard split. If the new shard gets a replica on this node, it also inherits the parent's change
+// log timelines and standby position.
 func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	slots := m.meta.Slots
 	m.keyCounts = nil
+	// The slots stay the same if the split was applied before. openSplits is empty if the new shard has no replica
+	// here.
 	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
 		return err
 	}
@@ -275,7 +282,9 @@ func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term,
 	return errors.Join(w.history.SplitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
 }
 
-// split applies the split in the entry at index.
+// split applies the shard split in the entry at index: the parent gives its slots from the split point on to a new
+// shard. No keys move, because they are stored by slot. The new shard gets a Meta record with its share of the counters
+// of request ids and transactions. If it has no replica on this node, its keys are deleted here.
 func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	s, err := layout.DecodeSplit(data)
 	if err != nil {
@@ -321,6 +330,7 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 		layout.DeleteSlots(w.batch, slots)
 		return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, nil)
 	}
+	// The record of a sequence of request ids serves all slots of a shard, so both shards need it to recognize retries.
 	sequences, err := layout.CopySequences(w.engine, w.batch, meta.Slots.First, slots.First)
 	if err != nil {
 		return err
@@ -337,7 +347,8 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, child)
 }
 
-// splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.
+// splitStandby copies the parent's standby replication position, if it has one, to the new shard of a split. The split
+// has committed all earlier entries, so the engine has the current position.
 func (w *Writer) splitStandby(parent, child katakv.ShardID) error {
 	data, err := w.engine.Get(layout.MetaKey(parent, layout.SubStandby))
 	if errors.Is(err, engine.ErrNotFound) {

@@ -21,7 +21,7 @@ type writes struct {
 	// cleared are the ranges that the entry deletes before the writes in list.
 	cleared []engine.Span
 	list    []layout.Write
-	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position behind the
+	// ranges repeats the deletions in list of some subkeys of a collection, and afterRanges is the position after the
 	// last of them. See [writes.recordRange].
 	ranges      []engine.Span
 	afterRanges int
@@ -81,6 +81,8 @@ type replaced struct {
 // maxKeptWrites is the largest capacity of the list that is kept for the next entry. Few entries need more.
 const maxKeptWrites = 1 << 12
 
+// clear empties the writes for the next Raft entry. It reuses their buffers, unless an unusually large entry has grown
+// them: that memory is released.
 func (w *writes) clear() {
 	if cap(w.list) > maxKeptWrites {
 		*w = writes{cache: w.cache, view: w.view}
@@ -98,7 +100,8 @@ func (w *writes) clear() {
 
 func (w *writes) empty() bool { return len(w.cleared)+len(w.list) == 0 }
 
-// clearRanges deletes everything in some ranges.
+// clearRanges adds the deletion of whole ranges of engine keys to the pending entry, for FLUSHDB and FLUSHALL. It
+// rewrites the entry's earlier writes in those ranges, and resets the indexes and caches that depend on them.
 func (w *writes) clearRanges(spans []engine.Span) {
 	w.cleared = append(w.cleared, spans...)
 	w.cache.Clear()
@@ -109,7 +112,7 @@ func (w *writes) clearRanges(spans []engine.Span) {
 			w.weighRange(span)
 		}
 	}
-	if w.kept > 0 { // the list may be restored
+	if w.kept > 0 { // a savepoint shares the list, and needs it unchanged for a rollback
 		w.list, w.kept = slices.Clone(w.list), 0
 	}
 	// The ranges are encoded before the list, so earlier writes in them must go. Writes of records become deletions
@@ -146,7 +149,8 @@ func (w *writes) settle() {
 	w.kept, w.replaced = 0, w.replaced[:0]
 }
 
-// putBack restores the writes that were replaced, except for the first so many replacements.
+// putBack undoes the in-place replacements of writes for a rollback, newest first. It leaves the first but of them,
+// which precede the savepoint.
 func (w *writes) putBack(but int) {
 	for _, r := range slices.Backward(w.replaced[but:]) {
 		if r.at < len(w.list) {
@@ -161,15 +165,15 @@ type savepoint struct {
 	replacements int
 }
 
-// mark returns a savepoint. decide must follow.
+// mark begins a savepoint. [writes.decide] must follow.
 func (w *writes) mark() savepoint {
 	before := savepoint{*w, len(w.replaced)}
 	w.kept = len(w.list)
 	return before
 }
 
-// decide ends a savepoint: the writes since then are kept if counts is set, and rolled back otherwise. Savepoints nest,
-// as for a script in a transaction, and must end in reverse order.
+// decide ends a savepoint: the writes since then are kept if the flag is true, and rolled back otherwise. Savepoints
+// nest, as for a script in a transaction, and must end in reverse order.
 func (w *writes) decide(before savepoint, counts bool) {
 	switch {
 	case !counts:
@@ -194,8 +198,8 @@ func (w *writes) decide(before savepoint, counts bool) {
 	}
 }
 
-// undoneBy returns the writes that a rollback must undo in the cache. If they are too many, or a flush has rewritten
-// the list, it clears the cache instead.
+// undoneBy returns the writes that a rollback to a savepoint must undo in the subkey cache: those appended since, and
+// those replaced in place. If they are too many, or a flush has rewritten the list, it clears the cache instead.
 func (w *writes) undoneBy(before *savepoint) []layout.Write {
 	if w.cache == nil || len(w.cleared) > len(before.cleared) || len(w.list)-len(before.list) > maxKeptWrites {
 		w.cache.Clear()
@@ -252,7 +256,9 @@ func (w *writes) deleteRange(start, end []byte) {
 	w.put(layout.Write{Effect: layout.EffectDeleteRange, Key: start, Value: end})
 }
 
-// put adds a write. It replaces an earlier write of the same key if keys have been looked up.
+// put adds a write to the pending Raft entry, and passes it to the subkey cache and the tracking of keys with blocked
+// clients. If the lookup index exists already, the write replaces an earlier one of the same key, which keeps the entry
+// small.
 func (w *writes) put(next layout.Write) {
 	if w.footprint.measured {
 		w.weigh(&next)
@@ -307,7 +313,8 @@ func (w *writes) indexOf(key []byte) *index {
 	return &w.others
 }
 
-// find returns the position of the last write of a key.
+// find returns the position in the list of the last write of an engine key, without range deletions. It builds the
+// lookup index on demand, so that entries whose writes nobody reads do not pay for one.
 func (w *writes) find(key []byte) (int, bool) {
 	x := w.indexOf(key)
 	for ; x.upTo < len(w.list); x.upTo++ {
@@ -318,7 +325,8 @@ func (w *writes) find(key []byte) (int, bool) {
 	return x.byKey.Get(key)
 }
 
-// appendTo appends the encoded effects.
+// appendTo appends the effects to dst in the format of a Raft entry: first the flushed ranges, then the writes in
+// order.
 func (w *writes) appendTo(dst []byte) []byte {
 	for _, span := range w.cleared {
 		dst = layout.AppendEffect(dst, layout.EffectDeleteRange, span.Start, span.End)
@@ -329,6 +337,7 @@ func (w *writes) appendTo(dst []byte) []byte {
 			dst = layout.AppendEffect(dst, next.Effect, next.Key, next.Value)
 			continue
 		}
+		// This is the encoding of AppendEffect, with the record encoded in place to save a copy.
 		dst = binary.AppendUvarint(append(dst, byte(layout.EffectPut)), uint64(len(next.Key)))
 		dst = append(dst, next.Key...)
 		dst = binary.AppendUvarint(dst, uint64(next.Record.Bytes()))

@@ -6,8 +6,8 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// areas is a set of areas, each of which has the keys of one [engine.Partition]. Most keys of the shards that a node
-// only follows lie in areas that nobody reads.
+// areas is a bit set of the key ranges that are read through the cache. An area is one [engine.Partition]. Writes to
+// other areas skip the cache, which saves work for most keys of the shards that a node only follows.
 type areas [engine.Partitions / 64]atomic.Uint64
 
 // add adds the area of a key. That must happen before the engine is read, so that no change of the key is ignored.
@@ -21,7 +21,7 @@ func (a *areas) has(key []byte) bool { return a.hasArea(engine.Partition(key)) }
 
 func (a *areas) hasArea(area int) bool { return a[area/64].Load()&(1<<(area%64)) != 0 }
 
-// overlap reports whether a key of a span may lie in one of the areas.
+// overlap reports whether a key of a span may lie in one of the areas. If not, the cache holds no key of the span.
 func (a *areas) overlap(span engine.Span) bool {
 	for area, last := engine.Partition(span.Start), engine.Partition(span.End); area <= last; area++ {
 		if a.hasArea(area) {

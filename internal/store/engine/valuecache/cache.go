@@ -9,7 +9,7 @@ import (
 const (
 	// segmentBytes is the usual budget of a segment, which has a lock of its own: a lock is then held for a few
 	// milliseconds at most, while the segment's hash table grows. More and smaller segments would not stay in the
-	// processor's caches. Only a small cache has them, down to leastSegmentBytes, so that it has manySegments locks.
+	// CPU caches. Only a small cache has them, down to leastSegmentBytes, so that it has manySegments locks.
 	segmentBytes, leastSegmentBytes = 4 << 20, 1 << 20
 	manySegments, maxSegments       = 64, 4096
 
@@ -34,7 +34,8 @@ type Cache struct {
 	areas areas
 }
 
-// New returns an empty cache that takes up to the given number of bytes, as values are added.
+// New returns an empty cache that grows up to the given number of bytes as values are added. The cache is divided into
+// segments, each with its own lock and an equal share of the memory.
 func New(bytes int64) *Cache {
 	segments := max(bytes/segmentBytes, min(bytes/leastSegmentBytes, manySegments), 1)
 	c := &Cache{segments: make([]segment, min(segments, maxSegments))}
@@ -46,8 +47,9 @@ func New(bytes int64) *Cache {
 	return c
 }
 
-// Reserve leaves so many bytes of the cache's size to others, instead of those that were reserved before, but at most a
-// half. The cache shrinks as values are added.
+// Reserve lowers the cache's memory budget by bytes, but at most by half, to leave that memory to another user such as
+// the table map. It replaces any earlier reservation. Nothing is evicted at once: the cache shrinks as values are
+// added.
 func (c *Cache) Reserve(bytes int64) {
 	budget := max(c.budget-int(bytes)/len(c.segments), c.budget/2)
 	for i := range c.segments {
@@ -91,8 +93,9 @@ func (c *Cache) Get(key []byte) (value []byte, p Place) {
 	return value, p
 }
 
-// Add keeps the value that the engine returned for a key, unless the key may have changed since Get. It returns a copy
-// of the value, which must not be changed either.
+// Add caches the value that the caller has read from the engine after a miss of Get, which returned p. The value is not
+// cached if it is too large, or if the key may have changed since Get. Either way Add returns a copy of the value,
+// which must not be changed.
 func (c *Cache) Add(p Place, key, value []byte) []byte {
 	if entryBytes(key, value) <= c.maxEntryBytes {
 		if own := p.segment.add(p.hash, p.version, 0, key, value); own != nil {
@@ -111,8 +114,8 @@ func (c *Cache) Lacks(key []byte) (p Place, lacks bool) {
 	return p, lacks
 }
 
-// AddAhead is Add for a value that is about to be asked for. The first Get returns it, but counts as a miss, so that
-// values that are read once do not displace those that are read often.
+// AddAhead is Add for a value that was read ahead of its use. The first Get returns the value but counts as a miss, so
+// that values that are read once do not displace those that are read often.
 func (c *Cache) AddAhead(p Place, key, value []byte) {
 	if entryBytes(key, value) <= c.maxEntryBytes {
 		p.segment.add(p.hash, p.version, ahead, key, value)
@@ -155,7 +158,7 @@ type Stats struct {
 	Hits, Misses uint64 // of Get
 }
 
-// Stats locks one segment after the other.
+// Stats sums the statistics of all segments. It locks one segment at a time, so the result is not an atomic snapshot.
 func (c *Cache) Stats() (all Stats) {
 	for i := range c.segments {
 		s := &c.segments[i]
@@ -170,7 +173,8 @@ func (c *Cache) Stats() (all Stats) {
 // Deletions returns how many spans were deleted.
 func (c *Cache) Deletions() uint64 { return c.deletions.count.Load() }
 
-// Sweep frees memory of deleted spans in some of the segments. It returns false if there is none left to free.
+// Sweep makes some segments catch up with range deletions, so that segments that nobody uses also free the memory of
+// deleted keys. It does a bounded amount of work, and returns true if it should be called again.
 func (c *Cache) Sweep() bool {
 	swept := 0
 	for i := range c.segments {
@@ -181,6 +185,7 @@ func (c *Cache) Sweep() bool {
 		if swept >= sweptBytes {
 			return true
 		}
+		// Taking the lock is the work: lock removes the entries of the deleted spans.
 		s.lock()
 		s.mu.Unlock()
 		swept += c.budget

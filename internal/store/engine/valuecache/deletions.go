@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// deletionsKept is how many deleted spans are remembered. A segment that lacks more of them forgets all its entries.
+// deletionsKept is how many deleted spans are remembered. A segment that has missed more drops all its entries.
 const deletionsKept = 64
 
 // deletions are the deleted spans of one cache. Searching all entries at once for those in a span would hold up the
@@ -28,8 +28,8 @@ func (d *deletions) add(span engine.Span) {
 	d.count.Store(n + 1)
 }
 
-// since returns the spans that were added after the first ones, seen of them, and how many there are in all. It returns
-// false if it does not remember them all.
+// since returns the range deletions that a segment has missed if it has applied the first seen of them, and the total
+// number of deletions. ok is false if the ring buffer has overwritten some: the segment must then drop all its entries.
 func (d *deletions) since(seen uint64) (spans []engine.Span, count uint64, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

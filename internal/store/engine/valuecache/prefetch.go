@@ -2,7 +2,8 @@ package valuecache
 
 import "github.com/katakv/katakv/internal/base/prefetch"
 
-// Prefetch makes the next calls for up to [prefetch.Group] keys faster. It changes nothing and waits for no lock.
+// Prefetch loads the memory that lookups of up to [prefetch.Group] keys will touch into the CPU cache. It changes
+// nothing and waits for no lock.
 func (c *Cache) Prefetch(keys [][]byte) {
 	places := make([]Place, 0, prefetch.Group)
 	for _, key := range keys {
@@ -13,6 +14,8 @@ func (c *Cache) Prefetch(keys [][]byte) {
 			places = append(places, p)
 		}
 	}
+	// Each step needs the memory that the step before has prefetched. Doing one step for all keys before the next lets
+	// their CPU cache misses overlap.
 	for _, step := range []func(*segment, uint32){(*segment).prefetchBucket, (*segment).prefetchEntry} {
 		for _, p := range places {
 			if p.segment.mu.TryLock() {
@@ -29,7 +32,7 @@ func (s *segment) prefetchBucket(hash uint32) {
 	prefetch.At(&s.chunks[s.newest])
 }
 
-// prefetchEntry prefetches the entries that may have a hash.
+// prefetchEntry loads the entries whose tag matches a hash into the CPU cache. The caller holds the segment's lock.
 func (s *segment) prefetchEntry(hash uint32) {
 	tag := tagOf(hash)
 	for _, p := range s.bucket(hash) {

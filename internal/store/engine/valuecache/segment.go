@@ -16,7 +16,7 @@ const (
 	// freshBytes is how much of a new chunk at least is not filled with entries of dropped ones.
 	freshBytes = chunkBytes / 16
 
-	// bucketPlaces is the number of entries that a bucket can hold: it then fills one cache line of the processor. The
+	// bucketPlaces is the number of entries that a bucket can hold: it then fills one CPU cache line. The
 	// number of buckets doubles once they hold usualEntries on average. A full bucket drops an entry, which then
 	// happens to one in 4,000.
 	bucketPlaces, usualEntries, bucketBytes = 16, 7, 64
@@ -26,7 +26,7 @@ const (
 // its oldest chunk for a new one.
 type segment struct {
 	mu sync.Mutex
-	// deletions are those of the cache, and deleted is how many of them the segment has followed.
+	// deletions are those of the cache, and deleted is how many of them the segment has applied.
 	deletions *deletions
 	deleted   atomic.Uint64
 	// version counts the changes of all keys that belong to the segment, whether it holds them or not.
@@ -46,8 +46,9 @@ type segment struct {
 // bucket has the places of entries whose hashes begin alike, in any order.
 type bucket [bucketPlaces]place
 
-// place is where an entry begins, as a position in the ring of chunks, below some bits of the hash. They spare a look
-// at most other entries of the bucket. 0 is no place.
+// place is a reference to an entry in the hash table. Its low bits are the entry's position in the ring of chunks. Its
+// high bits are a tag derived from the hash, with which a lookup skips most other entries of the bucket. 0 is an empty
+// slot.
 type place uint32
 
 const (
@@ -74,12 +75,14 @@ func (s *segment) init(budget int, d *deletions) {
 	s.buckets, s.chunks = make([]bucket, 1), make([]chunk, budget/chunkBytes+2)
 }
 
-// lock locks the segment and removes entries that belong to deleted spans.
+// lock locks the segment, and applies the range deletions that the cache has recorded since the segment was last used.
+// So no caller sees a deleted key. If too many deletions were missed to know them all, it drops all entries.
 func (s *segment) lock() {
 	s.mu.Lock()
 	if s.deleted.Load() == s.deletions.count.Load() {
 		return
 	}
+	// A reader may have fetched a value from the engine before the deletion. The new version makes its add fail.
 	s.version++
 	spans, count, ok := s.deletions.since(s.deleted.Load())
 	s.deleted.Store(count)
@@ -91,6 +94,8 @@ func (s *segment) lock() {
 	}
 }
 
+// removeSpans removes the entries whose keys lie in deleted spans. The hash table has no key order, so it checks every
+// entry.
 func (s *segment) removeSpans(spans []engine.Span) {
 	for i := range s.buckets {
 		for j, p := range s.buckets[i] {
@@ -121,7 +126,8 @@ func (s *segment) at(p place) entry {
 
 func (s *segment) bucket(hash uint32) *bucket { return &s.buckets[int(hash)&(len(s.buckets)-1)] }
 
-// find returns where the hash table has the place of a key's entry, or nil.
+// find returns the slot of the hash table that refers to a key's entry, or nil. It compares tags first, so that it
+// rarely touches the memory of other entries.
 func (s *segment) find(hash uint32, key []byte) *place {
 	b, tag := s.bucket(hash), tagOf(hash)
 	for i, p := range b {
@@ -135,7 +141,8 @@ func (s *segment) find(hash uint32, key []byte) *place {
 	return nil
 }
 
-// get returns the value of a key, or nil and the version.
+// get returns the cached value of a key, or nil, and the segment's version to pass to add after a miss. A hit marks the
+// entry, so that it can survive the eviction of its chunk.
 func (s *segment) get(hash uint32, key []byte) (value []byte, version uint32) {
 	s.lock()
 	defer s.mu.Unlock()
@@ -145,6 +152,8 @@ func (s *segment) get(hash uint32, key []byte) (value []byte, version uint32) {
 		return nil, s.version
 	}
 	e := s.at(*p)
+	// The first read of a value that was read ahead counts as the miss that loaded it. It must not mark the entry, or
+	// values that are read only once would survive eviction.
 	if e.is(ahead) {
 		s.misses++
 		e.unset(ahead)
@@ -164,7 +173,9 @@ func (s *segment) lacks(hash uint32, key []byte) (lacks bool, version uint32) {
 	return s.find(hash, key) == nil, s.version
 }
 
-// add keeps a value with some flags and returns the copy, or nil if a key of the segment has changed since version.
+// add caches a value that a reader has fetched from the engine after a miss, sets flags on the entry, and returns the
+// cached copy. version is that of the miss. If any key of the segment has changed since, the value may be stale: add
+// then caches nothing and returns nil.
 func (s *segment) add(hash, version, flags uint32, key, value []byte) []byte {
 	s.lock()
 	defer s.mu.Unlock()
@@ -188,10 +199,12 @@ const (
 	keepAlways
 )
 
-// change handles a new value of a key, or its deletion.
+// change handles a write or deletion of a key in the engine. It removes the old entry, and caches the new value as keep
+// says.
 func (s *segment) change(hash uint32, key, value []byte, keep keeping) {
 	s.lock()
 	defer s.mu.Unlock()
+	// Even if the key is not cached, a concurrent reader may be about to add its old value.
 	s.version++
 	if p := s.find(hash, key); p != nil {
 		if old := s.remove(p); keep == keepIfRead && old.is(marked) {
@@ -203,9 +216,11 @@ func (s *segment) change(hash uint32, key, value []byte, keep keeping) {
 	}
 }
 
-// put adds an entry for a key that has none.
+// put adds an entry for a key that has none, and first makes room if the newest chunk is full. A segment with little
+// live data compacts its only chunk, so that it stays small. Any other gets a new chunk, which may evict old ones.
 func (s *segment) put(hash uint32, key, value []byte) entry {
 	n := entryBytes(key, value)
+	// A chunk may be larger than chunkBytes, but a place cannot refer to an entry that begins beyond that offset.
 	if c := s.chunks[s.newest]; len(c) >= chunkBytes || len(c)+n > cap(c) {
 		if needed := len(c) - s.removedBytes + n; s.oldest == s.newest && 2*needed <= chunkBytes {
 			s.replaceOnlyChunk(max(2*needed, firstBytes))
@@ -216,7 +231,8 @@ func (s *segment) put(hash uint32, key, value []byte) entry {
 	return s.append(hash, key, value)
 }
 
-// replaceOnlyChunk moves the entries of the only chunk to a new one, without those that were removed.
+// replaceOnlyChunk compacts the segment's only chunk: it copies the live entries to a new chunk of the given size, and
+// updates their positions in the hash table. The old chunk is not reused, because readers may still hold its values.
 func (s *segment) replaceOnlyChunk(size int) {
 	old, c := s.chunks[s.newest], make(chunk, 0, size)
 	for at := 0; at < len(old); {
@@ -231,7 +247,8 @@ func (s *segment) replaceOnlyChunk(size int) {
 	s.chunks[s.newest], s.chunksBytes, s.removedBytes = c, size, 0
 }
 
-// append adds an entry to the newest chunk, which must have capacity for it.
+// append adds an entry to the newest chunk, which must have capacity for it, and to the hash table. Buckets have no
+// overflow chain: if the entry's bucket is full, an arbitrary entry of that bucket is evicted.
 func (s *segment) append(hash uint32, key, value []byte) entry {
 	if s.entries >= usualEntries*len(s.buckets) {
 		s.doubleBuckets()
@@ -251,6 +268,8 @@ func (s *segment) append(hash uint32, key, value []byte) entry {
 // index returns the index of a place, or -1.
 func (b *bucket) index(p place) int { return slices.Index(b[:], p) }
 
+// doubleBuckets rehashes the entries into twice as many buckets. Each new bucket receives entries of only one old
+// bucket, so it always has a free slot.
 func (s *segment) doubleBuckets() {
 	old := s.buckets
 	s.buckets = make([]bucket, 2*len(old))
@@ -274,8 +293,9 @@ func (s *segment) remove(p *place) entry {
 	return e
 }
 
-// addChunk makes a new chunk with capacity for an entry of n bytes, and drops the oldest ones: as many as the budget
-// demands, and one if removed entries take more than half of the memory.
+// addChunk starts a new chunk with capacity for an entry of n bytes, and evicts the oldest chunks until the segment is
+// within its budget. If removed entries take more than half of the memory, it also compacts the oldest chunk into the
+// new one.
 func (s *segment) addChunk(n int) {
 	if s.chunksBytes > 0 {
 		s.newest = (s.newest + 1) % len(s.chunks)
@@ -286,6 +306,7 @@ func (s *segment) addChunk(n int) {
 	} else if n > freshBytes {
 		size = (chunkBytes + n - 1) / n * n // no waste if all have this size
 	}
+	// Entries that move over from dropped chunks must leave room for the new entry.
 	full := size - max(n, freshBytes)
 	s.chunks[s.newest] = make(chunk, 0, size)
 	s.chunksBytes += size
@@ -297,8 +318,9 @@ func (s *segment) addChunk(n int) {
 	}
 }
 
-// dropOldest drops the oldest chunk. Entries that were read since they were added, or all if keepAll is set, move to
-// the newest chunk, until that has so many bytes.
+// dropOldest evicts the oldest chunk. Entries that were read since they were added get a second chance: they are copied
+// to the newest chunk, unmarked, as long as that stays within fullBytes. With keepAll, all live entries get that
+// chance.
 func (s *segment) dropOldest(keepAll bool, fullBytes int) {
 	c := s.chunks[s.oldest]
 	for at := 0; at < len(c); {
@@ -313,6 +335,7 @@ func (s *segment) dropOldest(keepAll bool, fullBytes int) {
 		at += e.bytes()
 	}
 	s.chunksBytes -= cap(c)
+	// By now every entry of the chunk has been counted as removed.
 	s.removedBytes -= len(c)
 	s.chunks[s.oldest] = nil
 	s.oldest = (s.oldest + 1) % len(s.chunks)

@@ -6,7 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Scope is the set of keys that one index follows. An ID always stands for the same set.
+// Scope is the set of keys that one search index covers. An ID always stands for the same set.
 type Scope struct {
 	ID       uint64
 	Database uint8
@@ -22,7 +22,9 @@ type Filter struct {
 	}
 }
 
-// NewFilter returns the filter for some scopes, or nil if there are none.
+// NewFilter returns a filter that finds the search indexes (scopes) that cover a written key, or nil if there are no
+// scopes. It keeps the distinct prefix lengths, so that matching a key takes one map lookup for each length, however
+// many prefixes there are.
 func NewFilter(scopes []Scope) *Filter {
 	if len(scopes) == 0 {
 		return nil
@@ -45,7 +47,8 @@ func NewFilter(scopes []Scope) *Filter {
 	return f
 }
 
-// count increments the counters of the scopes that contain a record, and reports whether there are any.
+// count increments the counter of each search index (scope) that has a prefix of a record's key. It reports whether
+// there is any, in which case the key is dirty.
 func (f *Filter) count(recordKey []byte, counters map[uint64]int) (found bool) {
 	database, name := layout.DatabaseOf(recordKey), layout.ClientKey(recordKey)
 	if database >= layout.Databases {

@@ -32,8 +32,9 @@ func blocksBetween(shard katakv.ShardID, after, last katakv.Index) engine.Span {
 	return engine.Span{Start: keyOf(shard, kindBlock, after+1), End: keyOf(shard, kindBlock, last+1)}
 }
 
-// readHead returns the index up to which blocks are trimmed. It returns [ErrGap] if the dirty keys do not end at meta,
-// and [engine.ErrNotFound] if there are none.
+// readHead reads the header of a replica's dirty-key log, and returns the Raft index up to which the log is trimmed. It
+// returns [engine.ErrNotFound] if there is no log. It returns [ErrGap] if the header names another replica or applied
+// index than meta: the replica has then changed without recording dirty keys, as by a snapshot.
 func readHead(r engine.Reader, shard katakv.ShardID, meta *layout.Meta) (katakv.Index, error) {
 	data, err := r.Get(keyOf(shard, kindHead, 0))
 	if err != nil {
@@ -55,9 +56,11 @@ type Position struct {
 	offset int
 }
 
-// Read visits the dirty keys from a position up to the state meta, until visit declines one, and returns where to
-// continue. end is empty for a single record. The dirty keys include those of other scopes, and may begin before the
-// position. block is an index at or after the change.
+// Read visits the keys that have changed from a position up to the applied index in meta, so that the search index of
+// scope can catch up. It stops when visit returns false, and returns the position to resume from, which includes the
+// declined key. It returns [ErrGap] if changes may be missing. The keys include those of other scopes, and may begin
+// before the position. visit gets a deleted range, or a single record's key with an empty end. block is a Raft index at
+// or after the change.
 func Read(
 	r engine.Reader, shard katakv.ShardID, meta *layout.Meta, scope uint64, at Position,
 	visit func(key, end []byte, block katakv.Index) bool,
@@ -71,6 +74,7 @@ func Read(
 	declined, d := false, codec.Decoder{}
 	err := r.Scan(blocksBetween(shard, at.Index, meta.Applied), func(key, block []byte) bool {
 		d.Data = block
+		// The offset advances only past keys that visit has accepted, so a later call can resume within the block.
 		for d.Take(uint64(at.offset)); len(d.Data) > 0; at.offset = len(block) - len(d.Data) {
 			start, end := d.Bytes(), d.Bytes()
 			if declined = d.Failed || !visit(start, end, katakv.Index(numberOf(key))); declined {
@@ -89,7 +93,8 @@ func Read(
 	return Position{Index: meta.Applied}, nil
 }
 
-// checkCoverage returns [ErrGap] unless every change of a scope after an index was recorded.
+// checkCoverage returns [ErrGap] unless the dirty-key log holds every change to the keys of a search index (scope)
+// after a Raft index. Recording for the scope must have begun by then, and the log must not be trimmed beyond it.
 func checkCoverage(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, scope uint64, after katakv.Index) error {
 	trimmed, err := readHead(r, shard, meta)
 	var data []byte
@@ -99,6 +104,7 @@ func checkCoverage(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, sco
 	if err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
+	// If the header or the scope's record is missing, data is empty and n is zero.
 	if since, n := binary.Uvarint(data); n <= 0 || after < max(trimmed, katakv.Index(since)) {
 		return ErrGap
 	}

@@ -45,7 +45,7 @@ type Report struct {
 	Everything bool
 }
 
-// Log is the end of one replica's dirty keys. Set Shard and Meta before its first use.
+// Log is the in-memory state of one replica's dirty-key log. Set Shard and Meta before its first use.
 type Log struct {
 	Report
 	since map[uint64]katakv.Index // by scope; nil until it is read from the engine
@@ -58,13 +58,15 @@ type Log struct {
 	untrimmedBytes    int
 }
 
-// Add records the key of an effect of the current entry as dirty, if an index follows it.
+// Add records the key of an effect of the current entry as dirty, if a search index covers the key.
 func (l *Log) Add(kind layout.Effect, key, value []byte) {
 	if l.Filter != nil {
 		l.add(kind, key, value)
 	}
 }
 
+// add counts an effect for the commit's report. If the effect changes a record that a search index covers, or deletes a
+// range of records, add appends the key or range to the batch's block of dirty keys.
 func (l *Log) add(kind layout.Effect, key, value []byte) {
 	if l.Bytes += len(value); !layout.IsRecordKey(key) {
 		return
@@ -72,6 +74,7 @@ func (l *Log) add(kind layout.Effect, key, value []byte) {
 	if l.Records++; kind == layout.EffectDeleteRange {
 		l.block, l.Everything = command.AppendBytes(command.AppendBytes(l.block, key), value), true
 	} else if l.Filter.count(key, l.Keys) {
+		// The zero is the length of an empty range end, which marks a single key.
 		l.block = append(command.AppendBytes(l.block, key), 0)
 	}
 }
@@ -86,7 +89,9 @@ type Writer struct {
 	Observer Observer
 }
 
-// Begin must be called before each entry is applied.
+// Begin must be called before each entry is applied. It loads the state of the replica's dirty-key log on first use,
+// and switches to the observer's current filter, so that the entry's changes are recorded for the current search
+// indexes.
 func (w *Writer) Begin(l *Log) error {
 	if w.Observer == nil || l.Meta.Slots == nil {
 		return nil
@@ -97,6 +102,8 @@ func (w *Writer) Begin(l *Log) error {
 			return err
 		}
 	}
+	// A log that has a gap, or that no search index needs, is deleted. Recording then starts anew, and readers at an
+	// earlier position get ErrGap.
 	if l.interrupted || filter == nil && len(l.since) > 0 {
 		w.Batch.DeleteRange(layout.DirtyKeySpan(l.Shard))
 		clear(l.since)
@@ -109,6 +116,9 @@ func (w *Writer) Begin(l *Log) error {
 	return nil
 }
 
+// load reads the stored state of a replica's dirty-key log: how far it is trimmed, and since which Raft index it
+// records the keys of each search index (scope). A log that does not match the replica's state is marked as
+// interrupted, so that Begin deletes it.
 func (w *Writer) load(l *Log) (err error) {
 	l.since, l.Keys, l.untrimmedBytes = make(map[uint64]katakv.Index), make(map[uint64]int), trimBytes
 	l.trimmed, err = readHead(w.Engine, l.Shard, l.Meta)
@@ -123,6 +133,8 @@ func (w *Writer) load(l *Log) (err error) {
 	}))
 }
 
+// changeScopes switches a log to a new filter after search indexes were created or dropped. It forgets the dropped
+// scopes. For each new scope it stores the applied index, because only later changes are recorded for it.
 func (w *Writer) changeScopes(l *Log, filter *Filter) {
 	for _, id := range slices.Sorted(maps.Keys(l.since)) {
 		if _, kept := slices.BinarySearch(filter.ids, id); !kept {
@@ -136,6 +148,8 @@ func (w *Writer) changeScopes(l *Log, filter *Filter) {
 			w.writeScope(l.Shard, id, l.Meta.Applied)
 		}
 	}
+	// The report's counts by scope are incomplete if the filter changes within a batch, or if there was no filter
+	// before.
 	l.Everything = l.Everything || l.open || l.Filter == nil
 	l.Filter = filter
 }
@@ -149,7 +163,8 @@ func (w *Writer) writeHead(shard katakv.ShardID, meta *layout.Meta, trimmed kata
 	w.Batch.Set(keyOf(shard, kindHead, 0), head)
 }
 
-// Flush must be called before the batch is committed.
+// Flush adds a replica's collected dirty keys to the engine batch as one block, and occasionally trims blocks that the
+// search indexes no longer need. It must be called before the batch is committed.
 func (w *Writer) Flush(l *Log) {
 	if l.Filter == nil || l.interrupted {
 		return
@@ -165,10 +180,12 @@ func (w *Writer) Flush(l *Log) {
 		w.Batch.DeleteRange(blocksBetween(l.Shard, l.trimmed, l.obsolete))
 		l.trimmed, l.untrimmedBytes = l.obsolete, 0
 	}
+	// The header is written even without dirty keys: readers treat a header with an older applied index as a gap.
 	w.writeHead(l.Shard, l.Meta, l.trimmed)
 }
 
-// Committed must be called after the batch is committed.
+// Committed must be called after the batch is committed. It reports the commit to the observer, which returns how far
+// the dirty-key log may be trimmed, and resets the report for the next batch.
 func (w *Writer) Committed(l *Log) {
 	if l.since != nil && (l.Filter != nil || w.Observer.Filter() != nil) {
 		l.obsolete = w.Observer.Recorded(&l.Report)
@@ -177,8 +194,8 @@ func (w *Writer) Committed(l *Log) {
 	l.Records, l.Bytes, l.Everything, l.open = 0, 0, false, false
 }
 
-// Split copies the dirty keys to a new shard, so that it can continue from its parent's indexes. All earlier entries
-// must be committed. meta is nil if the new shard has no replica here.
+// Split copies the dirty-key log to a new shard, so that the new shard can continue from its parent's search indexes.
+// All earlier entries must be committed. meta is nil if the new shard has no replica here.
 func (w *Writer) Split(l *Log, child katakv.ShardID, meta *layout.Meta) error {
 	if l.Everything = true; l.Filter == nil || l.interrupted || meta == nil {
 		return nil
@@ -193,6 +210,7 @@ func (w *Writer) Split(l *Log, child katakv.ShardID, meta *layout.Meta) error {
 	for _, id := range l.Filter.ids {
 		since := l.since[id]
 		if size > maxInheritedBytes {
+			// The copy is incomplete. Claiming no change before the split makes readers get ErrGap and rebuild.
 			since = meta.Applied
 		}
 		w.writeScope(child, id, since)

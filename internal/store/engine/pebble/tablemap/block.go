@@ -18,7 +18,8 @@ type blockReader struct {
 
 var blockReaders = sync.Pool{New: func() any { return new(blockReader) }}
 
-// read returns a block, checked and decompressed. It is valid until the next call.
+// read reads one block of an SSTable from its file, verifies the checksum and decompresses the block. The result lies
+// in r's buffers, and is valid until the next call.
 func (r *blockReader) read(file io.ReaderAt, checksum block.ChecksumType, at block.Handle) ([]byte, error) {
 	r.stored = resize(r.stored, int(at.Length)+block.TrailerLen)
 	if _, err := file.ReadAt(r.stored, int64(at.Offset)); err != nil {
@@ -27,6 +28,7 @@ func (r *blockReader) read(file io.ReaderAt, checksum block.ChecksumType, at blo
 	if err := block.ValidateChecksum(checksum, r.stored, at); err != nil {
 		return nil, err
 	}
+	// The first byte of the trailer that follows the block names the compression algorithm.
 	data, compression := r.stored[:at.Length], block.CompressionIndicator(r.stored[at.Length])
 	if compression == block.NoCompressionIndicator {
 		return data, nil

@@ -11,15 +11,15 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
-// layers are all tables of one state of Pebble. They never change.
+// layers is an immutable arrangement of all SSTables that Pebble had at one time, for point lookups.
 type layers struct {
 	// newestFirst has tables that do not overlap in each layer, in the order of their keys.
 	newestFirst [][]place
-	// reading is held for reading during a lookup. Before tables are closed it is taken for good.
+	// reading is read-locked during a lookup. It is write-locked, and never unlocked, before tables are closed.
 	reading sync.RWMutex
 }
 
-// place is the span of keys that a table has.
+// place is the key range of one table.
 type place struct {
 	start, end string // end is not in the span
 	table      *table // nil: it is not open
@@ -33,12 +33,14 @@ func placeOf(info *pebble.SSTableInfo, t *table) place {
 	return p
 }
 
-// firstBehind returns the index of the first place in a layer that ends behind a key.
+// firstBehind returns the index of the first table in a layer whose key range ends after a key.
 func firstBehind(layer []place, key []byte) int {
 	return sort.Search(len(layer), func(i int) bool { return string(key) < layer[i].end })
 }
 
-// add adds a table that is older than those which it overlaps. It joins the last layer if it fits there.
+// add adds a table, which must be older than all added tables that it overlaps. The table joins the oldest layer if it
+// overlaps no table there, and otherwise starts a new layer. A lookup searches at most one table in each layer, so
+// fewer layers make it faster.
 func (l *layers) add(p place) {
 	if n := len(l.newestFirst); n > 0 {
 		last := l.newestFirst[n-1]
@@ -50,13 +52,16 @@ func (l *layers) add(p place) {
 	l.newestFirst = append(l.newestFirst, []place{p})
 }
 
-// get returns the state of a key; Unknown: only Pebble can tell. A value lies in r's memory.
+// get looks up a key in the tables, newest first, and returns the first state that it finds. A key that no table has is
+// reported as Deleted. Unknown means that the caller must read from Pebble. The value lies in r's buffers.
 func (l *layers) get(key []byte, r *blockReader) ([]byte, memtable.State) {
+	// The lock fails only if these layers were retired. Their files may be closed, and waiting would never end.
 	if !l.reading.TryRLock() {
 		return nil, memtable.Unknown
 	}
 	defer l.reading.RUnlock()
 	for t := range l.covering(key) {
+		// A table that is not open may hold a newer version of the key, so older tables cannot answer.
 		if t == nil {
 			return nil, memtable.Unknown
 		}
@@ -67,7 +72,8 @@ func (l *layers) get(key []byte, r *blockReader) ([]byte, memtable.State) {
 	return nil, memtable.Deleted
 }
 
-// lacks reports whether no table can have a key.
+// lacks reports whether the Bloom filters and indexes prove that no table has a key. It returns false if it cannot
+// tell, because the layers were retired or a table that covers the key is not open.
 func (l *layers) lacks(key []byte) bool {
 	if !l.reading.TryRLock() {
 		return false
@@ -84,7 +90,8 @@ func (l *layers) lacks(key []byte) bool {
 	return true
 }
 
-// covering returns the tables whose range has a key, the newest first. nil stands for one that only Pebble can read.
+// covering yields the tables whose key range contains a key, newest first. It yields nil for a table that is not open,
+// which only Pebble can read.
 func (l *layers) covering(key []byte) iter.Seq[*table] {
 	return func(yield func(*table) bool) {
 		for _, layer := range l.newestFirst {

@@ -26,7 +26,7 @@ type Limits struct {
 	Tables int
 	// Bytes is for their filters and indexes. The last table may exceed it.
 	Bytes int64
-	// OnBytes is told how many bytes they take, after each change.
+	// OnBytes is called with the memory that the open tables take, whenever that changes.
 	OnBytes func(int64)
 }
 
@@ -37,14 +37,14 @@ type Map struct {
 	dir     string
 	options *pebble.Options
 
-	usable  atomic.Pointer[layers] // nil unless they have all that Pebble has
+	usable  atomic.Pointer[layers] // nil unless the mapped tables hold all of Pebble's records
 	lookups atomic.Int32           // since tables were last opened; it stops at worthLookups
 	whole   atomic.Bool            // no further table can be opened
 	bytes   atomic.Int64
 
 	wake, stop chan struct{}
 	following  sync.WaitGroup
-	// open and latest belong to the goroutine that follows. A table that could not be opened is nil, and stays so.
+	// open and latest belong to the background goroutine. A table that could not be opened is nil, and stays so.
 	open   map[pebble.TableNum]*table
 	latest *layers
 
@@ -60,7 +60,8 @@ func New(limits Limits) *Map {
 	return &Map{limits: limits, wake: make(chan struct{}, 1), stop: make(chan struct{}), latest: &layers{}}
 }
 
-// Start begins to follow a database that was opened in dir with these options, and has nothing in its memtables.
+// Start starts the background goroutine that refreshes the map whenever Pebble's set of tables changes. The database
+// must have been opened in dir with these options, and must have nothing in its memtables.
 func (m *Map) Start(db *pebble.DB, dir string, options *pebble.Options) {
 	m.db, m.dir, m.options = db, dir, options
 	m.following.Go(func() {
@@ -82,7 +83,8 @@ func (m *Map) Close() {
 	m.replace(&layers{}, nil)
 }
 
-// Get returns the state of a key in Pebble, or Unknown. It passes a value to clone, and returns the result.
+// Get looks up a key directly in the SSTables, which is faster than Pebble's Get. If the state is Unknown, the caller
+// must read from Pebble. A value is copied with clone, because it lies in a pooled buffer.
 func (m *Map) Get(key []byte, clone func([]byte) []byte) ([]byte, memtable.State) {
 	l := m.beginLookup()
 	if l == nil {
@@ -103,7 +105,8 @@ func (m *Map) Lacks(key []byte) bool {
 	return l != nil && l.lacks(key)
 }
 
-// beginLookup counts a lookup, and returns the tables to search; nil: Pebble must be asked.
+// beginLookup counts a lookup and returns the tables to search, or nil if the caller must read from Pebble. Once there
+// were enough lookups to pay for opening more tables, it wakes the background goroutine.
 func (m *Map) beginLookup() *layers {
 	if m.lookups.Load() < worthLookups && m.lookups.Add(1) >= worthLookups && !m.whole.Load() {
 		m.TablesChanged()
@@ -111,8 +114,9 @@ func (m *Map) beginLookup() *layers {
 	return m.usable.Load()
 }
 
-// Change must wrap every change of Pebble's records. change returns the number of the last record that it has left in
-// Pebble's memtables, or 0.
+// Change must wrap every write to Pebble. It disables the map until a refresh finds the written records in SSTables:
+// the map cannot see Pebble's memtables, and would return stale values. change performs the write, and returns the
+// sequence number of the last record that it has left in Pebble's memtables, or 0.
 func (m *Map) Change(change func() (pebble.SeqNum, error)) error {
 	m.mu.Lock()
 	m.mu.changes++
@@ -121,7 +125,7 @@ func (m *Map) Change(change func() (pebble.SeqNum, error)) error {
 	m.mu.Unlock()
 
 	written, err := change()
-	if err != nil { // nobody knows what Pebble has now, so the change never ends
+	if err != nil { // Pebble's state is unknown: running stays above zero, which disables the map for good
 		return err
 	}
 
@@ -133,7 +137,8 @@ func (m *Map) Change(change func() (pebble.SeqNum, error)) error {
 	return nil
 }
 
-// Flushed takes Pebble's event at the end of a flush.
+// Flushed handles Pebble's event at the end of a flush. It records the highest sequence number that is now in an
+// SSTable, from which refresh learns whether the tables hold all writes.
 func (m *Map) Flushed(info pebble.FlushInfo) {
 	if info.Err != nil {
 		return
@@ -146,8 +151,8 @@ func (m *Map) Flushed(info pebble.FlushInfo) {
 	m.TablesChanged()
 }
 
-// TablesChanged makes the map look at Pebble's tables again. Call it when one is deleted: as long as it is open here,
-// it takes space on the disk.
+// TablesChanged schedules a refresh of the map, without blocking. Call it when Pebble deletes a table: the file takes
+// disk space for as long as the map keeps it open.
 func (m *Map) TablesChanged() {
 	select {
 	case m.wake <- struct{}{}:
@@ -158,7 +163,9 @@ func (m *Map) TablesChanged() {
 // Bytes returns how much memory the open tables take.
 func (m *Map) Bytes() int64 { return m.bytes.Load() }
 
-// refresh maps the tables that Pebble has now. Lookups use them if they have all records.
+// refresh rebuilds the map from Pebble's current SSTables, on the background goroutine, and closes obsolete ones. It
+// opens new tables only if there were enough lookups. It publishes the result for lookups only if the tables hold all
+// of Pebble's records.
 func (m *Map) refresh() {
 	m.whole.Store(false)
 	wanted := m.lookups.Load() >= worthLookups
@@ -180,6 +187,7 @@ func (m *Map) refresh() {
 	next, open, whole := m.mapTables(slices.Concat(levels...), mayOpen)
 
 	m.mu.Lock()
+	// A write that began after the check above may be missing from the listed tables.
 	if allInTables && changes == m.mu.changes {
 		m.usable.Store(next)
 	}
@@ -191,8 +199,10 @@ func (m *Map) refresh() {
 	}
 }
 
-// mapTables returns the layers of tables that are listed newest first, and those of them that are open. whole is false
-// if more than mayOpen would have to be opened.
+// mapTables arranges tables, which are listed newest first, into layers, and also returns the open ones. It reuses
+// tables that are open already, and opens at most mayOpen more, within the limits. A table that is not open still gets
+// its key range in the layers, so that lookups there fall back to Pebble. The last result is false if mayOpen was too
+// low.
 func (m *Map) mapTables(
 	tables []pebble.SSTableInfo, mayOpen int,
 ) (next *layers, open map[pebble.TableNum]*table, whole bool) {
@@ -228,8 +238,10 @@ func (m *Map) openFile(info *pebble.SSTableInfo) (*table, error) {
 	return openTable(file, m.options)
 }
 
-// replace takes other layers and their open tables, and closes the tables that they lack.
+// replace makes next and open the current layers and open tables, closes the tables that are no longer among them, and
+// reports the new memory usage.
 func (m *Map) replace(next *layers, open map[pebble.TableNum]*table) {
+	// Lookups in the old layers must finish before their files are closed.
 	m.latest.retire()
 	for number, t := range m.open {
 		if t != nil && open[number] == nil {

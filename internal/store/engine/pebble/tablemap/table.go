@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/memtable"
 )
 
-// table is an open file of Pebble with its filter, index and range deletions. It never changes.
+// table is an open SSTable of Pebble, with its Bloom filter, index and range deletions in memory. It is immutable.
 type table struct {
 	file     vfs.File
 	checksum block.ChecksumType
@@ -42,7 +42,8 @@ type deletion struct {
 // dataBlockBytes and deletionBytes are the sizes of these structs in memory.
 const dataBlockBytes, deletionBytes = 12, 56
 
-// filters reads the filters of the engine. How many bits they have for a key stands in each of them.
+// filters reads the engine's Bloom filters. The argument, bits per key, is unused for reading: each filter stores its
+// own parameters.
 const filters = bloom.FilterPolicy(0)
 
 var errForm = errors.New("the table has a form that only Pebble reads")
@@ -61,6 +62,8 @@ type borrowed struct{ vfs.File }
 
 func (borrowed) Close() error { return nil }
 
+// load reads the table's Bloom filter, index and range deletions into memory, with a temporary Pebble reader that
+// leaves the file open. It returns errForm for a table that this package cannot read.
 func (t *table) load(options *pebble.Options) (err error) {
 	ctx := context.Background()
 	readable, err := sstable.NewSimpleReadable(borrowed{t.file})
@@ -76,6 +79,7 @@ func (t *table) load(options *pebble.Options) (err error) {
 	if err != nil {
 		return err
 	}
+	// Lookups decode only columnar blocks, cannot fetch values from blob files, and keep block offsets in 32 bits.
 	if !layout.Format.BlockColumnar() || layout.BlobReferenceIndex.Length > 0 || readable.Size() > math.MaxUint32 {
 		return errForm
 	}
@@ -83,18 +87,20 @@ func (t *table) load(options *pebble.Options) (err error) {
 	return errors.Join(t.loadFilter(layout), t.loadIndex(layout), t.loadDeletions(ctx, reader))
 }
 
+// loadFilter reads the table's Bloom filter into memory, if the table has one.
 func (t *table) loadFilter(layout *sstable.Layout) error {
 	at, found := layout.FilterByName("fullfilter." + filters.Name())
 	if !found {
 		return nil
 	}
-	var r blockReader // its memory stays with the table
+	var r blockReader // not from the pool, because the filter keeps its buffer
 	var err error
 	t.filter, err = r.read(t.file, t.checksum, at)
 	return err
 }
 
-// loadIndex makes one index of all index blocks, which is smaller than they are.
+// loadIndex flattens the table's index blocks into one compact in-memory index, with the position and the separator key
+// of each data block. A lookup then finds its block by binary search, without reading the file.
 func (t *table) loadIndex(layout *sstable.Layout) error {
 	var r blockReader
 	t.blocks = make([]dataBlock, 0, len(layout.Data))
@@ -108,6 +114,7 @@ func (t *table) loadIndex(layout *sstable.Layout) error {
 			return err
 		}
 		for more := index.First(); more; more = index.Next() {
+			// Index entries and data blocks are in the same order.
 			at := layout.Data[len(t.blocks)]
 			t.separators = append(t.separators, index.Separator()...)
 			t.blocks = append(t.blocks, dataBlock{uint32(at.Offset), uint32(at.Length), uint32(len(t.separators))})
@@ -117,6 +124,8 @@ func (t *table) loadIndex(layout *sstable.Layout) error {
 	return nil
 }
 
+// loadDeletions copies the table's range deletions into memory. Of the deletions of one span it keeps the highest
+// sequence number, because lookups read only the latest state.
 func (t *table) loadDeletions(ctx context.Context, reader *sstable.Reader) error {
 	spans, err := reader.NewRawRangeDelIter(ctx, sstable.NoFragmentTransforms, sstable.NoReadEnv)
 	if spans == nil || err != nil {
@@ -130,7 +139,7 @@ func (t *table) loadDeletions(ctx context.Context, reader *sstable.Reader) error
 	return err
 }
 
-// bytes returns how much memory the table takes, which may be nil.
+// bytes returns the memory that the table's filter, index and range deletions take, or zero if t is nil.
 func (t *table) bytes() int64 {
 	if t == nil {
 		return 0
@@ -142,8 +151,10 @@ func (t *table) bytes() int64 {
 	return int64(size)
 }
 
-// get returns the newest state of a key in the table; Unknown: older tables must tell. A value lies in r's memory.
+// get returns the newest state of a key in this table, and reads at most one block. Unknown without an error means that
+// the table has nothing on the key, so older tables must be searched. The value lies in r's buffers.
 func (t *table) get(key []byte, r *blockReader) ([]byte, memtable.State, error) {
+	// A range deletion hides the key in older tables. In this table it hides only records with lower sequence numbers.
 	state, deletedBefore := memtable.Unknown, pebble.SeqNum(0)
 	if d := t.deletionOf(key); d != nil {
 		state, deletedBefore = memtable.Deleted, d.number
@@ -157,7 +168,8 @@ func (t *table) get(key []byte, r *blockReader) ([]byte, memtable.State, error) 
 		return nil, memtable.Unknown, err
 	}
 	r.decoder.Init(t.schema, data)
-	// A seek finds the newest version of a key. Only older ones have their values elsewhere, which nil could not fetch.
+	// The nil argument is the fetcher of values that are stored outside the block. Only older versions of a key have
+	// such values, and the seek finds the newest version.
 	r.records.InitOnce(t.schema, pebble.DefaultComparer, nil)
 	if err := r.records.Init(&r.decoder, sstable.NoTransforms); err != nil {
 		return nil, memtable.Unknown, err
