@@ -9,7 +9,7 @@ import (
 // blockBytes is the alignment of direct reads and writes. No disk has larger sectors.
 const blockBytes = 4096
 
-// alignedBuffer returns memory for direct reads and writes.
+// alignedBuffer returns memory whose address is a multiple of blockBytes, as direct I/O requires.
 func alignedBuffer(bytes int) []byte {
 	b := make([]byte, bytes+blockBytes)
 	return b[-uintptr(unsafe.Pointer(&b[0]))%blockBytes:][:bytes]
@@ -55,7 +55,8 @@ func (q *aioQueue) newRequest(opcode uint16) *request {
 	return &request{opcode: opcode, flags: flagEventFD, eventFD: uint32(q.eventFD)}
 }
 
-// aim sets what is read or written. The caller keeps buffer alive until the request is completed.
+// aim sets the file, buffer and offset of the request. The kernel gets only the buffer's address, so the caller
+// must keep buffer alive until the request is completed.
 func (r *request) aim(fd int, buffer []byte, offset int64) {
 	r.fd, r.offset = uint32(fd), offset
 	r.buffer, r.bytes = uint64(uintptr(unsafe.Pointer(&buffer[0]))), uint64(len(buffer))

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reopenDirect opens the file of fd a second time, past the page cache (O_DIRECT). ok is false if that fails, or if the
-// file system is not known to serve an [aioQueue] without blocking a thread.
+// reopenDirect opens the file of fd a second time, for direct I/O (O_DIRECT), which bypasses the page cache. Going
+// through /proc gives a descriptor with flags of its own, and needs no path. ok is false if that fails, or if the
+// file system is not known to do asynchronous I/O without blocking a thread: only ext4 and XFS are.
 func reopenDirect(fd uintptr, flags int) (again int, ok bool) {
 	var on unix.Statfs_t
 	if unix.Fstatfs(int(fd), &on) != nil || (on.Type != unix.EXT4_SUPER_MAGIC && on.Type != unix.XFS_SUPER_MAGIC) {
@@ -23,8 +24,10 @@ func reopenDirect(fd uintptr, flags int) (again int, ok bool) {
 	return again, err == nil
 }
 
-// newAIOQueue returns a queue for so many requests at a time. It returns nil if the kernel does not support
-// asynchronous I/O, or its limit (fs.aio-max-nr) is reached.
+// newAIOQueue sets up Linux's asynchronous I/O for this many concurrent requests. Completions signal an eventfd that
+// is registered with Go's network poller, so a goroutine can wait for the disk without blocking a thread. It returns
+// nil if the kernel does not support asynchronous I/O, or its limit (fs.aio-max-nr) is reached. Callers then use
+// ordinary I/O.
 func newAIOQueue(requests int) *aioQueue {
 	q := &aioQueue{}
 	_, _, errno := unix.Syscall(unix.SYS_IO_SETUP, uintptr(requests), uintptr(unsafe.Pointer(&q.context)), 0)
@@ -37,7 +40,7 @@ func newAIOQueue(requests int) *aioQueue {
 		q.raw, err = q.file.SyscallConn()
 	}
 	if err == nil {
-		err = q.file.SetDeadline(time.Time{}) // fails if Go's poller has not taken the file, so that nobody could wait
+		err = q.file.SetDeadline(time.Time{}) // a probe: it fails unless the file is registered with Go's poller
 	}
 	if err != nil {
 		q.close()
@@ -54,10 +57,10 @@ func (q *aioQueue) close() {
 	_, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, q.context, 0, 0)
 }
 
-// submit passes requests to the kernel, and returns how many of the first it has taken.
+// submit passes requests to the kernel (io_submit), and returns how many were accepted, counting from the first.
 //
-// The call blocks on a frozen file system or a stalled device, so it must not be a raw system call: that would keep its
-// processor, and the next garbage collection would stop the whole process.
+// The call blocks on a frozen file system or a stalled device, so it must not be a raw system call. A raw call would
+// not release its P to Go's scheduler, and the next garbage collection would stop the whole process.
 func (q *aioQueue) submit(requests []*request) int {
 	count := uintptr(len(requests))
 	n, _, errno := unix.Syscall(unix.SYS_IO_SUBMIT, q.context, count, uintptr(unsafe.Pointer(&requests[0])))
@@ -67,7 +70,9 @@ func (q *aioQueue) submit(requests []*request) int {
 	return int(n)
 }
 
-// completed fills events with those of completed requests, without waiting, and returns their number.
+// completed fills events with the results of finished asynchronous requests (io_getevents), and returns their number.
+// The timeout is zero, so the call never blocks and may be a raw system call, which is cheaper. It is retried if a
+// signal interrupts it.
 func (q *aioQueue) completed(events []event) (int, syscall.Errno) {
 	var now unix.Timespec
 	for {

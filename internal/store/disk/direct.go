@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directFile writes to one file past the page cache (O_DIRECT). It can write only whole blocks, so it keeps the
+// directFile writes to one file with direct I/O (O_DIRECT). It can write only whole blocks, so it keeps the
 // contents of the block in which the last write ended.
 type directFile struct {
 	fd    int
@@ -19,8 +19,9 @@ type directFile struct {
 	end   int64
 }
 
-// openDirect opens the file of fd a second time, for direct writes. It returns nil if the file system is not known to
-// do these without blocking a thread.
+// openDirect opens the file of fd a second time, for writes that bypass the page cache and are durable on completion
+// (O_DIRECT, O_DSYNC). It returns nil if the file system is not known to do these without blocking a thread, or if a
+// trial read of one block fails. The caller then uses ordinary writes and syncs.
 func openDirect(fd uintptr, q *writeQueue) *directFile {
 	again, ok := reopenDirect(fd, unix.O_RDWR|unix.O_DSYNC)
 	if !ok {
@@ -36,7 +37,8 @@ func openDirect(fd uintptr, q *writeQueue) *directFile {
 
 func (d *directFile) close() { _ = unix.Close(d.fd) } // everything is synced
 
-// load reads the block at an offset into d.block.
+// load reads the block at an aligned offset into d.block, and reports whether it got all of it. It reads through the
+// queue's buffer, because direct I/O needs aligned memory.
 func (d *directFile) load(offset int64) bool {
 	n, err := unix.Pread(d.fd, d.queue.reserve(blockBytes), offset)
 	if err != nil || n != blockBytes {
@@ -46,8 +48,11 @@ func (d *directFile) load(offset int64) bool {
 	return true
 }
 
-// write writes data at an offset and makes it durable. begun is false if the kernel refused the write, which then
-// changed nothing.
+// write writes data at an offset with direct I/O, and returns when it is durable. begun is false if the write could
+// not be started. The file is then unchanged, and the caller can fall back to an ordinary write.
+//
+// Direct I/O writes only whole blocks. So the data is preceded by the existing bytes of its first block, and padded
+// with zeros to the end of its last block.
 func (d *directFile) write(data []byte, offset int64) (begun bool, err error) {
 	before := int(offset % blockBytes)
 	start := offset - int64(before)
@@ -62,6 +67,7 @@ func (d *directFile) write(data []byte, offset int64) (begun bool, err error) {
 	if begun, err = d.queue.write(d.fd, buf, start); !begun || err != nil {
 		return begun, err
 	}
+	// Keep the last, partial block, so that an append need not read it back from the disk.
 	d.end = offset + int64(len(data))
 	copy(d.block[:], buf[end/blockBytes*blockBytes:end])
 	return true, nil
@@ -78,14 +84,15 @@ type writeQueue struct {
 	errno    syscall.Errno
 }
 
-// newWriteQueue returns nil if the kernel gives no queue.
+// newWriteQueue returns a queue for one asynchronous write at a time, or nil if the kernel does not provide
+// asynchronous I/O.
 func newWriteQueue() *writeQueue {
 	aio := newAIOQueue(1)
 	if aio == nil {
 		return nil
 	}
 	q := &writeQueue{aioQueue: aio, requests: [1]*request{aio.newRequest(opcodeWrite)}}
-	q.poll = q.pollCompletion
+	q.poll = q.pollCompletion // bound once, to avoid an allocation for each write
 	return q
 }
 
@@ -97,8 +104,9 @@ func (q *writeQueue) reserve(bytes int) []byte {
 	return q.buffer[:bytes]
 }
 
-// write writes data, which is in the queue's buffer, and waits until it is durable. begun is false if the kernel
-// refused the request.
+// write submits one asynchronous direct write of data, which is in the queue's buffer, and waits in Go's poller until
+// it is durable. begun is false if the kernel rejected the request, which then changed nothing. The write includes
+// its sync, so any later failure is a [SyncError]: the contents of the file are unknown.
 func (q *writeQueue) write(fd int, data []byte, offset int64) (begun bool, err error) {
 	q.requests[0].aim(fd, data, offset)
 	if q.submit(q.requests[:]) == 0 {
@@ -120,7 +128,8 @@ func (q *writeQueue) pollCompletion(uintptr) bool {
 	return n == 1 || q.errno != 0
 }
 
-// checkResult returns an error unless the kernel has written all bytes.
+// checkResult converts the result of an asynchronous write, a byte count or a negated errno, into an error. The write
+// includes its sync, so any failure, even a short write, is a [SyncError] and must not be retried.
 func checkResult(result int64, bytes int, offset int64) error {
 	cause := io.ErrShortWrite
 	switch {

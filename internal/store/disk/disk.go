@@ -106,8 +106,9 @@ func (f file) SyncTo(length int64) (fullSync bool, err error) {
 	return fullSync, err
 }
 
-// syncUninterrupted repeats a sync that a signal interrupts, which happens on network file systems: such a sync neither
-// succeeded nor failed.
+// syncUninterrupted calls sync, and wraps a failure in a [SyncError], which tells callers that the file can no longer
+// be trusted. It retries only a sync that a signal has interrupted, as happens on network file systems: such a sync
+// has neither succeeded nor failed.
 func syncUninterrupted(sync func() error) error {
 	for {
 		err := sync()

@@ -11,20 +11,20 @@ import (
 )
 
 const (
-	// queuedReads is how many reads a ReadQueue has under way; more wait for a place. It keeps a fast SSD busy.
+	// queuedReads is how many reads a ReadQueue has under way; further ones wait. It keeps a fast SSD busy.
 	queuedReads = 256
 
 	// maxBatchReads is how many reads are submitted together at most. The disk would be idle while more are collected.
 	maxBatchReads = 16
 
-	// maxQueuedBytes is the size of each read's buffer. A larger read costs the processor little for its bytes anyway.
+	// maxQueuedBytes is the size of each read's buffer. A larger read takes little CPU time per byte anyway.
 	maxQueuedBytes = 4 * blockBytes
 )
 
-// ReadQueue does small reads of many goroutines past the page cache. It submits those that come together with one
-// system call, and no thread blocks. That takes less processor time than a read that misses the page cache.
+// ReadQueue does the small reads of many goroutines with direct I/O, bypassing the page cache. It submits concurrent
+// reads with one system call, and no thread blocks. That takes less CPU time than a read that misses the page cache.
 //
-// The zero value is ready for use, and takes nothing from the kernel before its first read.
+// The zero value is ready for use, and allocates no kernel resources before its first read.
 type ReadQueue struct {
 	starting   sync.Once
 	aio        *aioQueue // nil if the kernel gives none
@@ -38,13 +38,17 @@ type ReadQueue struct {
 	batched int
 }
 
-// queuedRead is a place in a ReadQueue. Its index is the number of its request.
+// queuedRead holds the request and buffer of one read in flight. Its index in ReadQueue.reads is the number of its
+// request.
 type queuedRead struct {
 	request *request
 	buffer  []byte
 	result  chan int64 // as in an event
 }
 
+// start initializes the queue on first use. It sets up asynchronous I/O, preallocates a pool of requests with aligned
+// buffers, and starts the goroutine that delivers results. The pool bounds the reads in flight. Each request carries
+// its index, which the kernel returns on completion. Without asynchronous I/O, q.aio stays nil.
 func (q *ReadQueue) start() {
 	if q.aio = newAIOQueue(queuedReads); q.aio == nil {
 		return
@@ -68,10 +72,12 @@ func (q *ReadQueue) Close() {
 	}
 }
 
-// Reads returns how many reads the kernel has taken.
+// Reads returns how many reads the kernel has accepted.
 func (q *ReadQueue) Reads() int64 { return q.submitted.Load() }
 
-// deliver wakes the goroutines whose reads are completed, until closing the queue makes Read fail.
+// deliver is the queue's goroutine. It collects the results of completed asynchronous reads and sends each to the
+// goroutine that waits for it. Go's poller runs the callback whenever the kernel signals a completion. The callback
+// always returns false to keep waiting, so Read returns only when the queue is closed.
 func (q *ReadQueue) deliver() {
 	events := make([]event, queuedReads)
 	_ = q.aio.raw.Read(func(uintptr) bool {
@@ -84,8 +90,9 @@ func (q *ReadQueue) deliver() {
 	})
 }
 
-// submit adds a request to the batch. The goroutine that begins a batch lets all others run, so that they can add their
-// requests, and then passes it to the kernel, unless it became full before.
+// submit passes a read request to the kernel, batched with those of other goroutines to save system calls. The
+// goroutine that begins a batch yields once, so that others can add their requests, and then submits the batch. A
+// goroutine that fills the batch submits it at once. The result arrives on the request's channel.
 func (q *ReadQueue) submit(r *request) {
 	q.mu.Lock()
 	q.batch[q.batched] = r
@@ -101,11 +108,13 @@ func (q *ReadQueue) submit(r *request) {
 	batch, n := q.batch, q.batched
 	q.batched = 0
 	q.mu.Unlock()
-	if n == 0 {
+	if n == 0 { // another goroutine has submitted the batch during the yield
 		return
 	}
 	taken := q.aio.submit(batch[:n])
 	q.submitted.Add(int64(taken))
+	// Rejected requests get no completion event. Fail them here, so that their goroutines fall back to ordinary
+	// reads.
 	for _, refused := range batch[taken:n] {
 		q.reads[refused.number].result <- -int64(unix.EAGAIN)
 	}
@@ -117,7 +126,8 @@ type QueuedFile struct {
 	fd    int
 }
 
-// Open opens the file of fd a second time. It returns nil if the kernel or the file system cannot serve the queue.
+// Open opens the file of fd a second time, for direct reads through the queue, and starts the queue on first use. It
+// returns nil if the kernel or the file system does not support such reads. The caller then uses ordinary ones.
 func (q *ReadQueue) Open(fd uintptr) *QueuedFile {
 	again, ok := reopenDirect(fd, unix.O_RDONLY)
 	if !ok {
@@ -134,8 +144,11 @@ func (q *ReadQueue) Open(fd uintptr) *QueuedFile {
 // Close closes the second descriptor.
 func (f *QueuedFile) Close() { _ = unix.Close(f.fd) } // it was only read
 
-// TryReadAt fills p with the bytes at an offset. It returns false if p is too large, the file ends before, or the read
-// fails. An ordinary read then gives the bytes or the error.
+// TryReadAt fills p with the bytes at an offset, using an asynchronous direct read that blocks only the goroutine.
+// Direct I/O must be aligned, so it reads whole blocks into a pooled buffer and copies the wanted bytes.
+//
+// It returns false if p is empty or too large, the file ends too early, or the read fails. The caller then does an
+// ordinary read, which returns the bytes or the error.
 func (f *QueuedFile) TryReadAt(p []byte, offset int64) bool {
 	before := int(offset % blockBytes)
 	end := before + len(p)

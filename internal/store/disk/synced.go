@@ -9,13 +9,13 @@ import (
 // maxDirectBytes is the largest direct write: its data is copied into a buffer that the writer keeps.
 const maxDirectBytes = 1 << 20
 
-// SyncedWriter writes to a file and returns when the data is on the disk. Where the kernel supports it, it writes past
-// the page cache and waits in Go's poller, so that no thread blocks. Go's runtime would notice a blocked thread late
-// and start another one. That saves a fifth of the processor time of a small write.
+// SyncedWriter writes to a file and returns when the data is on the disk. Where the kernel supports it, it uses
+// asynchronous direct I/O and waits in Go's poller, so that no thread blocks. Go's runtime would notice a blocked
+// thread late and start another one. Avoiding that saves a fifth of the CPU time of a small write.
 //
 // One goroutine at a time uses it. The zero value writes through the page cache.
 type SyncedWriter struct {
-	// Direct allows writes past the page cache. File systems that wrap the file do not see these writes.
+	// Direct allows writes that bypass the page cache. File systems that wrap the file do not see these writes.
 	Direct bool
 
 	file   vfs.File
@@ -23,8 +23,9 @@ type SyncedWriter struct {
 	direct *directFile // a second descriptor of file; nil if writes go through the page cache
 }
 
-// Use sets the file to write to. It must also be open for reading. The caller closes it, but only after the next call
-// of Use or Close.
+// Use switches the writer to a file, such as a new segment of the Raft log, and sets up direct I/O for it if that is
+// allowed and supported. Otherwise writes go through the page cache. The file must also be open for reading. The
+// caller closes it, but only after the next call of Use or Close.
 func (w *SyncedWriter) Use(f vfs.File) {
 	w.release()
 	w.file = f
@@ -33,15 +34,16 @@ func (w *SyncedWriter) Use(f vfs.File) {
 	}
 	if w.queue == nil {
 		if w.queue = newWriteQueue(); w.queue == nil {
-			w.Direct = false
+			w.Direct = false // no asynchronous I/O: do not try again for later files
 			return
 		}
 	}
 	w.direct = openDirect(f.Fd(), w.queue)
 }
 
-// WriteAt writes data at an offset and makes it durable. It may zero the bytes after data in the same block of 4 KiB.
-// After an error the contents of the file are unknown.
+// WriteAt writes data at an offset and makes it durable: with one direct write if possible, else with an ordinary
+// write and a sync. It may zero the bytes after data in the same block of 4 KiB. After an error the contents of the
+// file are unknown.
 func (w *SyncedWriter) WriteAt(data []byte, offset int64) error {
 	if w.direct != nil && len(data) <= maxDirectBytes {
 		if begun, err := w.direct.write(data, offset); begun {
@@ -50,7 +52,7 @@ func (w *SyncedWriter) WriteAt(data []byte, offset int64) error {
 		w.release() // the kernel refused a direct write: use the page cache from now on
 	}
 	if w.direct != nil {
-		w.direct.end = 0
+		w.direct.end = 0 // this write makes the direct writer's copy of the last block stale
 	}
 	if _, err := w.file.WriteAt(data, offset); err != nil {
 		return fmt.Errorf("write %d bytes at %d: %w", len(data), offset, err)

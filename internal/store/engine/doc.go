@@ -12,6 +12,7 @@
 //
 // # Concurrency
 //
-// Get, NewSnapshot and Durable may be called from any goroutine. Commit is called by one goroutine at a time. Flush and
-// the methods of an Ingestion may run at the same time as these. Memory has one lock for all.
+// Get, NewSnapshot and Durable may be called from any goroutine. So may Commit, as each core does, but concurrent
+// commits must not change the same key. Flush and the methods of an Ingestion may run at the same time as these. Memory
+// has one lock for all.
 package engine

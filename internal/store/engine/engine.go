@@ -48,8 +48,9 @@ func (s Span) Contains(key []byte) bool {
 // Partitions is the number of partitions.
 const Partitions = 1 << 16
 
-// Partition returns the first two bytes of a key as a number: the kind of the record and the upper half of its slot.
-// Partitions are in key order.
+// Partition returns the first two bytes of a key as a number: the kind of the record and the high byte of its hash
+// slot. Memtables keep one small B-tree for each partition. Shorter keys are padded with zeros, so that partitions
+// are in key order.
 func Partition(key []byte) int {
 	switch len(key) {
 	case 0:
@@ -68,7 +69,7 @@ type Batch interface {
 	// fills before its next use of the batch and does not keep.
 	SetDeferred(keyBytes, valueBytes int) (key, value []byte)
 	// SetShared is Set without a copy: record is a key and its value in a row, and remains with the engine. The caller
-	// may write behind it, to set a longer value later, but must not change it. Bytes does not count the value.
+	// may append to it, to set a longer value later, but must not change it. Bytes does not count the value.
 	SetShared(record []byte, keyBytes int)
 	// ExpectReads says that the key that was set last will soon be read with GetShared.
 	ExpectReads()
@@ -141,7 +142,7 @@ type Metrics struct {
 	ValueCacheBytes        int64
 	CacheHits, CacheMisses uint64
 	TableMapBytes          int64 // of the filters and indexes that are kept beside the cache of blocks
-	DirectReads            int64 // of blocks, past the kernel's page cache
+	DirectReads            int64 // of blocks, bypassing the kernel's page cache
 	Flushes                int64
 	Compactions            int64
 	WriteStalls            int64

@@ -15,7 +15,8 @@ type SpanCursor struct {
 	started bool
 }
 
-// NewSpanCursor checks spans and returns a cursor that keeps them.
+// NewSpanCursor returns a cursor that validates the keys of an ingestion, which replaces the contents of spans. It
+// fails unless the spans are non-empty, ascending and disjoint. The cursor keeps the slice.
 func NewSpanCursor(spans []Span) (SpanCursor, error) {
 	for i, s := range spans {
 		if bytes.Compare(s.Start, s.End) >= 0 {
@@ -29,8 +30,9 @@ func NewSpanCursor(spans []Span) (SpanCursor, error) {
 	return SpanCursor{spans: spans}, nil
 }
 
-// Advance moves to key and returns the index of its span. It returns an error if key does not ascend or lies in no
-// span.
+// Advance validates the next key of an ingestion and returns the index of the span that contains it. Keys must ascend
+// strictly, since they are written to sorted files, and must lie in the spans that are being replaced. After an error
+// the cursor is unchanged.
 func (c *SpanCursor) Advance(key []byte) (int, error) {
 	if c.started && bytes.Compare(key, c.last) <= 0 {
 		return 0, fmt.Errorf("key %x does not ascend from %x", key, c.last)
@@ -56,7 +58,9 @@ type memoryIngestion struct {
 	done   bool
 }
 
-// NewIngestion implements [Engine].
+// NewIngestion implements [Engine]. The ingestion collects records in memory, and its Commit atomically replaces the
+// contents of the spans with them, as when a Raft snapshot is installed. The spans are copied, because the ingestion
+// outlives the call.
 func (m *Memory) NewIngestion(spans []Span) (Ingestion, error) {
 	own := make([]Span, len(spans))
 	for i, s := range spans {
@@ -81,8 +85,9 @@ func (in *memoryIngestion) Set(key, value []byte) error {
 	return nil
 }
 
-// Commit implements [Ingestion]. It changes the durable state too, but only in the spans: earlier commits elsewhere
-// still need a flush.
+// Commit implements [Ingestion]. It replaces the contents of the spans with the staged records. An ingestion must
+// survive a crash without a flush, so it changes the durable tree as well as the live one. Earlier commits outside
+// the spans still need a flush.
 func (in *memoryIngestion) Commit() error {
 	if in.done {
 		return errIngestionDone

@@ -126,7 +126,8 @@ func (m *Memory) NewSnapshot() Snapshot {
 	return &memorySnapshot{owner: m, state: m.mu.live.Clone()}
 }
 
-// Flush implements [Engine].
+// Flush implements [Engine]. It simulates a flush: a copy-on-write clone of the live tree becomes the durable state,
+// which is what survives [Memory.Crash].
 func (m *Memory) Flush() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -138,7 +139,8 @@ func (m *Memory) Flush() error {
 	return nil
 }
 
-// Durable implements [Engine].
+// Durable implements [Engine]. It returns a snapshot of the state that a simulated crash would leave. Open snapshots
+// are counted, so that Close can report a leak.
 func (m *Memory) Durable() (Snapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -149,7 +151,8 @@ func (m *Memory) Durable() (Snapshot, error) {
 	return &memorySnapshot{owner: m, state: m.mu.durable.Clone()}, nil
 }
 
-// DiskUsage implements [Engine]: the length of all durable keys and values.
+// DiskUsage implements [Engine]: the length of the span's durable keys and values. It scans a copy-on-write clone, so
+// that it need not hold the lock. Cloning modifies the tree, and so takes the write lock.
 func (m *Memory) DiskUsage(span Span) (int64, error) {
 	m.mu.Lock()
 	view := m.mu.durable.Clone()
@@ -235,6 +238,8 @@ func scan(t *tree, span Span, visit func(key, value []byte) bool) {
 	})
 }
 
+// scanDown visits the records of a span in descending order. The B-tree's iteration includes its starting key, but
+// span.End is exclusive, so that key is skipped.
 func scanDown(t *tree, span Span, visit func(key, value []byte) bool) {
 	t.DescendLessOrEqual(record{key: span.End}, func(r record) bool {
 		if bytes.Equal(r.key, span.End) {

@@ -12,8 +12,9 @@ type Skipper interface {
 	ScanSkipping(span Span, visit func(key, value []byte) bool, skip Skip) error
 }
 
-// ScanSkipping is [Skipper.ScanSkipping] for any reader. One that is no Skipper starts a new scan at each seek, and may
-// show commits made in between.
+// ScanSkipping scans a span in ascending order, and lets skip name a later key at which to continue after each
+// visited one. It uses the reader's own implementation if the reader is a [Skipper]. Otherwise it emulates each seek
+// by starting a new scan, which may show commits made in between.
 func ScanSkipping(r Reader, span Span, visit func(key, value []byte) bool, skip Skip) error {
 	if s, ok := r.(Skipper); ok {
 		return s.ScanSkipping(span, visit, skip)

@@ -29,7 +29,9 @@ type Entry struct {
 //	             |            |             | first entry   | first entry          |
 //	             +------------+-------------+---------------+----------------------+
 
-// appendEntry appends an entry to a block.
+// appendEntry appends a stream entry to a block, the packed form of consecutive entries. To save space, a later entry
+// stores its id as a delta from the block's first id, and omits its field names if they equal those of the first
+// entry. A pair count of 0 marks omitted names, so real counts of later entries are stored plus one.
 func appendEntry(block []byte, id ID, fields [][]byte) []byte {
 	if len(block) == 0 {
 		block = binary.AppendUvarint(binary.AppendUvarint(block, id.Ms), id.Seq)
@@ -47,7 +49,7 @@ func appendEntry(block []byte, id ID, fields [][]byte) []byte {
 	return appendTexts(binary.AppendUvarint(block, uint64(len(fields)/2)+1), fields, 1)
 }
 
-// appendTexts appends every step-th text after its length.
+// appendTexts appends texts with a uvarint length before each. A step of 1 takes all of them, and 2 every other one.
 func appendTexts(dst []byte, texts [][]byte, step int) []byte {
 	for i := 0; i < len(texts); i += step {
 		dst = append(binary.AppendUvarint(dst, uint64(len(texts[i]))), texts[i]...)
@@ -55,7 +57,8 @@ func appendTexts(dst []byte, texts [][]byte, step int) []byte {
 	return dst
 }
 
-// firstOf returns the id of the first entry of a valid block, and whether it has the same names as fields.
+// firstOf returns the id of the first entry of a valid block of stream entries, and whether that entry has the same
+// field names as fields, in which names and values alternate. If so, a new entry can omit its names.
 func firstOf(block []byte, fields [][]byte) (id ID, same bool) {
 	r := &codec.Decoder{Data: block}
 	id = ID{r.Uint64(), r.Uint64()}
@@ -71,8 +74,9 @@ func firstOf(block []byte, fields [][]byte) (id ID, same bool) {
 	return id, true
 }
 
-// eachEntry calls visit for the entries of a block until visit returns false. An entry is valid during the call, and
-// its texts alias the block. ok is false if the block is damaged.
+// eachEntry decodes a block of stream entries, and calls visit for each until visit returns false. Entries after the
+// first store their ids as deltas from the first id, and may reuse the first entry's field names. An entry is valid
+// during the call, and its texts alias the block. ok is false if the block is corrupt, or its ids do not ascend.
 func eachEntry(block []byte, visit func(Entry) bool) (ok bool) {
 	r := &codec.Decoder{Data: block}
 	var first, last ID
@@ -106,8 +110,9 @@ func eachEntry(block []byte, visit func(Entry) bool) (ok bool) {
 	return true
 }
 
-// readLater reads the fields of an entry that is not the first one of its block, which has names at every other
-// position.
+// readLater appends to dst the fields of a stream entry that is not the first of its block. pairs is the stored
+// count: the number of fields plus one, or 0 if the entry stores only values and reuses the first entry's field
+// names. names has the first entry's names and values in turn.
 func readLater(r *codec.Decoder, dst, names [][]byte, pairs uint64) [][]byte {
 	if pairs > 0 {
 		return readTexts(r, dst, pairs-1)
@@ -121,7 +126,8 @@ func readLater(r *codec.Decoder, dst, names [][]byte, pairs uint64) [][]byte {
 // readCount reads a number of elements.
 func readCount(r *codec.Decoder) int { return int(r.Uvarint(math.MaxInt32)) }
 
-// readTexts appends the names and values of so many pairs to dst.
+// readTexts decodes this many pairs of field name and value, and appends them to dst. It first checks the count
+// against the remaining bytes, so that a corrupt count cannot cause a huge allocation.
 func readTexts(r *codec.Decoder, dst [][]byte, pairs uint64) [][]byte {
 	if pairs > uint64(len(r.Data))/2 { // each text takes at least a byte
 		r.Fail()

@@ -9,8 +9,8 @@ import (
 )
 
 // XREADGROUP CLAIM takes pending entries in claim order: first those that XNACK has released, in the order of their
-// release, then the others by delivery time and id. A released entry is stored without an owner, and with a delivery
-// time far in the past that counts the group's releases. So (time, id) is the claim order of all entries.
+// release, then the others by delivery time and id. A released entry is stored without an owner, and with a
+// delivery time far in the past that counts the group's releases. So (time, id) is the claim order of all entries.
 //
 // A group that uses either command has an index with one empty subkey for each subkey of its pending list:
 //
@@ -34,7 +34,10 @@ func claimOrder(a, b owned) int { return cmp.Or(cmp.Compare(a.at, b.at), a.id.Co
 // Released returns the number of pending entries that have no consumer.
 func (g *Group) Released() int { return g.claims.released }
 
-// Nack makes an entry pending without a consumer, after all other such entries in claim order.
+// Nack implements XNACK for one entry: the entry becomes pending without a consumer, so that any consumer can claim
+// it at once. It gets an artificial delivery time far in the past that grows with each call. So released entries are
+// claimed before all others, in the order of their release. The journal records an equivalent command, for copies of
+// the stream.
 func (g *Group) Nack(id ID, deliveries uint64) {
 	if j := g.stream.journal; j.Journal != nil {
 		j.Record("XNACK", g.Name, []byte("FAIL"), []byte("IDS"), decimal(1), id.AppendText(nil),
@@ -54,17 +57,22 @@ func (g *Group) PrepareClaims() (changed bool) {
 	return changed
 }
 
+// enableClaims turns on the group's claim index, which finds pending entries by delivery time for XREADGROUP CLAIM
+// and XNACK. The index has one record for each subkey of the pending list, and is built here for the existing ones. A
+// short list that is packed in the group's record needs none. The stream is marked as extended, a format that older
+// releases cannot read.
 func (g *Group) enableClaims() {
 	if g.claims.enabled {
 		return
 	}
+	// Save and drop the cached list, so that it is reopened with its index.
 	g.pending.saveLists()
 	g.claims.enabled, g.stream.extended, g.pending.all = true, true, nil
 	if !g.pending.inSubkeys {
 		return
 	}
 	l := g.listed()
-	var names [][]byte
+	var names [][]byte // collected first: the store must not be written during a scan
 	g.stream.store.Ascend(l.prefix, after(l.prefix), func(name, value []byte) bool {
 		_, entries := l.read(name, value)
 		if len(entries) > 0 {
@@ -87,8 +95,13 @@ func (g *Group) EachReleased(visit func(Pending)) {
 	})
 }
 
-// EachIdle visits, in claim order, the released entries and those last delivered at or before a time, until visit
-// returns false. [Group.PrepareClaims] must have been called. visit must not change anything.
+// EachIdle visits the pending entries that XREADGROUP CLAIM may take, until visit returns false: first those that
+// XNACK has released, then those last delivered at or before upTo, oldest first. [Group.PrepareClaims] must have been
+// called. visit must not change anything.
+//
+// Pending entries are stored by id, several to a subkey, and the claim index orders the subkeys by their oldest
+// delivery. So EachIdle reads subkeys in index order and merges their entries in a heap, which lets it stop without
+// reading the whole list.
 func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 	var queue claimQueue
 	more := true
@@ -119,7 +132,9 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 	visitUpTo(owned{at: upTo, id: MaxID})
 }
 
-// indexName returns the name under which a subkey with these entries is indexed; nil if it is not.
+// indexName returns the name of the claim index record for a subkey with these entries: the delivery time and id of
+// the entry that would be claimed first. The sign bit is flipped so that negative times sort first. It returns nil if
+// the list has no index or there are no entries.
 func (l *pendingList) indexName(entries []owned) []byte {
 	if l.index == nil || len(entries) == 0 {
 		return nil
@@ -128,6 +143,8 @@ func (l *pendingList) indexName(entries []owned) []byte {
 	return first.id.Append(binary.BigEndian.AppendUint64(slices.Clone(l.index), uint64(first.at)^1<<63))
 }
 
+// parseIndexName decodes the delivery time and id in the name of a claim index record, after its prefix. The time is
+// stored with its sign bit flipped, so that the negative times of released entries sort first.
 func parseIndexName(name []byte) (first owned, ok bool) {
 	if len(name) < 8 {
 		return first, false
@@ -137,7 +154,9 @@ func parseIndexName(name []byte) (first owned, ok bool) {
 	return first, ok
 }
 
-// updateIndex indexes the open subkey by its current entries.
+// updateIndex keeps the claim index in step with the cached subkey of pending entries. The subkey's index record is
+// named after its oldest delivery, so a change of that delivery deletes the old record and writes a new one. The
+// records have no value.
 func (l *pendingList) updateIndex() {
 	name := l.indexName(l.entries)
 	if bytes.Equal(name, l.indexed) {
@@ -154,6 +173,8 @@ func (l *pendingList) updateIndex() {
 // claimQueue is a heap of pending entries in claim order.
 type claimQueue []owned
 
+// add pushes the entries that were delivered at or before upTo. Appending and fixing the heap avoids the allocation
+// of heap.Push.
 func (q *claimQueue) add(entries []owned, upTo int64) {
 	for _, o := range entries {
 		if o.at <= upTo {

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// claimOptions are the arguments of XCLAIM behind the consumer.
+// claimOptions are the arguments of XCLAIM after the consumer.
 type claimOptions struct {
 	minIdle       int64
 	ids           []ID
@@ -22,7 +22,8 @@ func errClaimOption(option string) *katakv.Error {
 	return syntax.Invalidf("Invalid %s option argument for XCLAIM", option)
 }
 
-// parseClaim parses the arguments of XCLAIM. Redis does that only once it has found the group.
+// parseClaim parses the arguments of XCLAIM. The first argument that is not an id ends the ids and begins the
+// options. It runs only after the group is found, so that errors come in Redis's order.
 func parseClaim(args [][]byte, now int64) (o claimOptions, err *katakv.Error) {
 	o.deliveredAt, o.deliveries = now, -1
 	var ok bool
@@ -40,13 +41,15 @@ func parseClaim(args [][]byte, now int64) (o claimOptions, err *katakv.Error) {
 	for len(rest) > 0 && err == nil {
 		rest, err = o.option(rest, now)
 	}
-	if o.deliveredAt < 0 || o.deliveredAt > now { // clients may compute it by a clock of their own
+	// An impossible delivery time is corrected, not rejected: a client may have computed it with a skewed clock.
+	if o.deliveredAt < 0 || o.deliveredAt > now {
 		o.deliveredAt = now
 	}
 	return o, err
 }
 
-// option parses the first option in args, and returns the arguments behind it.
+// option parses the XCLAIM option at the start of args, and returns the remaining arguments. IDLE and TIME both set
+// the new delivery time: one relative to now, the other absolute.
 func (o *claimOptions) option(args [][]byte, now int64) (rest [][]byte, err *katakv.Error) {
 	var ok bool
 	switch option := args[0]; {
@@ -56,7 +59,7 @@ func (o *claimOptions) option(args [][]byte, now int64) (rest [][]byte, err *kat
 	case syntax.EqualFold(option, "justid"):
 		o.justID = true
 		return args[1:], nil
-	case len(args) == 1:
+	case len(args) == 1: // all other options need a value
 	case syntax.EqualFold(option, "idle"):
 		idle, ok := syntax.ParseInt(args[1])
 		if o.deliveredAt = now - idle; !ok {
@@ -90,6 +93,8 @@ type claimer struct {
 	reply  command.Reply // the entries, or their ids
 }
 
+// newClaimer prepares XCLAIM or XAUTOCLAIM for the consumer named in args[3]. As in Redis, it creates the consumer if
+// needed and updates its seen time, even if nothing is claimed afterwards.
 func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) *claimer {
 	c := &claimer{
 		stream: s, group: g, now: tx.Present(), justID: justID, reply: command.Reply{Kind: command.ReplyArray},
@@ -101,7 +106,8 @@ func newClaimer(tx command.Tx, args [][]byte, s *Stream, g *Group, justID bool) 
 	return c
 }
 
-// entry returns what to reply for an entry; false if the stream no longer has it.
+// entry looks up a stream entry for XCLAIM or XAUTOCLAIM, and returns its reply: the whole entry, or only the id with
+// JUSTID. found is false if the entry was deleted or trimmed, which can happen while it is still pending.
 func (c *claimer) entry(id ID) (reply command.Reply, found bool) {
 	c.stream.Ascend(id, id, func(e Entry) bool {
 		if found = true; c.justID {
@@ -114,7 +120,7 @@ func (c *claimer) entry(id ID) (reply command.Reply, found bool) {
 	return reply, found
 }
 
-// take gives an entry to the consumer. entry is the reply for it.
+// take transfers a pending entry to the claiming consumer, and appends entry to the command's reply.
 func (c *claimer) take(p Pending, entry command.Reply) {
 	p.Consumer = c.to
 	c.to.ActiveAt = c.now
@@ -130,6 +136,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Gives pending entries to another consumer if they were delivered long enough ago, and returns them",
 })
 
+// claim executes XCLAIM: it transfers to a consumer the listed pending entries that have been idle for at least
+// min-idle-time, and replies with them. FORCE also claims entries that are not pending. An id that the stream no
+// longer has is dropped from the pending list, since it can never be delivered. JUSTID does not count as a delivery.
 func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, err := parseClaim(args, tx.Present())
 	if err != nil {
@@ -164,7 +173,7 @@ func claim(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	return c.reply
 }
 
-// claimFromOptions are the arguments of XAUTOCLAIM behind the consumer.
+// claimFromOptions are the arguments of XAUTOCLAIM after the consumer.
 type claimFromOptions struct {
 	minIdle int64
 	from    ID
@@ -180,6 +189,8 @@ const (
 	maxClaims       = math.MaxInt64 / 16
 )
 
+// parseClaimFrom parses the arguments of XAUTOCLAIM. COUNT has an upper limit so that its product with
+// attemptsForEach cannot overflow.
 func parseClaimFrom(args [][]byte) (o claimFromOptions, err *katakv.Error) {
 	var ok bool
 	if o.minIdle, ok = syntax.ParseInt(args[4]); !ok {
@@ -216,6 +227,10 @@ var _ = commands.Add(&command.Spec{
 // maxClaimedAtOnce is more entries than a command may look up. Trying would take seconds.
 const maxClaimedAtOnce = 1 << 20
 
+// claimFrom executes XAUTOCLAIM: it scans the group's pending entries from a cursor, and transfers up to COUNT idle
+// ones to a consumer. Pending ids whose entries were deleted are dropped, and count toward COUNT. As in Redis, the
+// scan examines at most attemptsForEach times COUNT entries. The reply has the next cursor, the claimed entries and
+// the dropped ids.
 func claimFrom(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parseClaimFrom(args)
 	c := newClaimer(tx, args, s, g, o.justID)
@@ -225,7 +240,7 @@ func claimFrom(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply 
 	var gone []ID
 	attempts := o.count * attemptsForEach
 	if min(o.count, int64(g.PendingCount())) > maxClaimedAtOnce {
-		attempts = manyEntries // the cursor leads to the rest
+		attempts = manyEntries // so many would exceed the read limit; the client continues at the cursor
 	}
 	g.EachPending(o.from, nil, func(p Pending) bool {
 		if attempts == 0 || int64(len(claimed)+len(gone)) == o.count {
@@ -242,6 +257,7 @@ func claimFrom(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply 
 		}
 		return true
 	})
+	// The changes are applied only now, because the pending list must not change during the scan.
 	for _, id := range gone {
 		g.DeletePending(id)
 	}

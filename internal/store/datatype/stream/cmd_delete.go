@@ -13,7 +13,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Deletes entries of a stream and returns how many there were; groups keep them as pending",
 })
 
-// streamDelete parses the ids only if there is a stream, as Redis does.
+// streamDelete executes XDEL, and replies with the number of deleted entries. It parses all ids before it deletes
+// any, so that an invalid id changes nothing. As in Redis, a missing key gives 0 even if the ids are invalid.
 func streamDelete(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	if !s.Exists() {
 		return command.IntReply(0)
@@ -74,6 +75,8 @@ var (
 		"The entries_added specified in XSETID is smaller than the target stream length")
 )
 
+// parseStreamSetID parses the arguments of XSETID: the stream's new last id, and optionally its count of entries ever
+// added (-1 if not given) and its highest deleted id, which must not exceed the last id.
 func parseStreamSetID(args [][]byte) (o streamIDOptions, err *katakv.Error) {
 	o.added = -1
 	if o.last, err = parseExactID(args[2], 0); err != nil {
@@ -106,6 +109,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets the id above which the next entry of a stream must be, for tools that copy streams",
 })
 
+// streamSetID executes XSETID, with which tools that copy a stream restore its last id and counters. It rejects
+// values that contradict the stream: a last id below an existing or deleted entry would let XADD reuse ids, and there
+// cannot be fewer entries ever added than there are now.
 func streamSetID(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamSetID(args)
 	switch {

@@ -13,7 +13,8 @@ const (
 	entriesPerNode = 100
 )
 
-// parseFull parses the arguments of XINFO STREAM behind the key. A count of 0 means all entries.
+// parseFull parses the option FULL [COUNT count] of XINFO STREAM. count limits the entries in the reply, and 0 means
+// all. As in Redis, a negative count means the default.
 func parseFull(args [][]byte) (full bool, count int64, err *katakv.Error) {
 	options := args[3:]
 	switch {
@@ -41,6 +42,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Describes a stream, with FULL also its groups and their consumers, with the first entries of each",
 })
 
+// describeStream executes XINFO STREAM. It replies with the stream's counters and its first and last entry, or with
+// FULL, with its entries and the details of its groups.
 func describeStream(_ command.Tx, args [][]byte, s *Stream) command.Reply {
 	full, count, err := parseFull(args)
 	if err != nil {

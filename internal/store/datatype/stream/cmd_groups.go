@@ -35,8 +35,11 @@ type groupOptions struct {
 	repeated    bool // an option is there twice, which Redis refuses after it has looked for the group
 }
 
+// parseGroupOptions parses the options of XGROUP CREATE and XGROUP SETID. Too many arguments, which means a repeated
+// option, are only recorded in o.repeated: Redis reports that error after it has looked up the key and the group.
 func parseGroupOptions(args [][]byte) (o groupOptions, err *katakv.Error) {
 	o.entriesRead = UnknownCount
+	// Five fixed arguments and ENTRIESREAD with its value make seven. CREATE also allows MKSTREAM.
 	creates, most := syntax.EqualFold(args[1], "create"), 7
 	if creates {
 		most++
@@ -69,6 +72,9 @@ type groupFunc func(tx command.Tx, args [][]byte, s *Stream, g *Group) command.R
 func onGroup(exec groupFunc) command.Func  { return exec.at(1, OpenKey, errNoKeyOrGroup) }
 func onXGroup(exec groupFunc) command.Func { return exec.at(2, openForXGroup, errNoGroupOf) }
 
+// at turns a command on a consumer group into a command function. The result opens the stream at argument position
+// key, looks up the group named by the next argument, and calls exec. If there is no such group it replies with the
+// error that absent builds, since Redis words that error differently for different commands.
 func (exec groupFunc) at(key int, open datatype.Opener[*Stream], absent func(_, _ []byte) *katakv.Error) command.Func {
 	return open.At(key, func(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 		if g := s.Group(args[key+1]); g != nil {
@@ -85,6 +91,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Creates a consumer group, which gets the entries after an id",
 })
 
+// createGroup executes XGROUP CREATE: it creates a consumer group that receives the entries after an id, where $ is
+// the stream's last id. With MKSTREAM, saving also creates a missing stream. ENTRIESREAD is capped at the number of
+// entries ever added, or the group's lag would be negative.
 func createGroup(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseGroupOptions(args)
 	switch {
@@ -114,6 +123,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets the id after which a consumer group gets entries",
 })
 
+// setGroupID executes XGROUP SETID: it moves the id after which a consumer group receives entries, where $ is the
+// stream's last id. ENTRIESREAD is capped at the number of entries ever added, or the group's lag would be negative.
 func setGroupID(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parseGroupOptions(args)
 	if o.repeated {
@@ -164,7 +175,7 @@ func createConsumerAlone(tx command.Tx, args [][]byte, s *Stream, g *Group) comm
 	return command.IntReply(1)
 }
 
-// createConsumer creates a consumer, and reports that.
+// createConsumer creates a consumer, and emits the keyspace event.
 func createConsumer(tx command.Tx, key []byte, g *Group, name []byte) *Consumer {
 	tx.Event(keyevent.Stream, "xgroup-createconsumer", key)
 	return g.CreateConsumer(name, tx.Present())

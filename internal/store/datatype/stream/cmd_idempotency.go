@@ -18,7 +18,9 @@ import (
 
 var errIdempotentID = syntax.Invalidf("syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 
-// parseProducer parses IDMP or IDMPAUTO at a position, and returns the position of the option's last argument.
+// parseProducer parses XADD's option "IDMP producer id" or "IDMPAUTO producer" at position at, and returns the
+// position of its last argument. These options let the stream detect a message that a producer sends again. IDMPAUTO
+// has no id argument, because the id is derived from the message.
 func (o *streamAddOptions) parseProducer(args [][]byte, at int) (end int, err *katakv.Error) {
 	if o.producer != nil {
 		return at, syntax.Invalidf("syntax error, IDMP/IDMPAUTO specified multiple times")
@@ -44,8 +46,9 @@ func (o *streamAddOptions) idempotencyID() []byte {
 	return o.iid
 }
 
-// contentID returns the idempotency id that IDMPAUTO derives from fields and values, whatever the order of the pairs.
-// It equals that of Redis 8.8, so that imported and exported ids stay valid.
+// contentID returns the idempotency id that XADD IDMPAUTO derives from a message, to detect duplicates. It hashes
+// each pair of field and value, and combines the hashes by sum and XOR, so the order of the pairs does not matter.
+// The result must equal that of Redis 8.8 bit for bit, so that imported and exported ids stay valid.
 func contentID(fields [][]byte) []byte {
 	var sum, xor xxh3.Uint128
 	var pair []byte
@@ -59,16 +62,20 @@ func contentID(fields [][]byte) []byte {
 	return binary.LittleEndian.AppendUint64(id, sum.Hi^bits.RotateLeft64(xor.Lo, 1))
 }
 
-// Replayed returns the commands with which a client has the effect of a command from Redis's replication stream. They
-// differ for an idempotent XADD. Redis replicates it with the new entry's id, which clients must not combine with
-// IDMP, or with * if it was a duplicate and has added nothing.
+// Replayed translates a command from Redis's replication stream or append-only file into client commands with the
+// same effect, for migration. Only an idempotent XADD (IDMP or IDMPAUTO) needs translating.
+//
+// Redis logs such an XADD with the new entry's id, which clients must not combine with IDMP. So it becomes a plain
+// XADD and an XIDMPRECORD, which records the idempotency id. If the logged id is still *, the message was a duplicate
+// and added nothing, so no command is returned.
 func Replayed(args [][]byte) [][][]byte {
 	if !syntax.EqualFold(args[0], "xadd") {
 		return [][][]byte{args}
 	}
 	o, err := parseStreamAdd(args)
 	switch {
-	case o.producer != nil && o.anyID: // also if Redis has rewritten ~ to =, which clients must not combine with LIMIT
+	// This comes before the check of err: Redis may have rewritten ~ to =, which does not parse together with LIMIT.
+	case o.producer != nil && o.anyID:
 		return nil
 	case err != nil || o.producer == nil:
 		return [][][]byte{args}
@@ -86,6 +93,8 @@ func Replayed(args [][]byte) [][][]byte {
 // openExistingStream is OpenKey with an error for an absent key.
 var openExistingStream = openOrFail(command.ErrNoKey)
 
+// openOrFail returns a function that opens a stream like OpenKey, but fails with the error absent if the key does not
+// exist.
 func openOrFail(absent *katakv.Error) datatype.Opener[*Stream] {
 	return func(tx command.Tx, key []byte) (*Stream, *katakv.Error) {
 		s, err := OpenKey(tx, key)
@@ -103,6 +112,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Records the idempotency id of an existing entry, for tools that copy streams",
 })
 
+// recordIdempotencyID executes XIDMPRECORD, with which tools that copy a stream associate a producer's idempotency id
+// with an existing entry. A retried XADD is then recognized on the copy too. Recording the same association again
+// succeeds, but an id that belongs to another entry is an error.
 func recordIdempotencyID(tx command.Tx, args [][]byte) command.Reply {
 	producer, iid := args[2], args[3]
 	id, err := parseExactID(args[4], 0)
@@ -137,6 +149,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets for how many seconds, and how many for each producer, idempotency ids are kept; a change drops all",
 })
 
+// configureStream executes XCFGSET: it sets for how long, and how many per producer, a stream keeps the idempotency
+// ids with which XADD detects duplicates. An omitted option keeps its value. Setting the window drops all ids, so it
+// is set only if a value really changes.
 func configureStream(tx command.Tx, args [][]byte) command.Reply {
 	s, err := openExistingStream(tx, args[1])
 	var w Window
@@ -164,6 +179,8 @@ func configureStream(tx command.Tx, args [][]byte) command.Reply {
 	return command.OKReply()
 }
 
+// parseWindowBound parses the value of the XCFGSET option name into *bound, and checks that it lies in [1, most].
+// Zero is never valid, so a nonzero *bound means that the option was given twice.
 func parseWindowBound(bound *uint64, arg []byte, name string, most int64, unit string) *katakv.Error {
 	n, ok := syntax.ParseInt(arg)
 	switch {

@@ -58,6 +58,8 @@ var _ = commands.Add(&command.Spec{
 		"milliseconds ago it asked for entries and got some",
 })
 
+// describeConsumers executes XINFO CONSUMERS. For each consumer of a group, "idle" is the milliseconds since it last
+// asked for entries, and "inactive" those since it last received any, or -1 if it never did.
 func describeConsumers(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	g := s.Group(args[3])
 	if g == nil {
@@ -81,14 +83,15 @@ func describeConsumers(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	return reply
 }
 
-// groupsInFull returns what XINFO STREAM FULL tells of the groups, with up to count pending entries of each group and
-// consumer; 0 means all.
+// groupsInFull returns the "groups" section of XINFO STREAM FULL: each consumer group with its consumers, and up to
+// count pending entries of each group and consumer; 0 means all. measurePending fails the command early if a group's
+// pending entries would not fit into a reply.
 func groupsInFull(s *Stream, count int64) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	for _, g := range s.Groups() {
 		measurePending(s, g, nil, ID{}, MaxID, count)
 		var released []command.Reply
-		if s.Extended() { // see describeStream
+		if s.Extended() { // only then: older versions of go-redis fail on a field that they do not know
 			released = named("nacked-count", command.IntReply(int64(g.Released())))
 		}
 		consumers := command.Reply{Kind: command.ReplyArray}
@@ -120,7 +123,9 @@ func groupsInFull(s *Stream, count int64) command.Reply {
 	return reply
 }
 
-// pendingInFull returns up to count pending entries; those of all consumers, with their names, if of is nil.
+// pendingInFull lists up to count pending entries for XINFO STREAM FULL, each with its id, delivery time and delivery
+// count. A count of 0 means all. It lists the entries of the consumer of, or if that is nil, those of the whole group
+// with the name of each owner.
 func pendingInFull(g *Group, of *Consumer, count int64) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	g.EachPending(ID{}, of, func(p Pending) bool {

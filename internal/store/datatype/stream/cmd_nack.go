@@ -16,6 +16,9 @@ type nackOptions struct {
 	deliveries    int64 // the new delivery count; -1 if it follows from the old one
 }
 
+// parseNack parses the arguments of XNACK. The mode says what happens to the delivery count of a released entry:
+// SILENT decrements it, FAIL keeps it, and FATAL sets it to the maximum. RETRYCOUNT overrides the mode with an
+// explicit count.
 func parseNack(args [][]byte) (o nackOptions, err *katakv.Error) {
 	o.deliveries, o.silent = -1, syntax.EqualFold(args[3], "silent")
 	if syntax.EqualFold(args[3], "fatal") {
@@ -62,6 +65,9 @@ var _ = commands.Add(&command.Spec{
 		"(SILENT), stays (FAIL) or becomes the maximum (FATAL)",
 })
 
+// nack executes XNACK: it releases pending entries from their consumers, so that any consumer can claim them at once,
+// and replies with their number. It adjusts each delivery count as the options say. An entry that is not pending is
+// skipped, unless FORCE is given and the stream has the entry.
 func nack(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, err := parseNack(args)
 	if err != nil {

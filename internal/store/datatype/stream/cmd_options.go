@@ -35,7 +35,8 @@ var (
 	errNoTrimming   = syntax.Invalidf("syntax error, XTRIM must be called with a trimming strategy")
 )
 
-// parseStreamAdd parses the arguments of XADD.
+// parseStreamAdd parses the arguments of XADD: the options, the id, and then at least one pair of field and value. It
+// rejects the explicit id 0-0, which no entry may have.
 func parseStreamAdd(args [][]byte) (o streamAddOptions, err *katakv.Error) {
 	at, err := o.parse(args, true)
 	if err != nil {
@@ -53,7 +54,9 @@ func parseStreamAdd(args [][]byte) (o streamAddOptions, err *katakv.Error) {
 	return o, nil
 }
 
-// parse reads the options behind the key, and the id of XADD, which ends them. It returns the position of the id.
+// parse parses the options after the key of XADD, if adds is set, or of XTRIM. The commands share the trimming
+// options. For XADD, the first argument that is not an option is the entry's id: parse reads it, stops, and returns
+// its position.
 func (o *streamAddOptions) parse(args [][]byte, adds bool) (at int, err *katakv.Error) {
 	limited, referenced := false, false
 	for at = 2; at < len(args) && err == nil; at++ {
@@ -89,7 +92,8 @@ func (o *streamAddOptions) parse(args [][]byte, adds bool) (at int, err *katakv.
 	return at, err
 }
 
-// parseThreshold reads MAXLEN or MINID at a position, with what follows, and returns the position of the threshold.
+// parseThreshold parses the trimming option "MAXLEN|MINID [=|~] threshold" of XADD or XTRIM at position at, and
+// returns the position of the threshold. ~ asks for approximate trimming. Only one such option is allowed.
 func (o *streamAddOptions) parseThreshold(args [][]byte, at int) (end int, err *katakv.Error) {
 	if o.trims {
 		return at, errTwoTrimmings
@@ -116,7 +120,8 @@ func (o *streamAddOptions) parseLimit(arg []byte) *katakv.Error {
 	return err
 }
 
-// parseID reads the id of a new entry, of which the second number may be *.
+// parseID parses the id argument of XADD: an explicit id, or "ms-*", for which the stream chooses the sequence
+// number.
 func (o *streamAddOptions) parseID(arg []byte) (err *katakv.Error) {
 	if n := len(arg) - 2; n > 0 && string(arg[n:]) == "-*" {
 		o.anySeq, arg = true, arg[:n]
@@ -130,7 +135,9 @@ func (o *streamAddOptions) parseID(arg []byte) (err *katakv.Error) {
 	return err
 }
 
-// check checks the options together, once all are read.
+// check validates the combination of trimming options of XADD (adds is set) or XTRIM, once all are parsed. limited
+// says that LIMIT was given, which requires approximate trimming (~). Without LIMIT, approximate trimming gets a
+// default limit, which bounds the work of one command.
 func (o *streamAddOptions) check(limited, adds bool) *katakv.Error {
 	switch {
 	case o.trimming.Limit > 0 && !o.trims:

@@ -27,6 +27,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Acknowledges entries, which are no longer pending then, and returns how many were",
 })
 
+// acknowledge executes XACK: it removes entries from a group's pending list, and replies with how many were pending.
+// It parses all ids first, so that an invalid id changes nothing. As in Redis, a missing key or group gives 0.
 func acknowledge(_ command.Tx, args [][]byte, s *Stream) command.Reply {
 	g := s.Group(args[2])
 	if g == nil {
@@ -57,6 +59,8 @@ type pendingOptions struct {
 	consumer []byte // nil means all
 }
 
+// parsePending parses the arguments of XPENDING after the group: none for the summary, or "[IDLE min-idle-time] start
+// end count [consumer]". It checks count before the ids, so that errors come in Redis's order.
 func parsePending(args [][]byte) (o pendingOptions, err *katakv.Error) {
 	rest := args[3:]
 	if len(rest) == 0 {
@@ -98,6 +102,9 @@ var _ = commands.Add(&command.Spec{
 		"consumer, milliseconds since the last delivery, and number of deliveries",
 })
 
+// showPending executes XPENDING. It replies with a summary, or with up to count pending entries in a range of ids,
+// optionally only those of one consumer or with a minimum idle time. An entry that XNACK has released has no
+// consumer, and its idle time is -1.
 func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Reply {
 	o, _ := parsePending(args)
 	if o.summary {
@@ -114,6 +121,7 @@ func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Repl
 		return reply
 	}
 	now := tx.Present()
+	// Fail early if the reply would be too large. The estimate ignores IDLE, so it is valid only without that filter.
 	if o.minIdle <= 0 {
 		measurePending(s, g, owner, o.from, o.to, o.count)
 	}
@@ -136,7 +144,9 @@ func showPending(tx command.Tx, args [][]byte, s *Stream, g *Group) command.Repl
 	return reply
 }
 
-// summaryOfPending returns how many entries are pending, the lowest and the highest id, and how many each consumer has.
+// summaryOfPending returns the summary form of XPENDING: the number of pending entries, their lowest and highest id,
+// and the count of each consumer that has any. As in Redis, the last three are nil if nothing is pending, and the
+// consumers' counts are strings.
 func summaryOfPending(g *Group) command.Reply {
 	reply := command.Reply{
 		Kind:  command.ReplyArray,

@@ -19,6 +19,8 @@ func checkStreamRange(args [][]byte, down bool) *katakv.Error {
 	return err
 }
 
+// parseStreamRange parses the arguments of XRANGE, or of XREVRANGE if down is set, which gives the higher id first.
+// The count is -1 without COUNT. A negative COUNT becomes 0, as in Redis.
 func parseStreamRange(args [][]byte, down bool) (o streamRangeOptions, err *katakv.Error) {
 	from, to := args[2], args[3]
 	if down {
@@ -59,6 +61,9 @@ func parseRangeEnd(arg []byte) (ID, *katakv.Error) {
 	return parseBound(arg, math.MaxUint64, ID.Prev, errRangeEnd)
 }
 
+// parseBound parses one end of a range of stream ids into an inclusive id. An id without a sequence number gets the
+// number missing. A leading "(" makes the bound exclusive, so inward steps to the neighboring id inside the range. If
+// there is no such id, the error is outside.
 func parseBound(arg []byte, missing uint64, inward func(ID) (ID, bool), outside *katakv.Error) (ID, *katakv.Error) {
 	if len(arg) < 2 || arg[0] != '(' {
 		return parseStreamID(arg, missing)
@@ -87,6 +92,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the entries from one id back to another",
 })
 
+// streamRange executes XRANGE, or XREVRANGE if down is set. As in Redis, COUNT 0 gives a nil array for an existing
+// stream, and an empty array for a missing key.
 func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
 	o, _ := parseStreamRange(args, down)
 	s, err := OpenKey(tx, args[1])
@@ -106,7 +113,9 @@ func streamRange(tx command.Tx, args [][]byte, down bool) command.Reply {
 // entryWalk is [stream.Stream.Ascend] or [stream.Stream.Descend].
 type entryWalk func(from, to ID, visit func(Entry) bool)
 
-// entriesReply returns up to count of the entries that visit visits between two ids; a count below 1 means all.
+// entriesReply returns up to count entries between two ids, in the direction of visit; a count below 1 means all.
+// When the reply reaches manyEntries, it measures the whole result once, so that an oversized reply fails before it
+// is built.
 func entriesReply(s *Stream, visit entryWalk, from, to ID, count int64) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	visit(from, to, func(e Entry) bool {

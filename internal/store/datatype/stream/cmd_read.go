@@ -26,6 +26,9 @@ var _ = commands.Add(&command.Spec{
 		"one before the last entry",
 })
 
+// streamRead executes XREAD once, without blocking: for each stream, it replies with the entries after the given id.
+// Streams without such entries are left out, and the reply is a nil array if all are. The first loop checks all keys
+// and resolves all ids, so that an error is found before any entries are read.
 func streamRead(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := syntax.ParseXRead(args)
 	after := make([]ID, o.Keys)
@@ -56,13 +59,15 @@ func streamRead(tx command.Tx, args [][]byte) command.Reply {
 	return reply
 }
 
-// readAfter returns the id behind which XREAD reads a stream.
+// readAfter resolves an id argument of XREAD to the id after which entries are returned. $ is the stream's last id,
+// so only new entries follow. + is the id just before the last entry, so that entry is returned. > is valid only for
+// XREADGROUP.
 func readAfter(s *Stream, arg []byte) (ID, *katakv.Error) {
 	switch string(arg) {
 	case "$":
 		return s.LastID(), nil
 	case "+":
-		id, _ := s.TopID().Prev() // 0-0 if there are no entries: the first one will do then
+		id, _ := s.TopID().Prev() // 0-0 if there are no entries: any future entry then qualifies
 		return id, nil
 	case ">":
 		return ID{}, errNewForRead

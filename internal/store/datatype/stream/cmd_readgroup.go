@@ -7,8 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// seenPrecision is how many milliseconds the time at which a consumer was last seen may be behind while the consumer
-// gets nothing. A consumer that asks again and again then causes few entries in the log.
+// seenPrecision is by how many milliseconds the stored seen time of a consumer may lag while the consumer receives
+// nothing. A polling consumer then causes few Raft entries.
 const seenPrecision = 1000
 
 func errLastForGroup(id []byte) *katakv.Error {
@@ -29,14 +29,14 @@ type delivery struct {
 type groupRead struct {
 	*delivery
 	key []byte
-	// after is the id behind which the consumer's own pending entries are read; [stream.MaxID] stands for >, new ones.
+	// after is the id after which the consumer's own pending entries are read; [stream.MaxID] stands for >, new ones.
 	after ID
 	// stream holds the key's stream.
 	stream *Stream
 }
 
-// maxDeliveredBytes is how much new entries may take of which a command without COUNT delivers no more: the next one
-// goes on behind them.
+// maxDeliveredBytes is the total size of entries at which an XREADGROUP stops delivering, even without COUNT. The
+// next command continues after them.
 const maxDeliveredBytes = 16 << 20
 
 var _ = commands.Add(&command.Spec{
@@ -52,6 +52,9 @@ var _ = commands.Add(&command.Spec{
 		"entries after an id. With CLAIM, idle pending entries come before new ones",
 })
 
+// readGroups executes XREADGROUP once, without blocking: it delivers entries of each stream to a consumer of a group.
+// It checks all streams before it reads any, because reading changes the group and an error must leave nothing
+// changed. The reply is a nil array if no stream has anything to return.
 func readGroups(tx command.Tx, args [][]byte) command.Reply {
 	var o delivery
 	o.XRead, _ = syntax.ParseXRead(args)
@@ -65,7 +68,7 @@ func readGroups(tx command.Tx, args [][]byte) command.Reply {
 	}
 	reply := command.Reply{Kind: command.ReplyPairMap}
 	for i := range reads {
-		if i > 0 { // the same key may be there twice
+		if i > 0 { // reopen: a key may be listed twice, and the earlier read may have changed it
 			reads[i].stream, _ = OpenKey(tx, reads[i].key)
 		}
 		if entries, found := reads[i].read(tx); found {
@@ -78,8 +81,8 @@ func readGroups(tx command.Tx, args [][]byte) command.Reply {
 	return reply
 }
 
-// check looks for the group and parses the id. It runs for all streams before the first one is read, so that an error
-// leaves nothing changed.
+// check opens one stream of an XREADGROUP, checks that the group exists, and parses the id. The id > (new entries) is
+// stored as MaxID. It runs for all streams before the first one is read, so that an error leaves nothing changed.
 func (r *groupRead) check(tx command.Tx, id []byte) *katakv.Error {
 	s, err := OpenKey(tx, r.key)
 	if err != nil {
@@ -102,7 +105,9 @@ func (r *groupRead) check(tx command.Tx, id []byte) *katakv.Error {
 	return err
 }
 
-// read returns entries, and marks them as delivered. found is false if there are no new ones.
+// read executes XREADGROUP for one stream, and creates the consumer if needed. For the id > (r.after is MaxID), it
+// delivers new entries, preceded by idle pending ones with CLAIM. For another id, it returns the consumer's own
+// pending entries again. found says whether the stream appears in the reply, which for > requires an entry.
 func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 	s := r.stream
 	g, now := s.Group(r.Group), tx.Present()
@@ -110,6 +115,7 @@ func (r *groupRead) read(tx command.Tx) (entries command.Reply, found bool) {
 		return entries, false
 	}
 	c := g.Consumer(r.Consumer)
+	// A poll that finds nothing is saved only if the stored seen time is stale, since each save costs a Raft entry.
 	stale := c == nil || now-c.SeenAt >= seenPrecision
 	if c == nil {
 		c = createConsumer(tx, r.key, g, r.Consumer)
@@ -149,7 +155,9 @@ func (r *groupRead) wantsMore(entries []command.Reply) bool {
 	return len(entries) == 0 || int64(len(entries)) != r.Count && r.delivered < maxDeliveredBytes
 }
 
-// claimIdle gives idle pending entries to the consumer, and returns them. It skips those that were deleted.
+// claimIdle implements XREADGROUP CLAIM: it transfers to the consumer the pending entries that XNACK has released or
+// that have been idle for r.MinIdle, and returns them. It skips those that were deleted from the stream. The
+// transfers follow the scan, because the pending list must not change during it.
 func (r *groupRead) claimIdle(g *Group, c *Consumer, now int64) (entries []command.Reply) {
 	if r.MinIdle > now { // Redis counts released entries as idle since 1970
 		return nil
@@ -170,7 +178,9 @@ func (r *groupRead) claimIdle(g *Group, c *Consumer, now int64) (entries []comma
 	return entries
 }
 
-// deliver appends the entries that no consumer of the group has got yet. Without NOACK they become pending.
+// deliver implements XREADGROUP with the id >: it appends the entries that the group has not delivered yet, and
+// advances the group's position. Without NOACK they become pending for the consumer. The group is updated after the
+// scan, because the store must not be written during one.
 func (r *groupRead) deliver(entries []command.Reply, g *Group, c *Consumer, now int64) []command.Reply {
 	from, ok := g.LastID.Next()
 	if !ok || !r.wantsMore(entries) {
@@ -191,8 +201,10 @@ func (r *groupRead) deliver(entries []command.Reply, g *Group, c *Consumer, now 
 	return entries
 }
 
-// pending returns entries that the consumer has got but not acknowledged, and counts one more delivery of each. Of
-// entries that were deleted only the ids are left.
+// pending implements XREADGROUP with an explicit id, with which a consumer recovers its unacknowledged entries. It
+// returns the consumer's pending entries after r.after, and counts one more delivery of each. An entry that was
+// deleted from the stream is returned as its id with nil fields, and is not counted. The updates follow the scan,
+// because the pending list must not change during it.
 func (r *groupRead) pending(s *Stream, g *Group, c *Consumer, now int64) (entries []command.Reply) {
 	from, ok := r.after.Next()
 	if !ok {

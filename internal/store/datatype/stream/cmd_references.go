@@ -20,7 +20,8 @@ var (
 	errIDsMissing  = syntax.Invalidf("IDS option is required")
 )
 
-// references returns what an option such as DELREF stands for.
+// references parses KEEPREF, DELREF or ACKED, the options that say how the deletion of a stream entry treats consumer
+// groups that still refer to it. found is false for any other argument.
 func references(option []byte) (r References, found bool) {
 	switch {
 	case syntax.EqualFold(option, "keepref"):
@@ -38,7 +39,9 @@ func isReferences(option []byte) bool {
 	return found
 }
 
-// parseDeletion parses what follows the key of XDELEX, or the group of XACKDEL.
+// parseDeletion parses "[KEEPREF | DELREF | ACKED] IDS numids id ...", in either order, for XDELEX and XACKDEL. refs
+// says how the deletion treats consumer groups that still refer to an entry, and is KEEPREF by default. The ids are
+// returned unparsed.
 func parseDeletion(args [][]byte) (refs References, ids [][]byte, err *katakv.Error) {
 	chosen := false
 	for len(args) > 0 {
@@ -87,7 +90,9 @@ func acknowledgeAndDelete(tx command.Tx, args [][]byte) command.Reply {
 	return deleteEach(tx, args, args[2], args[3:])
 }
 
-// deleteEach deletes entries. If there is a group, it acknowledges them there, and ignores those that are not pending.
+// deleteEach executes XDELEX, or XACKDEL if group is not nil. It deletes the listed entries, and replies with a
+// status for each: deleted, absent, or kept because ACKED was given and a group still needs it. XACKDEL first
+// acknowledges each entry in the group, and treats one that is not pending there as absent.
 func deleteEach(tx command.Tx, args [][]byte, group []byte, rest [][]byte) command.Reply {
 	s, err := OpenKey(tx, args[1])
 	if err != nil {
@@ -112,6 +117,7 @@ func deleteEach(tx command.Tx, args [][]byte, group []byte, rest [][]byte) comma
 	if err != nil {
 		return command.ErrorReply(err)
 	}
+	// DELREF can change pending lists even if no entry is deleted, so the stream is then always saved.
 	deleted, changed := 0, refs == DeleteReferences
 	for i, id := range ids {
 		if g != nil && !g.DeletePending(id) {

@@ -14,14 +14,17 @@ type replySize struct {
 	id            []byte // buffer
 }
 
-// add counts an entry with so many values and bytes besides its id, and reports whether to go on.
+// add counts an entry with this many values and bytes besides its id. It returns false once count entries are
+// counted, or the reply is too large, which fails the command.
 func (r *replySize) add(id ID, values, bytes int) bool {
 	r.id = id.AppendText(r.id[:0])
 	r.values, r.bytes, r.count = r.values+2+values, r.bytes+len(r.id)+bytes, r.count-1
 	return r.stream.Meter().CanReturn(r.values, r.bytes) && r.count != 0
 }
 
-// entriesFit refuses the command, and returns false, if the result of [entriesReply] would be too large.
+// entriesFit reports whether up to count entries between two ids fit into one reply. If not, the command is marked as
+// failed. It only adds up sizes, which is much cheaper than building a huge reply and then rejecting it. Skim runs
+// this cheap pass under a much higher read limit.
 func entriesFit(s *Stream, walk entryWalk, from, to ID, count int64) bool {
 	size := replySize{stream: s, count: count}
 	s.Meter().Skim(func() {
@@ -36,8 +39,9 @@ func entriesFit(s *Stream, walk entryWalk, from, to ID, count int64) bool {
 	return s.Meter().CanRead(0)
 }
 
-// measurePending refuses the command if it cannot return up to count of the pending entries between two ids: those of
-// a consumer, or all if it is nil. The group then has no pending entries to visit.
+// measurePending fails the command early if up to count pending entries between two ids would not fit into a reply.
+// It measures those of the consumer of, or all if that is nil. After such a failure the store reports everything as
+// absent, so the caller's own scan ends at once. Short lists are not worth the extra pass.
 func measurePending(s *Stream, g *Group, of *Consumer, from, to ID, count int64) {
 	if g.PendingCount() < manyEntries || count > 0 && count < manyEntries {
 		return

@@ -9,14 +9,14 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// SpreadRead is an XREAD or XREADGROUP whose streams are in several slots. The node that was asked executes it: it
-// reads each stream for itself and joins the replies. If there are none and the command waits, it waits for entries by
-// commands that take nothing, and reads again.
+// SpreadRead is an XREAD or XREADGROUP whose streams are in several slots. The client's node executes it: it reads
+// each stream separately and joins the replies. If there are no entries and the command blocks, the node waits with
+// commands that consume nothing, and then reads again.
 type SpreadRead struct {
 	whole   command.Operation
 	options syntax.XRead
-	// after has, for each stream, the id behind which to wait for entries. XREADGROUP learns it anew before each read:
-	// what came later may not have been delivered.
+	// after has, for each stream, the id after which to wait for entries. XREADGROUP fetches the last ids again
+	// before each read, since an entry that is added later may have been missed by the read.
 	after [][]byte
 }
 
@@ -35,7 +35,9 @@ var _ = commands.AddInternal(&command.Spec{
 	},
 })
 
-// SpreadStreams returns the read of streams in several slots.
+// SpreadStreams prepares an XREAD or XREADGROUP whose streams are in several slots, to be executed as one read for
+// each stream. It clones the arguments because, for XREAD, s.after aliases their ids, and each $ is later replaced in
+// place. XREADGROUP must keep its ids, so it gets a separate slice for the ids to wait after.
 func SpreadStreams(op *command.Operation) *SpreadRead {
 	s := &SpreadRead{whole: *op}
 	s.options, _ = syntax.ParseXRead(op.Args)
@@ -52,8 +54,9 @@ func (s *SpreadRead) inGroup() bool { return s.options.Group != nil }
 // Whole returns the command, with ids in place of $ once these are known.
 func (s *SpreadRead) Whole() command.Operation { return s.whole }
 
-// AskLastIDs returns the commands that must come before the next [SpreadRead.Reads], if any. Their replies go to
-// [SpreadRead.Learn].
+// AskLastIDs returns the commands that fetch each stream's last id before the next [SpreadRead.Reads], or nil if none
+// are needed. Their replies go to [SpreadRead.Learn]. XREADGROUP always needs them, and they also check that each
+// stream has the group before any stream delivers entries. XREAD needs them only to resolve $ before it blocks.
 func (s *SpreadRead) AskLastIDs() []command.Operation {
 	if s.inGroup() {
 		return s.reads("xreadgroupcheck")
@@ -64,7 +67,9 @@ func (s *SpreadRead) AskLastIDs() []command.Operation {
 	return s.each(func(i int) command.Operation { return command.New("lastids", s.whole.Key(i)) })
 }
 
-// Learn takes the last ids of the streams. It returns the first error.
+// Learn stores the replies to [SpreadRead.AskLastIDs], the last id of each stream, as the ids after which a blocked
+// read waits for entries. For XREAD it replaces only $, and keeps the client's explicit ids. It returns the first
+// error among the replies.
 func (s *SpreadRead) Learn(replies []command.Reply) *katakv.Error {
 	for i := range replies {
 		if replies[i].Kind == command.ReplyError {
@@ -80,6 +85,8 @@ func (s *SpreadRead) Learn(replies []command.Reply) *katakv.Error {
 // Reads returns a command for each stream. None waits.
 func (s *SpreadRead) Reads() []command.Operation { return s.reads(s.whole.Spec.Name) }
 
+// reads splits a multi-stream XREAD or XREADGROUP into one command with the given name for each stream. Each has the
+// original options without BLOCK and its timeout, since the client's node does the waiting for all streams.
 func (s *SpreadRead) reads(name string) []command.Operation {
 	return s.each(func(i int) command.Operation {
 		args := slices.Clone(s.whole.Args[1:s.options.KeysAt])
@@ -102,8 +109,12 @@ func AwaitEntries(key, after []byte) command.Operation {
 // Consumer returns the consumer's name; nil for XREAD.
 func (s *SpreadRead) Consumer() []byte { return s.options.Consumer }
 
-// Join joins the replies to [SpreadRead.Reads]. What a group has delivered must reach its consumer, so an error counts
-// only if there are no entries.
+// Join combines the per-stream replies to [SpreadRead.Reads] into the reply of the whole XREAD or XREADGROUP. If
+// there are no entries, it returns the first error, or else a nil array.
+//
+// If there are entries, XREADGROUP ignores errors: the group has recorded the entries as delivered, so they must
+// reach the consumer. XREAD returns the first error, unless that only says that the reply size limit was reached
+// (CodeNoRoom).
 func (s *SpreadRead) Join(replies []command.Reply) command.Reply {
 	joined := command.Reply{Kind: command.ReplyPairMap}
 	var failure *command.Reply

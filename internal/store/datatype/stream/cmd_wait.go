@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// streamWait returns how XREAD and XREADGROUP wait. The arguments must be valid.
+// streamWait describes how an XREAD or XREADGROUP blocks, or returns nil if it does not. Takes is set for XREADGROUP,
+// which consumes the entries that it reads. The arguments must be valid.
 func streamWait(args [][]byte) *command.Wait {
 	o, _ := syntax.ParseXRead(args)
 	blocking, waits := o.Blocking(args)
@@ -20,8 +21,9 @@ func streamWait(args [][]byte) *command.Wait {
 	}
 }
 
-// AskLastIDs returns the read of the streams' last ids that must come before an XREAD with $ waits (see
-// [command.Wait.AfterLastID]). Its reply goes to [WithLastIDs].
+// AskLastIDs returns the internal command that fetches the last id of each stream for which a blocking XREAD gives $
+// (see [command.Wait.AfterLastID]). Its reply goes to [WithLastIDs]. $ must be resolved once, before the wait:
+// otherwise each retry would skip the entries added meanwhile.
 func AskLastIDs(op *command.Operation) command.Operation {
 	o, _ := syntax.ParseXRead(op.Args)
 	var keys [][]byte
@@ -35,8 +37,9 @@ func AskLastIDs(op *command.Operation) command.Operation {
 	return question
 }
 
-// WithLastIDs returns the operation with the ids in the reply to [AskLastIDs] in place of $. So it can be
-// executed several times, and returns what was added since it began.
+// WithLastIDs returns a copy of a blocking XREAD in which each $ is replaced by the stream's last id from the reply
+// to [AskLastIDs]. The copy can be retried any number of times, and returns the entries that were added since the
+// original command began.
 func WithLastIDs(op *command.Operation, reply *command.Reply) command.Operation {
 	next, wait, known := *op, *op.Wait, reply.Array
 	next.Args = slices.Clone(op.Args)

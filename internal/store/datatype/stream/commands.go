@@ -48,6 +48,8 @@ func entryReply(e Entry) command.Reply {
 	}
 }
 
+// checkStreamAdd validates the arguments of XADD. It also rejects IDMP or IDMPAUTO with an explicit id. The parser
+// accepts that combination, because [Replayed] must parse it in Redis's replication stream.
 func checkStreamAdd(args [][]byte) *katakv.Error {
 	o, err := parseStreamAdd(args)
 	if o.producer != nil && o.idAt > 0 && !o.anyID {
@@ -68,6 +70,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Adds an entry to a stream, may remove the oldest ones, and returns the id of the new one",
 })
 
+// streamAdd executes XADD: it appends an entry, trims the stream if asked to, and replies with the entry's id. With
+// IDMP or IDMPAUTO, a message that the producer has already sent is not added again: only the duplicate counter
+// changes, and the reply is the original entry's id.
 func streamAdd(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	o, _ := parseStreamAdd(args)
 	if !s.Exists() && o.keepAbsent {
@@ -104,7 +109,9 @@ func streamAdd(tx command.Tx, args [][]byte, s *Stream) command.Reply {
 	return idReply(id)
 }
 
-// newID returns the id of a new entry in a stream with a last id, and false if that is not lower.
+// newID chooses the id of XADD's new entry, which must be above last, the stream's last id. ok is false if that is
+// impossible. For *, it uses the time now, or the successor of last if the clock has not passed last, so ids ascend
+// even if the clock steps back. For "ms-*" in the millisecond of last, it takes the next sequence number.
 func (o *streamAddOptions) newID(last ID, now int64) (id ID, ok bool) {
 	switch {
 	case o.anyID && uint64(now) > last.Ms:

@@ -100,7 +100,8 @@ func (c *consumers) find(number uint64) (at int, found bool) {
 // Consumers returns the number of consumers.
 func (g *Group) Consumers() int { return g.consumers.count }
 
-// Consumer returns the consumer with a name; nil if there is none.
+// Consumer returns the consumer with a name, or nil if there is none. A small group has all its consumers in its own
+// record. A large one has a subkey that maps each name to a number, and another with that number's consumer.
 func (g *Group) Consumer(name []byte) *Consumer {
 	if !g.consumers.inSubkeys {
 		for _, c := range g.consumers.opened {
@@ -122,7 +123,9 @@ func (g *Group) Consumer(name []byte) *Consumer {
 	return c
 }
 
-// consumer returns the consumer with a number. The number comes from stored data, so a missing consumer is corruption.
+// consumer returns the consumer with a number, and caches it so that changes to it are saved with the group. The
+// number comes from stored data, so a missing consumer is corruption. That fails the command, and a placeholder is
+// returned so that callers need no nil check.
 func (g *Group) consumer(number uint64) *Consumer {
 	at, found := g.consumers.find(number)
 	if found {
@@ -150,7 +153,9 @@ func (s *Stream) readConsumer(value []byte) *Consumer {
 	return c
 }
 
-// EachConsumer visits all consumers, ordered by name, until visit returns false. They must not be changed.
+// EachConsumer visits all consumers of the group, ordered by name, until visit returns false. They must not be
+// changed. In a large group it reads them from their subkeys, but prefers those that the command has already loaded,
+// which may have unsaved changes.
 func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	all := slices.Clone(g.consumers.opened)
 	if g.consumers.inSubkeys {
@@ -171,7 +176,8 @@ func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	}
 }
 
-// after returns the lowest name above all that begin with a prefix. The first byte of a prefix is a letter.
+// after returns the exclusive upper bound for a scan of all subkey names with a prefix: the prefix plus one, with
+// carry. The first byte of a prefix is a letter, so the carry always ends.
 func after(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for i := len(end) - 1; ; i-- {
@@ -181,7 +187,9 @@ func after(prefix []byte) []byte {
 	}
 }
 
-// CreateConsumer creates a consumer. There must be none with that name.
+// CreateConsumer adds a consumer to the group, which must have none with that name. The consumer gets a number that
+// is never reused, by which pending entries refer to it. Once the group has more than maxPackedConsumers, they move
+// from the group's record to subkeys, and each needs a subkey that maps its name to its number.
 func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	g.stream.journal.group("CREATECONSUMER", g, name)
 	c := &g.consumers
@@ -207,7 +215,8 @@ func (g *Group) nameConsumer(c *Consumer) {
 		appendName(g.subkeyPrefix(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
 }
 
-// DeleteConsumer deletes a consumer with its pending entries, and returns how many it had.
+// DeleteConsumer deletes a consumer with its pending entries, and returns how many it had. When the last consumer is
+// gone, the group returns to the compact form, in which consumers are stored in the group's own record.
 func (g *Group) DeleteConsumer(c *Consumer) int {
 	g.stream.journal.group("DELCONSUMER", g, c.Name)
 	pending := c.pending
@@ -225,7 +234,8 @@ func (g *Group) DeleteConsumer(c *Consumer) int {
 	return pending
 }
 
-// saveConsumers writes the subkeys of consumers that have changed.
+// saveConsumers writes the subkeys of the consumers that the command has changed, which it detects by comparing their
+// encoding with the stored one. A small group has nothing to write here: its consumers are in its own record.
 func (g *Group) saveConsumers() {
 	if !g.consumers.inSubkeys {
 		return

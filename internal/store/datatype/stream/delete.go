@@ -14,7 +14,9 @@ func (s *Stream) Delete(id ID) bool {
 	return found
 }
 
-// remove is Delete for trimming, which leaves MaxDeletedID as it is.
+// remove deletes the entry with an id, and reports whether it existed. Unlike Delete it leaves MaxDeletedID
+// unchanged, as trimming must. It rewrites the block that holds the entry: the last block, which is in the head, or a
+// subkey.
 func (s *Stream) remove(id ID) bool {
 	if s.size == 0 || id.Less(s.first) || s.last.Less(id) {
 		return false
@@ -36,6 +38,7 @@ func (s *Stream) remove(id ID) bool {
 		if found {
 			s.store.DeleteSubkey(name)
 		}
+		// A block's name includes its number of entries, so the shortened block is stored under a new name.
 		if found && left > 0 {
 			_, upTo := readBlockName(name)
 			s.store.SetSubkey(blockName(upTo, left), rest)
@@ -52,7 +55,7 @@ func (s *Stream) remove(id ID) bool {
 	return true
 }
 
-// after returns the id of the first entry behind id; 0-0 if there is none.
+// after returns the id of the first entry at or after id; 0-0 if there is none.
 func (s *Stream) after(id ID) (next ID) {
 	s.Ascend(id, MaxID, func(e Entry) bool {
 		next = e.ID
@@ -61,8 +64,9 @@ func (s *Stream) after(id ID) (next ID) {
 	return next
 }
 
-// without returns a block without the entry with an id and without the entries below the first id, how many entries are
-// left in it, and whether that entry was there.
+// without re-encodes a block of entries without the entry with an id. It returns the new block, its number of
+// entries, and whether that entry was there. It also drops entries below the stream's first id, which trimming
+// deletes logically but leaves in their block.
 func (s *Stream) without(block []byte, id ID) (rest []byte, left int, found bool) {
 	rest = make([]byte, 0, len(block)+binary.MaxVarintLen64)
 	ok := s.each(block, func(e Entry) bool {
@@ -78,9 +82,12 @@ func (s *Stream) without(block []byte, id ID) (rest []byte, left int, found bool
 	return rest, left, ok && found
 }
 
-// SetLastID sets the id above which the next entry must be. It must not be below that of an entry.
+// SetLastID sets the id that the next entry must exceed, as for XSETID. It must not be below the id of an existing
+// entry. The journal cannot express this change, so a copy of the stream must read all of it again.
 func (s *Stream) SetLastID(id ID) {
-	if s.size > 0 && id.Less(s.last) { // entries that follow must not be below the name of the last stored block
+	// A stored block is named after an upper bound of its ids, and all later entries must lie above that bound. So if
+	// the last id is lowered to or below the bound of the last block, that block is renamed.
+	if s.size > 0 && id.Less(s.last) {
 		var name, block []byte
 		s.store.Descend(blockLowerBound(id), []byte(entriesEnd), func(subkey, data []byte) bool {
 			name, block = bytes.Clone(subkey), bytes.Clone(data)

@@ -7,6 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
+// dumpStream encodes a stream in Redis's RDB format, as for DUMP, with its entries, consumer groups and idempotency
+// ids.
 func dumpStream(store collection.Store) *rdb.Encoder {
 	s := Open(store)
 	out := &rdb.Stream{
@@ -23,6 +25,8 @@ func dumpStream(store collection.Store) *rdb.Encoder {
 	return rdb.NewStream(out)
 }
 
+// dumpGroup converts a consumer group to its RDB form, with each consumer's pending entries. Entries that XNACK has
+// released have no consumer, and are listed separately, in the order of their release.
 func dumpGroup(g *Group) rdb.Group {
 	out := rdb.Group{Name: g.Name, LastID: rdb.ID(g.LastID), Read: g.EntriesRead}
 	g.EachConsumer(func(c *Consumer) bool {
@@ -45,6 +49,8 @@ func dumpGroup(g *Group) rdb.Group {
 	return out
 }
 
+// dumpIdempotency converts a stream's idempotency settings and unexpired ids, with which XADD detects duplicates, to
+// their RDB form. Each visits the ids producer by producer, so a change of the name begins a new producer.
 func dumpIdempotency(ids *Idempotency) *rdb.Idempotency {
 	w := ids.Window()
 	out := &rdb.Idempotency{Duration: w.Duration, MaxSize: w.MaxSize, Added: ids.Added, Duplicates: ids.Duplicates}
@@ -58,6 +64,8 @@ func dumpIdempotency(ids *Idempotency) *rdb.Idempotency {
 	return out.OrNil()
 }
 
+// restoreIdempotency loads the idempotency ids of an RDB value, with which XADD detects duplicates, into a stream.
+// The window is set first, because that drops all ids. The counters are set last, because Record increments Added.
 func restoreIdempotency(ids *Idempotency, from *rdb.Idempotency) {
 	ids.SetWindow(Window{Duration: from.Duration, MaxSize: from.MaxSize})
 	for _, p := range from.Producers {
@@ -70,6 +78,8 @@ func restoreIdempotency(ids *Idempotency, from *rdb.Idempotency) {
 	ids.Added, ids.Duplicates = from.Added, from.Duplicates
 }
 
+// restoreStream builds a stream from a decoded RDB value, as for RESTORE, with its consumer groups and idempotency
+// ids. The last id and the counters are set after the entries, because Add changes them.
 func restoreStream(store collection.Store, v *rdb.Value) {
 	s := Open(store)
 	for i := range v.Stream.Entries {

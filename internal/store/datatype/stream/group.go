@@ -33,7 +33,7 @@ type Group struct {
 	Name []byte
 	// LastID is the id of the last entry that was delivered.
 	LastID ID
-	// EntriesRead is how many entries the stream had got up to LastID; -1 if that is not known.
+	// EntriesRead is how many entries were ever added to the stream up to LastID; -1 if that is not known.
 	EntriesRead int64
 
 	stream    *Stream
@@ -104,7 +104,8 @@ func (s *Stream) findGroup(name []byte) (at int, found bool) {
 	})
 }
 
-// Group returns the group with a name; nil if there is none.
+// Group returns the consumer group with a name, or nil if there is none. It reads the group's subkey on first use and
+// caches the group, so that all callers share one object and [Stream.Save] writes its changes.
 func (s *Stream) Group(name []byte) *Group {
 	at, found := s.findGroup(name)
 	if found {
@@ -127,7 +128,8 @@ func (s *Stream) Group(name []byte) *Group {
 // GroupCount returns the number of groups.
 func (s *Stream) GroupCount() int { return int(s.groups) }
 
-// Groups returns all groups, ordered by name.
+// Groups returns all consumer groups, ordered by name. It loads those that are not cached yet. A cached group is
+// never replaced by its stored version, because it may have unsaved changes.
 func (s *Stream) Groups() []*Group {
 	if len(s.opened) < int(s.groups) {
 		s.store.Ascend([]byte{groupPrefix}, []byte{groupPrefix + 1}, func(_, value []byte) bool {
@@ -144,7 +146,9 @@ func (s *Stream) Groups() []*Group {
 	return s.opened
 }
 
-// CreateGroup creates a group that gets the entries after an id. It returns nil if there is a group with that name.
+// CreateGroup creates a consumer group that receives the entries after the id last. It returns nil if a group with
+// that name exists. The group's number, which prefixes its subkeys, comes from a stored counter and is never reused:
+// the range deletion of a destroyed group must not cover a new one.
 func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	at, found := s.findGroup(name)
 	if found || s.Group(name) != nil {
@@ -163,8 +167,8 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	return g
 }
 
-// DeleteGroup deletes a group with its consumers and pending entries, and reports whether it existed. The cost does not
-// depend on their number.
+// DeleteGroup deletes a consumer group with its consumers and pending entries, and reports whether it existed. Their
+// subkeys all begin with the group's number, so one range deletion removes them, however many there are.
 func (s *Stream) DeleteGroup(name []byte) bool {
 	g := s.Group(name)
 	if g == nil {
@@ -182,12 +186,14 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	return true
 }
 
-// readGroup decodes a group's subkey, and returns nil if it is damaged.
+// readGroup decodes the subkey of a consumer group. Its flags say whether consumers and pending entries are packed
+// into it or have subkeys of their own. If it is corrupt, readGroup fails the command and returns nil.
 func (s *Stream) readGroup(value []byte) *Group {
 	r := &codec.Decoder{Data: value}
 	flags := r.Byte()
 	g := &Group{Name: r.Bytes(), stream: s, number: r.Uint64(), stored: value}
 	g.LastID = ID{r.Uint64(), r.Uint64()}
+	// The count is stored plus one, so that 0 stands for unknown (-1).
 	g.EntriesRead = int64(r.Uint64()) - 1
 	g.journaled = groupPosition{g.LastID, g.EntriesRead}
 	g.consumers.read(r, flags&flagConsumersInSubkeys != 0)
@@ -202,7 +208,9 @@ func (s *Stream) readGroup(value []byte) *Group {
 	return g
 }
 
-// save writes the group's subkey, and those of its consumers, if they have changed.
+// save writes the changes of a consumer group: its consumers, its pending entries, and its own subkey if the encoding
+// differs from the stored one. Commands set LastID and EntriesRead directly, so a change of these is detected here
+// and journaled as one XGROUP SETID, for copies of the stream.
 func (g *Group) save() {
 	if g.journaled != (groupPosition{g.LastID, g.EntriesRead}) {
 		g.stream.journal.positioned("SETID", g)

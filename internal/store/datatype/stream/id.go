@@ -69,7 +69,9 @@ func ReadID(data []byte) (id ID, ok bool) {
 	return ID{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:])}, true
 }
 
-// ParseID parses an id that a client wrote. An id without a sequence number, such as 5, gets the number missing.
+// ParseID parses a stream id in the form "ms-seq" or "ms". In the second form, the parameter missing supplies the
+// sequence number: 0 for most commands, and the maximum for the end of a range. Overlong text is rejected, as in
+// Redis.
 func ParseID(text []byte, missing uint64) (id ID, ok bool) {
 	if len(text) > maxIDText {
 		return ID{}, false

@@ -64,7 +64,9 @@ type producer struct {
 // Extended reports whether the stream has used idempotency ids or claim order.
 func (s *Stream) Extended() bool { return s.extended }
 
-// Idempotency returns the stream's idempotency ids.
+// Idempotency returns the state with which XADD detects messages that a producer sends again, and loads it on first
+// use. Only a stream marked as extended can have such state stored; others get the defaults without a read. The
+// encoding is remembered, so that Save writes the state only if it has changed.
 func (s *Stream) Idempotency() *Idempotency {
 	if s.idempotency != nil {
 		return s.idempotency
@@ -87,7 +89,9 @@ func (s *Stream) Idempotency() *Idempotency {
 // Window returns how long, and how many, ids are kept.
 func (d *Idempotency) Window() Window { return d.window }
 
-// SetWindow changes the window and drops all ids.
+// SetWindow sets for how long, and how many per producer, idempotency ids are kept, and drops all ids, as XCFGSET
+// does. One range deletion removes them. Later ids get a new generation as their prefix, because names in a deleted
+// range must not be written again.
 func (d *Idempotency) SetWindow(w Window) {
 	d.stream.journal.Record("XCFGSET",
 		[]byte("IDMP-DURATION"), decimal(int64(w.Duration)), []byte("IDMP-MAXSIZE"), decimal(int64(w.MaxSize)))
@@ -99,7 +103,9 @@ func (d *Idempotency) SetWindow(w Window) {
 	d.window, d.producers, d.ids, d.sweepFrom = w, 0, 0, nil
 }
 
-// Find returns the entry that a producer has added with an idempotency id.
+// Find returns the id of the entry that the producer name has added with the idempotency id iid, so that XADD can
+// detect a duplicate. It looks up the position of iid in the producer's queue, and then the queue's record. An
+// expired id counts as absent even if it is still stored.
 func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	p, found := d.producer(name)
 	if !found {
@@ -114,7 +120,9 @@ func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	return entry, found && !d.expired(entry)
 }
 
-// Record adds an idempotency id that [Idempotency.Find] does not find.
+// Record remembers that the producer name has added an entry with the idempotency id iid, so that XADD can detect a
+// retry. [Idempotency.Find] must not find iid. The id is stored twice: in the producer's queue, from which the oldest
+// ids are evicted, and in an index from id to queue position. An id that has already expired is only counted.
 func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	if j := d.stream.journal; j.Journal != nil {
 		j.Record("XIDMPRECORD", name, iid, entry.AppendText(nil))
@@ -125,6 +133,7 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	}
 	p, found := d.producer(name)
 	if !found {
+		// Each new producer cleans up a few others, so that producers which never return do not accumulate.
 		d.sweep()
 		d.made++
 		d.producers++
@@ -152,8 +161,10 @@ func (d *Idempotency) Each(visit func(producer, iid []byte, entry ID)) {
 	}
 }
 
-// Tracked returns the number of producers and of ids. Beyond maxCountedProducers, expired ones count until they are
-// deleted.
+// Tracked returns the number of producers and of idempotency ids that have not expired, for XINFO STREAM. The stored
+// counters include expired ids, which are deleted lazily. So it subtracts those at the front of each producer's
+// queue, found by binary search. To bound the work it examines only maxCountedProducers producers; for the others,
+// expired ids count until they are deleted.
 func (d *Idempotency) Tracked() (producers, ids uint64) {
 	producers, ids = d.producers, d.ids
 	for _, p := range d.list(nil, maxCountedProducers) {
@@ -172,14 +183,16 @@ func (d *Idempotency) expired(entry ID) bool {
 	return entry.Ms < math.MaxInt64/2 && d.stream.store.Expired(int64(entry.Ms+1000*d.window.Duration))
 }
 
-// shorten deletes the oldest ids of a producer while they have expired, or there are more than most.
+// shorten evicts idempotency ids from the front of a producer's queue, until at most most are left and the oldest has
+// not expired. It deletes each id's queue record and its record in the index from id to position. The caller saves
+// the producer.
 func (d *Idempotency) shorten(p *producer, most uint64) {
 	for store := d.stream.store; p.first < p.next; p.first++ {
 		iid, entry, ok := d.at(p, p.first)
 		if !ok || p.next-p.first <= most && !d.expired(entry) {
 			return
 		}
-		// An id that expired before older ones may have been recorded again.
+		// An expired id may have been recorded again, at a later position. Its index record must then stay.
 		position := d.positionSubkey(p, iid)
 		if value, _ := store.Subkey(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
 			store.DeleteSubkey(position)
@@ -189,7 +202,9 @@ func (d *Idempotency) shorten(p *producer, most uint64) {
 	}
 }
 
-// sweep deletes the expired ids of the next few producers.
+// sweep is one increment of garbage collection: it deletes the expired idempotency ids of the next few producers, and
+// producers that have none left. It lists one producer more than it sweeps, as the cursor for the next call. At the
+// end of the list, the cursor returns to the start.
 func (d *Idempotency) sweep() {
 	next := d.list(d.sweepFrom, sweptProducers+1)
 	if d.sweepFrom = nil; len(next) > sweptProducers {
@@ -203,7 +218,8 @@ func (d *Idempotency) sweep() {
 	}
 }
 
-// list returns up to most producers, in the order of their subkeys.
+// list returns up to most producers that have stored idempotency ids, in the order of their subkeys. from is a
+// cursor: the subkey name, without its prefix, at which to start.
 func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 	if d.producers == 0 {
 		return nil
@@ -224,6 +240,9 @@ func (d *Idempotency) producer(name []byte) (p producer, found bool) {
 	return p, found
 }
 
+// readProducer decodes a producer's subkey: its name, its number, and the positions [first, next) of its queue of
+// idempotency ids. A producer with an empty queue is never stored, so that counts as corruption, which fails the
+// command.
 func (d *Idempotency) readProducer(value []byte) producer {
 	r := &codec.Decoder{Data: value}
 	p := producer{name: r.Bytes(), number: r.Uint64(), first: r.Uint64(), next: r.Uint64()}

@@ -57,6 +57,9 @@ type pending struct {
 // an entry in lists writes half as much, but two further records.
 const maxPackedPending = 100
 
+// read decodes the pending entries in a consumer group's record. If inSubkeys is set, the record has only their
+// count, and the entries are in subkeys of their own. Otherwise they follow, each id as a delta from the previous
+// one.
 func (p *pending) read(r *codec.Decoder, inSubkeys bool) {
 	p.inSubkeys, p.count = inSubkeys, readCount(r)
 	if inSubkeys {
@@ -78,7 +81,8 @@ func (p *pending) append(dst []byte) []byte {
 	return appendOwned(binary.AppendUvarint(dst, uint64(p.count)), p.packed)
 }
 
-// listed returns the list of all pending entries.
+// listed returns the group's list of all pending entries, for a group that keeps them in subkeys. The list is
+// created on first use, and maintains the claim index (by delivery time) if the group has one.
 func (g *Group) listed() *pendingList {
 	if g.pending.all == nil {
 		g.pending.all = &pendingList{stream: g.stream, prefix: g.subkeyPrefix(pendingPrefix)}
@@ -89,7 +93,8 @@ func (g *Group) listed() *pendingList {
 	return g.pending.all
 }
 
-// listedOf returns the list of a consumer's pending entries.
+// listedOf returns the list of pending entries of the consumer with the number owner, for a group that keeps them
+// in subkeys. Only one consumer's list is cached, so the previous one is saved before it is replaced.
 func (g *Group) listedOf(owner uint64) *pendingList {
 	p := &g.pending
 	if p.of == nil || p.owner != owner {
@@ -124,6 +129,8 @@ func (g *Group) Pending(id ID) (p Pending, found bool) {
 	return g.resolve(&o), true
 }
 
+// owned returns the stored form of the pending entry with an id. It looks in the group's pending list if that is in
+// subkeys, and otherwise among the few entries that are packed in the group's record.
 func (g *Group) owned(id ID) (o owned, found bool) {
 	if g.pending.inSubkeys {
 		return g.listed().get(id)
@@ -156,6 +163,9 @@ func (g *Group) countOf(owner uint64) *int {
 	return &g.consumer(owner).pending
 }
 
+// setOwned adds or replaces a pending entry (delivered, but not acknowledged), and keeps the counts of the group and
+// its consumers right. If the owner changes, the entry is removed from the previous one. A large group stores each
+// entry in two lists, the group's and the owner's. A small one packs them into its record, up to maxPackedPending.
 func (g *Group) setOwned(next owned) {
 	old, found := g.owned(next.id)
 	if !found {
@@ -183,8 +193,9 @@ func (g *Group) setOwned(next owned) {
 	}
 }
 
-// unpackPending moves the pending entries out of the group's subkey, which has become too large. Each entry goes into
-// two lists: the group's and its consumer's.
+// unpackPending moves the pending entries out of the group's record, which has become too large, into subkeys. Each
+// entry goes into two lists: the group's and its consumer's. Only one consumer's list is cached at a time, so the
+// entries are sorted by consumer first, and each list is opened once.
 func (g *Group) unpackPending() {
 	packed := g.pending.packed
 	g.pending.packed, g.pending.inSubkeys = nil, true
@@ -197,7 +208,8 @@ func (g *Group) unpackPending() {
 	}
 }
 
-// release removes an entry from the count and the list of its consumer, but not from those of the group.
+// release removes a pending entry from its consumer's count and list, when it is acknowledged or changes its
+// owner. The group's own count and list are left to the caller.
 func (g *Group) release(o *owned) {
 	count := g.countOf(o.owner)
 	if *count--; *count < 0 {
@@ -208,7 +220,9 @@ func (g *Group) release(o *owned) {
 	}
 }
 
-// DeletePending deletes the pending entry with an id, and reports whether there was one.
+// DeletePending removes an entry from the pending entries of the group and of its consumer, as XACK does, and reports
+// whether it was pending. A group whose lists in subkeys become empty returns to the compact form, in which pending
+// entries are packed into its record.
 func (g *Group) DeletePending(id ID) bool {
 	o, found := g.owned(id)
 	if !found {
@@ -235,7 +249,8 @@ func (g *Group) packPending() {
 	}
 }
 
-// deletePendingOf deletes the pending entries of a consumer that is being deleted.
+// deletePendingOf deletes the pending entries of a consumer that is being deleted. In the group's list they are mixed
+// with those of other consumers, and are deleted one by one. The consumer's own list goes with one range deletion.
 func (g *Group) deletePendingOf(c *Consumer) {
 	g.pending.count -= c.pending
 	if !g.pending.inSubkeys {
@@ -252,12 +267,13 @@ func (g *Group) deletePendingOf(c *Consumer) {
 		g.listed().delete(id)
 	}
 	g.stream.store.DeleteSubkeys(own.prefix, appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), c.number+1))
-	g.pending.of = nil
+	g.pending.of = nil // drop the cached list of the consumer, which must not be written again
 	g.packPending()
 }
 
-// EachPending visits the pending entries from an id on, in order, until visit returns false: those of one consumer, or
-// all if it is nil. visit must not change anything.
+// EachPending visits the pending entries with ids at or after from, in order, until visit returns false: those of the
+// consumer of, or all if that is nil. A large group has a list in subkeys for each case. A small one filters the
+// entries that are packed in its record. visit must not change anything.
 func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 	each := func(o *owned) bool { return visit(g.resolve(o)) }
 	switch {

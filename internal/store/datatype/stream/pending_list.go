@@ -59,7 +59,8 @@ func appendOwned(dst []byte, entries []owned) []byte {
 	return dst
 }
 
-// readOwned reads the next entry that appendOwned wrote. last is the id of the one before it.
+// readOwned decodes one pending entry. Its id is stored as a delta from last, the id of the previous entry, and its
+// delivery time relative to the time in its id. Ids must ascend; otherwise the decoder is marked as failed.
 func readOwned(r *codec.Decoder, last ID) owned {
 	ms, seq := r.Uint64(), r.Uint64()
 	if ms == 0 {
@@ -79,7 +80,8 @@ func findOwned(entries []owned, id ID) (at int, found bool) {
 
 func (l *pendingList) subkeyName(id ID) []byte { return id.Append(slices.Clone(l.prefix)) }
 
-// read decodes a subkey.
+// read decodes one subkey of the pending list: the lower bound of its ids from the name, and its entries from the
+// value. A subkey that is empty, overfull or has an entry below its bound is corrupt, which fails the command.
 func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 	from, ok := ReadID(name[len(l.prefix):])
 	r := &codec.Decoder{Data: value}
@@ -95,9 +97,12 @@ func (l *pendingList) read(name, value []byte) (from ID, entries []owned) {
 	return from, entries
 }
 
-// openSubkey reads the subkey to which an id belongs, unless it is open already. It saves the one that was open.
+// openSubkey makes the subkey to which an id belongs the list's cached one, and first saves the one that was cached.
+// Subkeys are named after the lower bound of their ids, so the right one is the last whose name is not above id. If
+// there is none, an empty one begins at id.
 func (l *pendingList) openSubkey(id ID) {
 	if l.opened && !id.Less(l.from) {
+		// upTo is only how far the cached subkey is known to reach. Its true end costs a read, so it is found lazily.
 		if l.upTo.Less(id) {
 			l.upTo = l.last()
 		}
@@ -117,7 +122,8 @@ func (l *pendingList) openSubkey(id ID) {
 	}
 }
 
-// last returns the last id that belongs to the open subkey: the one before the next subkey.
+// last returns the highest id that belongs to the cached subkey of the pending list. Subkeys are named after the
+// lower bound of their ids, so that is the id just before the next subkey's name, or MaxID if none follows.
 func (l *pendingList) last() ID {
 	last := MaxID
 	l.stream.store.Ascend(append(l.subkeyName(l.upTo), 0), after(l.prefix), func(name, _ []byte) bool {
@@ -129,7 +135,8 @@ func (l *pendingList) last() ID {
 	return last
 }
 
-// save writes the open subkey if it has changed.
+// save writes the cached subkey of the pending list if it has changed, or deletes it if it has become empty. It also
+// updates the subkey's record in the claim index, which orders subkeys by their oldest delivery.
 func (l *pendingList) save() {
 	if !l.changed {
 		return
@@ -152,7 +159,8 @@ func (l *pendingList) get(id ID) (o owned, found bool) {
 	return l.entries[at], true
 }
 
-// set adds an entry, or replaces the one with its id.
+// set adds a pending entry to the list, or replaces the one with its id. The change stays in the cached subkey until
+// that is saved. A full subkey is split: the lower part is saved, and the upper part becomes the cached one.
 func (l *pendingList) set(o owned) {
 	l.openSubkey(o.id)
 	at, found := findOwned(l.entries, o.id)
@@ -184,7 +192,9 @@ func (l *pendingList) delete(id ID) {
 	}
 }
 
-// ascend visits the entries from an id on until visit returns false. visit must not change anything.
+// ascend visits the pending entries with ids at or after from, until visit returns false. The scan starts at the
+// subkey that holds from, which may also have lower ids. It reads the store, so cached changes are saved first. visit
+// must not change anything.
 func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
 	l.openSubkey(from)
 	l.save()
@@ -199,7 +209,8 @@ func (l *pendingList) ascend(from ID, visit func(*owned) bool) {
 	})
 }
 
-// highest returns the id of the last entry; 0-0 if there is none.
+// highest returns the highest id in the pending list; 0-0 if it is empty. It reads the last subkey from the store, so
+// cached changes are saved first.
 func (l *pendingList) highest() (id ID) {
 	l.save()
 	l.stream.store.Descend(l.prefix, after(l.prefix), func(name, value []byte) bool {

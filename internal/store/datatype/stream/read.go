@@ -18,7 +18,8 @@ func (s *Stream) Get(id ID) (e Entry, found bool) {
 	return e, found
 }
 
-// Clone returns a copy that shares no memory.
+// Clone returns a deep copy of an entry, whose texts otherwise alias a stored block. All texts share one new buffer.
+// Their capacities are capped, so that an append to one cannot overwrite the next.
 func (e *Entry) Clone() Entry {
 	n := 0
 	for _, text := range e.Fields {
@@ -33,8 +34,11 @@ func (e *Entry) Clone() Entry {
 	return c
 }
 
-// Ascend visits the entries between two ids, both inclusive, until visit returns false. An entry is valid during the
-// call of visit, which must not write to the store.
+// Ascend visits the entries between two ids, both inclusive, until visit returns false. It reads the blocks in
+// subkeys, and then the last block (the tail), which is in the head. An entry is valid during the call of visit,
+// which must not write to the store.
+//
+// from is raised to the stream's first id, because trimmed entries may still be in their block.
 func (s *Stream) Ascend(from, to ID, visit func(Entry) bool) {
 	if from.Less(s.first) {
 		from = s.first
@@ -59,8 +63,10 @@ func (s *Stream) Ascend(from, to ID, visit func(Entry) bool) {
 	}
 }
 
-// Descend visits the entries between two ids, both inclusive, from the highest on, until visit returns false. An entry
-// is valid during the call of visit, which must not write to the store.
+// Descend visits the entries between two ids, both inclusive, in descending order, until visit returns false. It
+// begins with the last block (the tail), which is in the head. A block can only be decoded forward, so its entries
+// are collected and then visited in reverse. An entry is valid during the call of visit, which must not write to the
+// store.
 func (s *Stream) Descend(from, to ID, visit func(Entry) bool) {
 	if from.Less(s.first) {
 		from = s.first
@@ -86,7 +92,9 @@ func (s *Stream) Descend(from, to ID, visit func(Entry) bool) {
 		return
 	}
 	end := []byte(entriesEnd)
-	if to.Less(s.last) { // entries up to this id may lie in the first block after it
+	// Blocks are named after an upper bound of their ids. So the block that holds to is the first one whose name is
+	// not below it, which the descending scan would miss.
+	if to.Less(s.last) {
 		end = blockLowerBound(to)
 		s.store.Ascend(end, []byte(entriesEnd), func(_, block []byte) bool {
 			reverse(block)

@@ -8,7 +8,7 @@ const (
 	KeepReferences References = iota
 	// DeleteReferences deletes them, too.
 	DeleteReferences
-	// Acknowledged removes only entries that every group has got and acknowledged.
+	// Acknowledged removes only entries that every group has received and acknowledged.
 	Acknowledged
 )
 
@@ -24,7 +24,8 @@ const (
 	maxReleases      = 1 << 18
 )
 
-// Referenced reports whether some group has not got the entry with an id yet, or not acknowledged it.
+// Referenced reports whether some consumer group still needs an entry: it has not received it, or not acknowledged
+// it.
 func (s *Stream) Referenced(id ID) bool {
 	for _, g := range s.Groups() {
 		if _, pending := g.owned(id); pending || g.LastID.Less(id) {
@@ -34,7 +35,9 @@ func (s *Stream) Referenced(id ID) bool {
 	return false
 }
 
-// Release prepares to remove the entry with an id, and reports whether that is allowed.
+// Release applies the option KEEPREF, DELREF or ACKED to an entry that is about to be deleted, and reports
+// whether the deletion may proceed. ACKED allows it only if every consumer group has received and acknowledged the
+// entry. DELREF removes the entry from the pending lists of all groups. KEEPREF does nothing.
 func (s *Stream) Release(id ID, r References) bool {
 	switch r {
 	case Acknowledged:
@@ -47,7 +50,10 @@ func (s *Stream) Release(id ID, r References) bool {
 	return true
 }
 
-// trimOneByOne removes entries that Release allows to remove. It is never approximate.
+// trimOneByOne trims the stream with DELREF or ACKED, and returns the number of removed entries. These options need
+// each entry checked against the consumer groups, so whole blocks cannot be dropped unread. ACKED skips entries that
+// a group still needs. The trimming is never approximate, but its work is capped so that the command stays within its
+// read limit. The next trimming continues.
 func (s *Stream) trimOneByOne(t Trimming) int {
 	surplus, skipped := s.size, 0
 	if !t.ByID {
@@ -79,6 +85,7 @@ func (s *Stream) trimOneByOne(t Trimming) int {
 	for _, id := range ids {
 		s.Release(id, t.References)
 	}
+	// The entries before the first skipped one are a prefix of the stream, which is cheap to remove in one step.
 	if first > 0 {
 		s.removeFirst(first)
 	}

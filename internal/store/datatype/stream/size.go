@@ -8,8 +8,9 @@ const (
 	maxCountedSubkeys = 10_000
 )
 
-// Bytes returns about how many bytes the stream takes. It reads up to samples blocks and as many subkeys of groups, and
-// assumes that the others are like them. If samples is 0, it reads as many as maxSamples allows.
+// Bytes estimates the size of the stream, for MEMORY USAGE. It reads up to samples blocks of entries, and if there
+// are more, extrapolates from their bytes per entry. It samples as many subkeys of groups. If samples is 0, it reads
+// as many as maxSamples allows.
 func (s *Stream) Bytes(samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples
@@ -28,7 +29,9 @@ func (s *Stream) Bytes(samples int) int {
 	return len(s.store.Head()) + blocks + s.groupBytes(samples)
 }
 
-// groupBytes returns about how many bytes the subkeys of groups and idempotency ids take.
+// groupBytes estimates the size of the subkeys of consumer groups and idempotency ids, which all sort after the
+// blocks of entries. It counts their names, which is cheap, and multiplies by the average size of up to samples of
+// them.
 func (s *Stream) groupBytes(samples int) int {
 	if s.groups == 0 && !s.extended {
 		return 0

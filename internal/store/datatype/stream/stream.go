@@ -62,7 +62,9 @@ const (
 	maxBlock = 512
 )
 
-// Open returns the stream in a store.
+// Open decodes the head of a stream: its ids, its counters and its last block of entries. Other blocks and the
+// consumer groups are read on demand. An empty head means that the key does not exist. Corruption is reported to the
+// store, which fails the command.
 func Open(store collection.Store) *Stream {
 	s := &Stream{store: store, size: store.Size()}
 	head := store.Head()
@@ -126,12 +128,15 @@ func (s *Stream) Source() []byte {
 	return value
 }
 
-// SetSource stores, beside the entries, up to where their source was read.
+// SetSource stores a resume cursor with the stream: how far the source of its entries has been read.
 func (s *Stream) SetSource(data []byte) { s.store.SetSubkey(sourceSubkey, data) }
 
-// Add adds an entry. Its id must be higher than LastID. fields are names and values in turn.
+// Add appends an entry, whose id must be higher than LastID. fields are names and values in turn. The entry goes into
+// the last block (the tail), which is in the head, so most additions write only one record. An entry that is larger
+// than a block gets a subkey of its own.
 func (s *Stream) Add(id ID, fields [][]byte) {
 	s.journal.added(id, fields)
+	// An upper bound of the encoded size: the id's two numbers, the field count, and each text with its length.
 	bytes := 3 * binary.MaxVarintLen64
 	for _, text := range fields {
 		bytes += binary.MaxVarintLen32 + len(text)
@@ -142,7 +147,7 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	if bytes > maxBlock {
 		s.store.SetSubkey(blockName(id, 1), appendEntry(nil, id, fields))
 	} else {
-		if !s.ownsTail {
+		if !s.ownsTail { // copy on write: the tail is still the store's memory
 			s.tail, s.ownsTail = append(make([]byte, 0, len(s.tail)+bytes), s.tail...), true
 		}
 		s.tail = appendEntry(s.tail, id, fields)
@@ -155,10 +160,12 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	s.added++
 }
 
-// ensureTailCapacity prepares the last block for an entry of this size. If dropping the block's trimmed entries frees
-// enough, the block stays in the head. Otherwise it moves to a subkey, and a new block begins.
+// ensureTailCapacity makes space for an entry of this size when the last block (the tail, in the head) is full. It
+// drops the trimmed entries that the block still holds. If the block and the new entry then fill at most three
+// quarters of maxBlock, the block stays in the head; the margin avoids repacking it for every addition. Otherwise it
+// moves to a subkey, and a new block begins.
 func (s *Stream) ensureTailCapacity(bytes int) {
-	rest, n, _ := s.without(s.tail, ID{})
+	rest, n, _ := s.without(s.tail, ID{}) // no entry has the id 0-0, so this drops only trimmed ones
 	if len(rest)+bytes <= maxBlock*3/4 {
 		s.tail, s.ownsTail = rest, true
 		return
@@ -169,7 +176,9 @@ func (s *Stream) ensureTailCapacity(bytes int) {
 	s.tail, s.ownsTail = nil, false
 }
 
-// Save writes the head to the store. It must end each change.
+// Save writes the changed consumer groups and idempotency state, and then the head with the counters and the last
+// block. Every change of a stream must end with it. The head comes last, because saving idempotency state can switch
+// the stream to the extended format, which older releases cannot read.
 func (s *Stream) Save() {
 	s.saveGroups()
 	if s.idempotency != nil {

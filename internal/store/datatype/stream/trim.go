@@ -30,7 +30,8 @@ const (
 // command that reads more names would be refused, again and again. The next trimming continues. Tests lower it.
 var maxPassedBlocks = 1_000_000
 
-// Trim removes entries and returns how many. In a very long stream it may leave some to the next call.
+// Trim removes the oldest entries, for XTRIM and XADD with MAXLEN or MINID, and returns how many. In a very long
+// stream it may leave some to the next call.
 func (s *Stream) Trim(t Trimming) (removed int) {
 	switch {
 	case t.References != KeepReferences:
@@ -42,6 +43,7 @@ func (s *Stream) Trim(t Trimming) (removed int) {
 	case !t.ByID:
 		return s.removeFirst(s.removableNow(t, s.size-int(min(t.MaxLen, uint64(s.size)))))
 	}
+	// For MINID, the number of entries is known only after a search. Approximate trimming may then round it down.
 	c := s.findCut(func(n int, upTo ID) bool { return upTo.Less(t.MinID) && (t.Limit == 0 || n <= t.Limit) })
 	if n := s.removableNow(t, c.removed); n < c.removed {
 		return s.removeFirst(n)
@@ -49,7 +51,9 @@ func (s *Stream) Trim(t Trimming) (removed int) {
 	return s.applyCut(c)
 }
 
-// removableNow returns how many of the first n entries are removed now: fewer than n if the trimming is approximate.
+// removableNow returns how many of the n oldest entries a trimming removes now. An exact trimming removes all n. An
+// approximate one (~) imitates Redis, which removes only whole nodes of its radix tree: n is capped at t.Limit and
+// rounded down to a node boundary, unless the whole stream goes. So entries are removed seldom, and many at a time.
 func (s *Stream) removableNow(t Trimming, n int) int {
 	if !t.Approximate || n == s.size && (t.Limit == 0 || n <= t.Limit) {
 		return n
@@ -63,14 +67,16 @@ func (s *Stream) removableNow(t Trimming, n int) int {
 	return max(n-(before+n)%perNode, 0)
 }
 
-// entriesPerNode estimates how many entries a node would have in Redis, by the first entry of the last block.
-// Approximate trimming removes whole nodes there, and so here.
+// entriesPerNode estimates how many entries a node of Redis's radix tree would hold for this stream. Redis's
+// approximate trimming removes whole nodes, and ours removes entries in steps of the same size. The sample is the
+// first entry of the last block.
 func (s *Stream) entriesPerNode() int {
 	if len(s.tail) == 0 { // the latest entry was large
 		return 1
 	}
 	bytes := 0
 	eachEntry(s.tail, func(e Entry) bool {
+		// Roughly Redis's encoding: a fixed overhead for each entry and each value. Field names are shared in a node.
 		bytes = 9
 		for i := 1; i < len(e.Fields); i += 2 {
 			bytes += 2 + len(e.Fields[i])
@@ -80,7 +86,8 @@ func (s *Stream) entriesPerNode() int {
 	return min(max(nodeBytes/max(bytes, 1), 1), nodeEntries)
 }
 
-// cut says where a stream begins after its first entries are removed.
+// cut is the plan for removing a stream's oldest entries: how many go, which blocks, and where the stream then
+// begins.
 type cut struct {
 	removed int
 	first   ID // 0-0 if no entry is left
@@ -91,9 +98,11 @@ type cut struct {
 	dead   [][]byte
 }
 
-// findCut finds how many of the first entries to remove: as many as maxPassedBlocks and allows permit, which is asked
-// with their number and the highest id among them. It reads only the first block and the one in which it stops, and
-// changes nothing.
+// findCut plans the removal of the stream's oldest entries, and changes nothing. It extends the removal while allows
+// agrees, up to maxPassedBlocks blocks. allows gets the total number of entries and an upper bound of their ids.
+//
+// A block's name has its entry count and such a bound, so most blocks are passed by name. Only the first block, which
+// may still hold trimmed entries, and a block in which the removal may end are decoded.
 func (s *Stream) findCut(allows func(n int, upTo ID) bool) (c cut) {
 	mayRemove := func(n int, upTo ID) bool { return c.blocks < maxPassedBlocks && allows(n, upTo) }
 	within := func(block []byte) {
@@ -116,6 +125,8 @@ func (s *Stream) findCut(allows func(n int, upTo ID) bool) (c cut) {
 		c.end = append(append(c.end[:0], name...), 0) // the next possible name
 	}
 	c.end = blockLowerBound(s.first)
+	// Alternate between decoding one block and passing whole blocks by name, until c.first, the first entry to keep,
+	// is found. A name's bound may exceed the block's ids, so a decoded block may turn out to be removable entirely.
 	for more := len(s.tail) == 0 || s.first.Less(s.tailID()); more && c.first.IsZero(); {
 		more = false
 		s.store.Ascend(bytes.Clone(c.end), []byte(entriesEnd), func(name, block []byte) bool {
@@ -144,7 +155,9 @@ func (s *Stream) findCut(allows func(n int, upTo ID) bool) (c cut) {
 	return c
 }
 
-// applyCut removes what findCut has found, and returns the number of entries.
+// applyCut removes the oldest entries as findCut has planned, and returns their number. It deletes the blocks that
+// are removed entirely: one by one, or as a range if there are many, since a range tombstone slows down reads. A
+// partly removed block is not rewritten, because entries below the stream's first id count as deleted.
 func (s *Stream) applyCut(c cut) int {
 	switch {
 	case c.removed == 0:
@@ -168,12 +181,13 @@ func (s *Stream) applyCut(c cut) int {
 	return c.removed
 }
 
-// removeFirst removes the first n entries, and returns n.
+// removeFirst removes the n oldest entries, and returns n, or less if maxPassedBlocks stops it. When a long stream is
+// emptied, one range deletion removes all blocks without reading them.
 func (s *Stream) removeFirst(n int) int {
 	switch {
 	case n == 0:
 		return 0
-	case n == s.size && n > rangeBlocks*nodeEntries: // without a look at the blocks
+	case n == s.size && n > rangeBlocks*nodeEntries: // blocks: n only has to exceed rangeBlocks
 		return s.applyCut(cut{removed: n, blocks: n, end: []byte(entriesEnd)})
 	}
 	return s.applyCut(s.findCut(func(removed int, _ ID) bool { return removed <= n }))

@@ -23,6 +23,8 @@ var (
 	errScore      = syntax.Invalidf("resulting score is not a number (NaN)")
 )
 
+// parseSortedAdd parses the flags of ZADD and rejects invalid combinations with Redis's errors. The first argument
+// that is not a flag begins the pairs of score and member, which are returned unparsed.
 func parseSortedAdd(args [][]byte) (o sortedAddOptions, err *katakv.Error) {
 	names := []struct {
 		word string
@@ -59,6 +61,8 @@ options:
 	return o, nil
 }
 
+// checkSortedAdd validates the flags and all scores of ZADD before it runs, so that an invalid score cannot fail the
+// command after it has added some members.
 func checkSortedAdd(args [][]byte) *katakv.Error {
 	o, err := parseSortedAdd(args)
 	for i := 0; i < len(o.pairs) && err == nil; i += 2 {
@@ -86,6 +90,9 @@ func sortedIncrement(tx command.Tx, args [][]byte) command.Reply {
 	return o.add(tx, args[1])
 }
 
+// add executes ZADD, ZINCRBY and GEOADD: it sets the score of each member, as far as NX, XX, GT and LT allow. It
+// replies with the number of added members, plus the changed ones with CH. With INCR there is only one pair, and the
+// reply is the new score, or nil if a flag prevented the change.
 func (o *sortedAddOptions) add(tx command.Tx, key []byte) command.Reply {
 	s, err := openSorted(tx, key)
 	if err != nil {
@@ -131,8 +138,8 @@ func (o *sortedAddOptions) add(tx command.Tx, key []byte) command.Reply {
 	return command.IntReply(added)
 }
 
-// allows reports whether the options allow a member to get the score. found says whether the member exists, with the
-// score old.
+// allows reports whether ZADD's flags NX, XX, GT and LT allow a member to get the score. found says whether the
+// member exists, with the score old. GT and LT do not restrict new members.
 func (o *sortedAddOptions) allows(score, old float64, found bool) bool {
 	if !found {
 		return !o.onlyOld

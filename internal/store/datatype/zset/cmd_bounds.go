@@ -26,6 +26,8 @@ var (
 	errMemberBound = syntax.Invalidf("min or max not valid string range item")
 )
 
+// parseBounds parses the min and max arguments of a range command: as members for a lexicographic range (BYLEX),
+// otherwise as scores. Each kind has its own error message, as in Redis.
 func parseBounds(by rangeBy, low, high []byte) (from, to rangeBound, err *katakv.Error) {
 	parse, refusal := parseScoreBound, errScoreBound
 	if by == byMember {
@@ -41,7 +43,8 @@ func parseBounds(by rangeBy, low, high []byte) (from, to rangeBound, err *katakv
 	return from, to, nil
 }
 
-// parseScoreBound parses a score. As in Redis, a bound may have leading spaces, may be empty, which means zero, and may
+// parseScoreBound parses the min or max of a range by score, where a leading "(" makes the bound exclusive. As in
+// Redis, a bound is more lenient than a score: it may have leading spaces, may be empty, which means zero, and may
 // exceed the range of a double.
 func parseScoreBound(text []byte) (b rangeBound, ok bool) {
 	text, b.exclusive = bytes.CutPrefix(text, []byte("("))
@@ -59,6 +62,8 @@ func parseScoreBound(text []byte) (b rangeBound, ok bool) {
 	return b, false
 }
 
+// parseMemberBound parses the min or max of a lexicographic range (BYLEX): "[member" is inclusive, "(member" is
+// exclusive, and "-" and "+" lie below and above all members.
 func parseMemberBound(text []byte) (b rangeBound, ok bool) {
 	b.named = true
 	switch {
@@ -74,11 +79,14 @@ func parseMemberBound(text []byte) (b rangeBound, ok bool) {
 	return b, true
 }
 
-// boundsOf converts the bounds of a range into positions in the sorted set.
+// boundsOf converts the min and max of a range by score or by member into positions between elements of the set. An
+// exclusive min and an inclusive max both lie after the elements that equal them.
 func boundsOf(s *SortedSet, low, high rangeBound) (from, to Bound) {
 	if !low.named {
 		return low.position(low.score, low.exclusive), high.position(high.score, !high.exclusive)
 	}
+	// Elements are ordered by score first, so the position of a member needs a score. Ranges by member are meant for
+	// sets in which all scores are equal. If the lowest and the highest differ, fall back to a binary search.
 	score := scoreAtEnd(s, false)
 	if score != scoreAtEnd(s, true) {
 		return low.search(s, low.exclusive), high.search(s, !high.exclusive)
@@ -95,9 +103,9 @@ func scoreAtEnd(s *SortedSet, highest bool) (score float64) {
 	return score
 }
 
-// search returns the position before the member, or after it if behind is set, in a set with different scores. It uses
-// a binary search, which is correct only if members are in the order of their scores. For other sets Redis does not
-// define the result of a range by member.
+// search finds the position of a lexicographic bound (BYLEX) in a set whose scores are not all equal: just before the
+// bound's member, or just after it if after is set. It does a binary search over the ranks, which is correct only
+// if the members ascend with their scores. For other sets Redis does not define the result.
 func (b *rangeBound) search(s *SortedSet, behind bool) Bound {
 	if b.end != 0 {
 		return b.position(0, behind)
@@ -113,8 +121,9 @@ func (b *rangeBound) search(s *SortedSet, behind bool) Bound {
 	return BehindScore(math.Inf(1))
 }
 
-// position returns the position before the bound, or after it if behind is set. If the bound is a member, score is its
-// score.
+// position converts the min or max of a range into a position between elements: just before the elements that equal
+// the bound, or just after them if after is set. The bounds "-" and "+" give the two ends of the set. Elements are
+// ordered by score first, so the caller must also supply a score for a bound that is a member.
 func (b *rangeBound) position(score float64, behind bool) Bound {
 	switch {
 	case b.end < 0:

@@ -33,8 +33,9 @@ var (
 		"O(N*M) for M sets, of which the first has N members", "", "6.2.0", difference)...)
 )
 
-// sortedAlgebraSpecs returns the rows of a command that combines sorted sets, such as ZINTER, and of the one that
-// stores the result, such as ZINTERSTORE, which is there since another release of Redis.
+// sortedAlgebraSpecs returns the command table rows of a set operation, such as ZINTER, and of its variant that
+// stores the result, such as ZINTERSTORE. storeSince is the Redis version that introduced the storing variant. The
+// numbers 1 and 2 are the position of numkeys, which follows the destination in that variant.
 func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algebra) []*command.Spec {
 	store := name + "store"
 	return []*command.Spec{
@@ -70,8 +71,8 @@ func sortedAlgebraSpecs(name, result, cost, options, storeSince string, of algeb
 	}
 }
 
-// checkInputs checks the number of keys. The options after the keys are checked only after the types of the keys, as in
-// Redis.
+// checkInputs returns the validator of the numkeys argument of ZUNION and similar commands; at is its position. The
+// options after the keys are checked later, after the types of the keys, so that errors come in Redis's order.
 func checkInputs(at int) func(args [][]byte) *katakv.Error {
 	return func(args [][]byte) *katakv.Error {
 		switch n, ok := syntax.ParseInt(args[at]); {
@@ -97,7 +98,9 @@ type combination struct {
 	limit     int // stop counting an intersection at this size; zero means no limit
 }
 
-// openCombination opens the inputs and parses the options. at is the position of numkeys.
+// openCombination prepares ZUNION, ZINTER, ZDIFF or a variant of them: it opens the input keys and then parses the
+// options, so that a wrong type is reported first, as in Redis. at is the position of numkeys. It is above 1 only if
+// a destination key comes first, that is, if the command stores its result.
 func openCombination(tx command.Tx, args [][]byte, at int, of algebra) (*combination, *katakv.Error) {
 	n, _ := syntax.ParseInt(args[at])
 	c := &combination{algebra: of, aggregate: sum}
@@ -111,8 +114,9 @@ func openCombination(tx command.Tx, args [][]byte, at int, of algebra) (*combina
 	return c, c.parseOptions(args[at+1+int(n):], at > 1)
 }
 
-// parseOptions parses what follows the keys. A command that stores its result (stored) has no WITHSCORES, and one that
-// returns a difference only that.
+// parseOptions parses WEIGHTS, AGGREGATE and WITHSCORES, which follow the keys of ZUNION and similar commands. As in
+// Redis, a difference accepts neither WEIGHTS nor AGGREGATE, and a command that stores its result (stored) does not
+// accept WITHSCORES. AGGREGATE COUNT is a sum in which each score counts as 1.
 func (c *combination) parseOptions(options [][]byte, stored bool) *katakv.Error {
 	for len(options) > 0 {
 		switch {
@@ -152,9 +156,12 @@ func (c *combination) parseOptions(options [][]byte, stored bool) *katakv.Error 
 
 var errWeight = syntax.Invalidf("weight value is not a float")
 
-// combine returns the elements of the result, ordered by score and member.
+// combine computes the union, intersection or difference of the inputs, ordered by score and member. An intersection
+// or difference reads the first input and looks up each of its members in the others.
 func (c *combination) combine() []Scored {
-	if c.algebra != difference { // sums depend on the order, which is Redis's
+	// Smallest first, as in Redis: an intersection then needs the fewest lookups, and floating-point sums round
+	// alike.
+	if c.algebra != difference {
 		slices.SortStableFunc(c.inputs, func(a, b input) int { return cmp.Compare(a.size(), b.size()) })
 	}
 	var elements []Scored
@@ -163,7 +170,7 @@ func (c *combination) combine() []Scored {
 	} else {
 		first := c.inputs[0].all()
 		for i := range c.inputs[1:] {
-			if c.limit == 0 {
+			if c.limit == 0 { // with a limit, the loop below may end after a few lookups
 				c.inputs[1+i].preloadScores(len(first))
 			}
 		}
@@ -185,9 +192,10 @@ func (c *combination) combine() []Scored {
 	return elements
 }
 
-// unite returns the members of any input, with their scores combined by AGGREGATE. The inputs must be sorted by size.
+// unite computes ZUNION: the members of all inputs, unordered, with their scores combined by AGGREGATE. The inputs
+// must be sorted by size. It returns nil if they exceed the command's read limit, which fails the command.
 func (c *combination) unite() []Scored {
-	last := len(c.inputs) - 1 // the largest; members that only it has need no entry in places
+	last := len(c.inputs) - 1 // the largest; no input follows it, so its members need not be added to the map
 	if last == 0 {
 		return c.inputs[0].all()
 	}
@@ -215,8 +223,9 @@ func (c *combination) unite() []Scored {
 	return elements
 }
 
-// keeps reports whether an element of the first input belongs to the result of an intersection or difference. For an
-// intersection, it adds the scores of the other inputs to that of e.
+// keeps reports whether an element of the first input belongs to the result: for an intersection, all other inputs
+// must have its member, and for a difference, none. For an intersection, it also aggregates the other inputs' scores
+// into e.Score.
 func (c *combination) keeps(e *Scored) bool {
 	for i := range c.inputs[1:] {
 		score, found := c.inputs[1+i].score(e.Member)
@@ -237,6 +246,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns how many members all of the sorted sets have, or the limit if there are more",
 })
 
+// countSortedIntersection executes ZINTERCARD: it counts the members that all inputs have, up to LIMIT. It passes
+// only the keys to openCombination, because the options of ZINTER are not allowed here.
 func countSortedIntersection(tx command.Tx, args [][]byte) command.Reply {
 	n, _ := syntax.ParseInt(args[1])
 	c, err := openCombination(tx, args[:2+n], 1, intersection)

@@ -44,7 +44,9 @@ func (in *input) canRead(n int) bool {
 	return in.sorted.CanRead(n)
 }
 
-// score returns the weighted score of a member. It may be NaN, which an intersection adds up as it is, like Redis.
+// score looks up a member in one input of ZINTER or ZDIFF, and returns its score times the input's weight. A member
+// of a plain set has the score 1. Infinity times zero gives NaN, which is returned unchanged, because Redis's
+// intersection aggregates it that way.
 func (in *input) score(member []byte) (score float64, found bool) {
 	if in.scores != nil {
 		score, found = in.scores[string(member)]
@@ -57,7 +59,9 @@ func (in *input) score(member []byte) (score float64, found bool) {
 	return in.times(score), found
 }
 
-// preloadScores reads all scores in advance if that is faster than to look up the given number of members.
+// preloadScores reads a whole input of ZINTER or ZDIFF into a map, if one sequential scan is cheaper than the given
+// number of point lookups and stays within the command's read limit. Otherwise it does nothing, and members are
+// looked up one by one. Members of a plain set have the score 1.
 func (in *input) preloadScores(members int) {
 	if in.size() > lookupCost*members || !in.canRead(in.size()) {
 		return
@@ -110,7 +114,8 @@ func greater(a, b float64) float64 {
 	return a
 }
 
-// all returns copies of all elements, with weighted scores.
+// all returns copies of all elements of an input of ZUNION or a similar command, with weighted scores. It returns nil
+// if they exceed the command's read limit, which fails the command.
 func (in *input) all() []Scored {
 	if !in.canRead(in.size()) {
 		return nil
@@ -123,7 +128,8 @@ func (in *input) all() []Scored {
 	return elements
 }
 
-// each visits all elements, with weighted scores. A member is valid during the call of visit.
+// each visits all elements of an input of ZUNION or a similar command, with their scores times the input's weight.
+// Members of a plain set have the score 1. A member is valid only during the call of visit.
 func (in *input) each(visit func(member []byte, score float64)) {
 	if in.set != nil {
 		in.set.All(func(name, _ []byte) bool {
@@ -144,6 +150,9 @@ type clones []byte
 // maxClonesBytes bounds a buffer, which stays in memory as long as any of its texts.
 const maxClonesBytes = 64 << 10
 
+// clone copies text into the current buffer, which saves an allocation for each member. A full buffer is replaced,
+// not grown, since earlier copies still point into it. The copy's capacity is capped, so that an append to it cannot
+// overwrite the next one.
 func (c *clones) clone(text []byte) []byte {
 	if cap(*c)-len(*c) < len(text) {
 		*c = make([]byte, 0, max(len(text), min(2*cap(*c), maxClonesBytes)))

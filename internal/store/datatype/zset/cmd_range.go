@@ -50,7 +50,9 @@ func (c rangeCommand) check(args [][]byte) *katakv.Error {
 	return err
 }
 
-// parse parses the key, the two bounds and the options after them.
+// parse parses the bounds and options of ZRANGE or one of its variants, with Redis's errors. The options come first,
+// because they decide whether the bounds are ranks, scores or members. A reverse range by score or member gives max
+// before min, so its bounds are swapped.
 func (c rangeCommand) parse(args [][]byte) (r sortedRange, err *katakv.Error) {
 	args = args[1+c.store:]
 	r = sortedRange{by: c.by, reverse: c.reverse, limit: -1}
@@ -80,8 +82,9 @@ func (c rangeCommand) parse(args [][]byte) (r sortedRange, err *katakv.Error) {
 	return r, nil
 }
 
-// parseOptions parses what follows the bounds. Options that choose what the range is over, such as BYSCORE, are allowed
-// only once, and only if the name of the command does not say it.
+// parseOptions parses the options after the bounds of ZRANGE or one of its variants. BYSCORE or BYLEX, and REV, are
+// allowed only once each, and only for ZRANGE and ZRANGESTORE (anyOrder). For the other commands the name already
+// implies them, as in ZREVRANGEBYSCORE.
 func (c rangeCommand) parseOptions(r *sortedRange, options [][]byte) *katakv.Error {
 	chosen := !c.anyOrder
 	for i := 0; i < len(options); i++ {
@@ -143,6 +146,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Stores a range of a sorted set in the destination, and returns its size",
 })
 
+// exec executes ZRANGE and its variants. It replies with the elements of the range, or for ZRANGESTORE stores them in
+// the destination key. c.store is 1 for ZRANGESTORE, whose destination shifts the source key by one argument. The
+// arguments were validated before, so parsing cannot fail.
 func (c rangeCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	r, _ := c.parse(args)
 	s, err := openSorted(tx, args[1+c.store])
@@ -168,7 +174,9 @@ func (c rangeCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	return found.reply()
 }
 
-// within returns the range in a set.
+// within converts the parsed arguments of a range command into a Range of the set s. A range by rank becomes a skip
+// and a limit. A LIMIT offset that is negative or beyond the set selects nothing, as in Redis: the zero Range has a
+// limit of 0. A negative LIMIT count selects all.
 func (r *sortedRange) within(s *SortedSet) Range {
 	if r.by == byRank {
 		first, last := ranksWithin(r.first, r.last, s.Len())
@@ -215,8 +223,9 @@ func countRange(tx command.Tx, args [][]byte, by rangeBy) command.Reply {
 	return command.IntReply(int64(s.Count(boundsOf(s, low, high))))
 }
 
-// ranksWithin converts a range of ranks, in which negative ones count from the end, into existing ranks. For an empty
-// range it returns 0 and -1.
+// ranksWithin converts the inclusive start and stop indexes of a command such as ZRANGE into ranks of a set with size
+// elements. As in Redis, negative indexes count from the end, and indexes outside the set are clamped. For an empty
+// range it returns 0 and -1, so that to-from+1 is the count in every case.
 func ranksWithin(first, last int64, size int) (from, to int) {
 	if first < 0 {
 		first = max(0, first+int64(size))

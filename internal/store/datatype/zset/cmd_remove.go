@@ -26,6 +26,8 @@ func removalSpec(name, bounds, since, summary string, by rangeBy) *command.Spec 
 	}
 }
 
+// removeRange executes ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX, and replies with the number of removed
+// members. event names the keyspace event. The arguments were validated before, so parsing cannot fail.
 func removeRange(tx command.Tx, args [][]byte, by rangeBy, event string) command.Reply {
 	r, _ := rangeCommand{by: by}.parse(args)
 	s, err := openSorted(tx, args[1])
@@ -37,7 +39,7 @@ func removeRange(tx command.Tx, args [][]byte, by rangeBy, event string) command
 	return command.IntReply(int64(n))
 }
 
-// saveRemoval saves a set that has lost n members, and reports the event.
+// saveRemoval saves a set from which n members were removed, and emits the keyspace event if there were any.
 func saveRemoval(tx command.Tx, key []byte, s *SortedSet, n int, event string) {
 	if s.Save(); n > 0 {
 		command.NotifyRemoved(tx, keyevent.SortedSet, event, key, s.Len())
@@ -61,6 +63,8 @@ func sortedPopSpec(name, summary string, highest bool) *command.Spec {
 	}
 }
 
+// sortedPop executes ZPOPMIN, or ZPOPMAX if highest is set. As in Redis, the reply is a flat member and score without
+// a count argument, and a list of pairs with one, which RESP3 nests.
 func sortedPop(tx command.Tx, args [][]byte, highest bool) command.Reply {
 	s, err := openSorted(tx, args[1])
 	if err != nil {
@@ -84,7 +88,8 @@ func withScores(elements []Scored) []command.Reply {
 	return array
 }
 
-// popEnd removes and returns up to n elements with the lowest scores, or the highest.
+// popEnd removes and returns up to n elements with the lowest scores, or the highest, for all pop commands. It saves
+// the set and emits the keyspace event.
 func popEnd(tx command.Tx, key []byte, s *SortedSet, highest bool, n int64) []Scored {
 	if n == 0 {
 		return nil
@@ -104,6 +109,8 @@ var _ = commands.Add(multiPopSpec(&command.Spec{
 	Summary: "Removes members from the first non-empty sorted set, and returns them with the key",
 }))
 
+// popSeveral executes ZMPOP and the blocking pops: it pops up to o.Count elements from the first key whose set is not
+// empty. The reply is that key and a list of [member, score] pairs, or a nil array if all sets are empty.
 func popSeveral(tx command.Tx, o datatype.MultiPop) command.Reply {
 	for _, key := range o.Keys {
 		s, err := openSorted(tx, key)
@@ -141,6 +148,8 @@ var _ = commands.Add(
 	waitingSortedPopSpec("bzpopmax", "highest", "max"),
 )
 
+// waitingSortedPopSpec returns the command table row of the blocking command BZPOPMIN or BZPOPMAX. end is "min" or
+// "max", and which is the word for the summary. The command runs as a ZMPOP of one element.
 func waitingSortedPopSpec(name, which, end string) *command.Spec {
 	return command.WaitingSpec(command.TypeSortedSet, &command.Spec{
 		Name: name, Arity: -3, Flags: command.SpecWrite | command.SpecFast, FeatureLevel: feature.Collections,
@@ -150,6 +159,7 @@ func waitingSortedPopSpec(name, which, end string) *command.Spec {
 			"it with key and score; blocks until the timeout, or indefinitely with 0",
 		Exec: func(tx command.Tx, args [][]byte) command.Reply {
 			reply := popSeveral(tx, datatype.MultiPop{Keys: args[1 : len(args)-1], Last: end == "max", Count: 1})
+			// Flatten ZMPOP's [key, [[member, score]]] to [key, member, score].
 			if reply.Kind == command.ReplyArray && len(reply.Array[1].Array) == 1 {
 				reply.Array = append(reply.Array[:1], reply.Array[1].Array[0].Array...)
 			}

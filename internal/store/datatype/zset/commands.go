@@ -115,6 +115,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns how many members have higher scores than one",
 })
 
+// sortedRank executes ZRANK, or ZREVRANK if reverse is set. Elements are ordered by score, so it looks up the
+// member's score first and then counts the elements before it. As in Redis, a missing member gives a nil array with
+// WITHSCORE, and a plain nil without.
 func sortedRank(tx command.Tx, args [][]byte, reverse bool) command.Reply {
 	s, err := openSorted(tx, args[1])
 	if err != nil {
@@ -147,6 +150,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns some members with their scores, and a cursor for the next call; 0: that was all",
 })
 
+// sortedScan executes ZSCAN: it replies with one page of members and the next cursor. MATCH filters the page after it
+// is read. As in Redis, a missing key gives an empty page before the options are checked.
 func sortedScan(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if s.Len() == 0 {
 		return datatype.ScanReply(0, nil)
@@ -175,6 +180,8 @@ var _ = commands.Add(&command.Spec{
 		"repeatedly",
 })
 
+// sortedRandom executes ZRANDMEMBER by drawing random ranks. Without a count it replies with one member. A positive
+// count gives distinct members, and a negative one exactly that many, with repetitions.
 func sortedRandom(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if len(args) == 2 {
 		if s.Len() > 0 {
@@ -188,6 +195,7 @@ func sortedRandom(tx command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	if n < -datatype.MaxRandomElements {
 		return command.ErrorReply(datatype.ErrManyRandom)
 	}
+	// A failed CanRead rejects the command for exceeding the read limit, so the empty reply is never sent.
 	if !s.CanRead(int(min(n, int64(s.Len())))) {
 		return command.Reply{}
 	}

@@ -20,7 +20,8 @@ func parseUnitOfLength(word []byte) (float64, *katakv.Error) {
 	return 0, errUnit
 }
 
-// parsePosition parses a longitude and a latitude.
+// parsePosition parses the longitude and latitude at the start of args, and rejects coordinates outside the valid
+// range. The error prints them with six decimal places, as Redis does.
 func parsePosition(args [][]byte) (p geo.Position, err *katakv.Error) {
 	var ok, also bool
 	p.Longitude, ok = syntax.ParseDouble(args[0])
@@ -44,7 +45,8 @@ func formatFixed(x float64, digits int) []byte {
 	return strconv.AppendFloat(nil, x, 'f', digits, 64)
 }
 
-// parseGeoAdd converts the arguments of GEOADD into those of ZADD.
+// parseGeoAdd converts the arguments of GEOADD into those of ZADD. A geospatial index is a sorted set whose scores
+// are geohashes, so each longitude and latitude becomes a score, in the text form that ZADD parses.
 func parseGeoAdd(args [][]byte) (o sortedAddOptions, err *katakv.Error) {
 	rest := args[2:]
 options:
@@ -106,6 +108,9 @@ var _ = geoCommands.Add(&command.Spec{
 	Summary: "Returns how far two members are from each other",
 })
 
+// geoDistance executes GEODIST: it decodes the positions of two members from their scores, and replies with their
+// distance in the requested unit, metres by default, with four decimal places as in Redis. The reply is nil if a
+// member is missing.
 func geoDistance(_ command.Tx, args [][]byte, s *SortedSet) command.Reply {
 	unit := 1.0
 	if len(args) == 5 {
@@ -138,8 +143,8 @@ var _ = geoCommands.Add(&command.Spec{
 	Summary: "Returns the longitudes and latitudes of members",
 })
 
-// eachPosition returns the result of replyFor for the position of each member, and absent for members that do not
-// exist.
+// eachPosition executes GEOPOS and GEOHASH. For each member in args, it decodes the position from the member's score
+// and formats it with replyFor. A missing member gets the reply absent, which differs between the two commands.
 func eachPosition(
 	tx command.Tx, args [][]byte, replyFor func(geo.Position) command.Reply, absent command.Reply,
 ) command.Reply {

@@ -20,7 +20,9 @@ type geoCommand struct {
 	mayStore   bool // an option may name a key
 }
 
-// keys returns the positions of the keys. If several options name a destination, the last one counts.
+// keys returns the argument positions of the keys of GEORADIUS or GEORADIUSBYMEMBER, for routing and permissions: the
+// source key, and the destination after STORE or STOREDIST if there is one. If several options name a destination,
+// the last one counts, as it does when the command runs.
 func (g geoCommand) keys(args [][]byte) command.KeyPositions {
 	places := command.KeyPositions{First: 1, N: 1, Step: 1}
 	for i := 2 + g.circleArgs; i+1 < len(args); i++ {
@@ -84,6 +86,8 @@ var _ = geoCommands.Add(
 		"Like GEORADIUSBYMEMBER without STORE", command.SpecReadOnly, geoCommand{circleArgs: 3}),
 )
 
+// geoSearchSpec returns the command table row of a variant of GEOSEARCH or GEORADIUS. If an option may name a
+// destination key (STORE), the keys have no fixed positions, and the row gets a function that finds them.
 func geoSearchSpec(
 	name string, arity int, syntax, since, summary string, flags command.SpecFlags, g geoCommand,
 ) *command.Spec {
@@ -97,7 +101,9 @@ func geoSearchSpec(
 	return s
 }
 
-// exec checks the arguments after the type of the key, as Redis does.
+// exec executes all variants of GEOSEARCH and GEORADIUS. It finds the members in an area, and replies with them or
+// stores them in a destination key. It parses the arguments only after it has checked the type of the key, so that
+// errors come in Redis's order.
 func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	set, err := openSorted(tx, args[1+g.destinations])
 	if err != nil {
@@ -111,6 +117,7 @@ func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	found := s.search()
+	// A polygon search that needs too much CPU time stops early, so its result is incomplete.
 	if s.edgeTests > maxEdgeTests {
 		return command.ErrorReply(errPolygonCost)
 	}
@@ -130,14 +137,16 @@ func (g geoCommand) exec(tx command.Tx, args [][]byte) command.Reply {
 	return storeScored(tx, s.target, elements, event)
 }
 
+// parse parses the arguments of a GEOSEARCH or GEORADIUS variant into s: first the circle, for the commands that give
+// it by position, and then the options.
 func (g geoCommand) parse(s *geoSearch, args [][]byte) (err *katakv.Error) {
 	rest := args[2+g.destinations:]
 	switch g.circleArgs {
-	case 4:
+	case 4: // GEORADIUS: longitude, latitude, radius, unit
 		if err = s.parseCenter(rest); err == nil {
 			err = s.parseRadius(rest[2:])
 		}
-	case 3:
+	case 3: // GEORADIUSBYMEMBER: member, radius, unit; a missing key gives an empty result, not an error
 		if s.set != nil {
 			if err = s.centerOnMember(rest[0]); err == nil {
 				err = s.parseRadius(rest[1:])
@@ -160,6 +169,8 @@ func (g geoCommand) parse(s *geoSearch, args [][]byte) (err *katakv.Error) {
 	return s.check(g, args[0])
 }
 
+// check rejects invalid combinations of geo search options, with Redis's messages, once all are parsed. name is the
+// command's name. It also sets the default order.
 func (s *geoSearch) check(g geoCommand, name []byte) *katakv.Error {
 	storing := "STORE option in GEORADIUS"
 	if g.destinations > 0 {
@@ -177,13 +188,16 @@ func (s *geoSearch) check(g geoCommand, name []byte) *katakv.Error {
 	case s.any && s.count == 0:
 		return errGeoAny
 	}
+	// COUNT without ANY means the nearest members, so the result must be sorted before it is truncated.
 	if s.count > 0 && !s.any && s.order == 0 {
 		s.order = 1
 	}
 	return nil
 }
 
-// option parses one option from the start of args, and returns its number of arguments.
+// option parses one option of GEOSEARCH or GEORADIUS from the start of args, and returns how many arguments it
+// consumed. An option that the command does not allow, that lacks arguments, or that conflicts with an earlier one
+// (such as FROMMEMBER with FROMLONLAT) matches no case, and so is a syntax error.
 func (s *geoSearch) option(g geoCommand, args [][]byte) (taken int, err *katakv.Error) {
 	optionsGiveArea, more := g.circleArgs == 0 && s.area.Vertices == nil, len(args)-1
 	switch word := args[0]; {
@@ -246,7 +260,8 @@ func (s *geoSearch) centerOnMember(member []byte) *katakv.Error {
 	return nil
 }
 
-// parseRadius parses a radius and its unit.
+// parseRadius parses the radius and unit of a geo search. It stores the radius in metres, and keeps the unit for the
+// distances in the reply.
 func (s *geoSearch) parseRadius(args [][]byte) (err *katakv.Error) {
 	radius, ok := syntax.ParseDouble(args[0])
 	switch {
@@ -260,7 +275,8 @@ func (s *geoSearch) parseRadius(args [][]byte) (err *katakv.Error) {
 	return err
 }
 
-// parseBox parses a width, a height and their unit.
+// parseBox parses the width, height and unit of BYBOX. It stores the size in metres, and keeps the unit for the
+// distances in the reply.
 func (s *geoSearch) parseBox(args [][]byte) (err *katakv.Error) {
 	width, ok := syntax.ParseDouble(args[0])
 	if !ok {
@@ -278,7 +294,9 @@ func (s *geoSearch) parseBox(args [][]byte) (err *katakv.Error) {
 	return err
 }
 
-// parsePolygon parses the number of vertices and their positions.
+// parsePolygon parses the arguments of GEOSEARCH BYPOLYGON, a vertex count and that many pairs of longitude and
+// latitude, and makes the polygon the search area. The count is checked against the arguments before it sizes an
+// allocation.
 func (s *geoSearch) parsePolygon(args [][]byte) (err *katakv.Error) {
 	n, ok := syntax.ParseInt(args[0])
 	switch {
@@ -309,7 +327,9 @@ type geoMatch struct {
 	metres float64
 }
 
-// search returns the members within the area, sorted if ASC or DESC was given, and at most COUNT.
+// search returns the members within the area, sorted by distance if an order is set, and at most COUNT. Scores are
+// geohashes, so it scans the score ranges that cover the area, and tests each candidate against the exact shape. It
+// stops early once COUNT ANY is satisfied, or a polygon has cost more than maxEdgeTests.
 func (s *geoSearch) search() []geoMatch {
 	var found []geoMatch
 	if s.set == nil {
@@ -332,7 +352,7 @@ func (s *geoSearch) search() []geoMatch {
 			return !enough()
 		})
 	}
-	if !s.set.CanRead(0) {
+	if !s.set.CanRead(0) { // the scan exceeded the read limit, so the command fails anyway
 		return nil
 	}
 	if s.order != 0 {
@@ -344,7 +364,8 @@ func (s *geoSearch) search() []geoMatch {
 	return found
 }
 
-// reply returns the members, each with the values that the options ask for.
+// reply builds the reply of a geo search. Each match is a plain member name, or with WITHDIST, WITHHASH or WITHCOORD
+// an array of the name and those values. Their order is fixed, as in Redis, whatever the order of the options.
 func (s *geoSearch) reply(found []geoMatch) command.Reply {
 	array := make([]command.Reply, len(found))
 	for i, f := range found {

@@ -63,7 +63,9 @@ const (
 	maxListpackScores = 128
 )
 
-// Open returns the sorted set in a store.
+// Open decodes the head of a sorted set. A small set has all its elements packed in the head. For a large one, the
+// head has the root of the tree of subkeys, preceded by the position of the cleanup sweep if a range deletion has
+// left stale members. Corruption is reported to the store, which fails the command.
 func Open(store collection.Store) *SortedSet {
 	s := &SortedSet{store: store, size: store.Size()}
 	head := collection.HeadOf(store)
@@ -85,6 +87,7 @@ func Open(store collection.Store) *SortedSet {
 	}
 	s.packed = make([]sortKey, 0, min(s.size, len(head))+1)
 	for len(head) > 0 {
+		// The prefix is twice the length of the element's key, plus one if its score is -0.
 		length, n := binary.Uvarint(head)
 		if n <= 0 || length/2 < scoreBytes || length/2 > uint64(len(head)-n) {
 			break
@@ -114,7 +117,8 @@ func (s *SortedSet) Encoding() string {
 	return "listpack"
 }
 
-// Score returns the score of a member.
+// Score returns the score of a member. It looks in whichever form the set has: the temporary map of a set that has
+// just outgrown its head, the subkeys of a large set, or the elements packed in the head.
 func (s *SortedSet) Score(member []byte) (score float64, found bool) {
 	if s.unpacked != nil {
 		score, found = s.unpacked[string(member)]
@@ -135,7 +139,9 @@ func (s *SortedSet) Set(member []byte, score float64) {
 	s.replace(member, score, old, found)
 }
 
-// replace is Set for a caller that has the results of Score.
+// replace adds a member or changes its score. old and found are the caller's results of Score, which saves a second
+// lookup. The score is part of an element's sort key, so a change removes the element and inserts it again. A set
+// that outgrows its head moves to a temporary map, and from there to subkeys.
 func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 	if found && old == score {
 		return
@@ -145,6 +151,7 @@ func (s *SortedSet) replace(member []byte, score, old float64, found bool) {
 	}
 	s.size++
 	s.changed = true
+	// Track the encoding that Redis would use, because clients can observe it, as in OBJECT ENCODING and ZSCAN.
 	s.skiplist = s.skiplist || s.size > maxListpackScores || len(member) > collection.MaxListpackLength
 	if !s.skiplist {
 		score += 0 // Redis's listpack stores -0 as 0
@@ -176,6 +183,8 @@ func (s *SortedSet) Remove(member []byte) bool {
 	return found
 }
 
+// remove removes a member, which must exist with this score, from whichever form the set has: the temporary map of a
+// set that has just outgrown its head, the subkeys of a large set, or the elements packed in the head.
 func (s *SortedSet) remove(member []byte, score float64) {
 	s.size--
 	s.changed = true
@@ -191,7 +200,9 @@ func (s *SortedSet) remove(member []byte, score float64) {
 	s.packed = append(s.packed[:i], s.packed[i+1:]...)
 }
 
-// Save writes the changes to the store as one change of the key. It does nothing if there are none.
+// Save writes the changes to the store as one change of the key, and does nothing if there are none. An empty set
+// deletes the key. A small set is packed into the head. For a large one, the head gets the root of the tree, and Save
+// also sweeps a few of the stale members that an earlier range deletion left in the member index.
 func (s *SortedSet) Save() {
 	if !s.changed {
 		return
@@ -218,6 +229,7 @@ func (s *SortedSet) Save() {
 	}
 	head := append(make([]byte, 0, s.packedBytes()), flags)
 	for _, p := range s.packed {
+		// The key encodes -0 like 0, so that they sort as equal. The lowest bit of the length keeps the sign.
 		length := uint64(2 * len(p.key))
 		if p.negativeZero {
 			length++
@@ -246,7 +258,8 @@ func (s *SortedSet) index(member []byte) int {
 	return -1
 }
 
-// search returns how many packed elements have smaller keys.
+// search returns how many elements of a small set, which is packed in the head, sort before key. That is both the
+// rank of key and the index at which to insert it.
 func (s *SortedSet) search(key []byte) int {
 	low, high := 0, len(s.packed)
 	for low < high {
@@ -264,14 +277,17 @@ func sortKeyOf(member []byte, score float64) sortKey {
 	return p
 }
 
-// cutSortKey is sortKeyOf in the memory of a buffer, of which it returns the longer form.
+// cutSortKey appends the sort key of an element to buffer, and returns the key and the extended buffer. Many keys
+// can so share one allocation.
 func cutSortKey(buffer, member []byte, score float64) (p sortKey, longer []byte) {
 	from := len(buffer)
 	buffer = append(appendScore(buffer, score), member...)
 	return sortKey{buffer[from:len(buffer):len(buffer)], score == 0 && math.Signbit(score)}, buffer
 }
 
-// scored decodes the key. The returned member shares its memory.
+// scored decodes an element's sort key into member and score. It reverses appendScore, which sets the sign bit of a
+// positive score and inverts all bits of a negative one so that the bytes sort like the numbers. The returned member
+// shares the key's memory.
 func (p sortKey) scored() Scored {
 	if len(p.key) < scoreBytes { // the name of a subkey is damaged
 		return Scored{}
@@ -288,7 +304,9 @@ func (p sortKey) scored() Scored {
 	return Scored{p.key[scoreBytes:], math.Float64frombits(n)}
 }
 
-// appendScore appends eight bytes that sort like scores. -0 and 0 give the same bytes.
+// appendScore appends a score as eight bytes whose byte order is the numeric order, for the keys of elements. Setting
+// the sign bit puts positive scores above negative ones. Inverting all bits of a negative score puts larger
+// magnitudes first. -0 and 0 give the same bytes.
 func appendScore(dst []byte, score float64) []byte {
 	n := math.Float64bits(score + 0) // -0 + 0 is 0
 	if n>>63 == 1 {

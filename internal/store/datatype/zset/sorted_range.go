@@ -11,7 +11,8 @@ type Bound []byte
 // BeforeScore returns the position before all elements with a score.
 func BeforeScore(score float64) Bound { return appendScore(nil, score) }
 
-// BehindScore returns the position after all elements with a score.
+// BehindScore returns the position after all elements with a score. Element keys begin with the encoded score, so
+// that position is the encoded score plus one, as a big-endian number.
 func BehindScore(score float64) Bound {
 	b := appendScore(nil, score)
 	for i := scoreBytes - 1; ; i-- { // ends, as no score has only bytes of 0xff
@@ -67,7 +68,9 @@ func (s *SortedSet) countIn(r Range) int {
 // longVisit is the number of elements after which counting the rest of a range costs little in comparison.
 const longVisit = 1 << 14
 
-// VisitAll is Visit for a caller that needs the whole range. If that exceeds the read limit, it stops early.
+// VisitAll visits all elements of a range, for a command that needs every one. After longVisit elements it counts the
+// rest once, and stops if they would exceed the command's read limit, which fails the command. So an oversized range
+// fails early, and short ranges do not pay for the count.
 func (s *SortedSet) VisitAll(r Range, visit func(Scored)) {
 	seen := 0
 	s.visitKeys(r, func(p sortKey) bool {
@@ -83,15 +86,18 @@ func (s *SortedSet) Visit(r Range, visit func(Scored) bool) {
 	s.visitKeys(r, func(p sortKey) bool { return visit(p.scored()) })
 }
 
+// visitKeys visits the sort keys of the elements in a range, honoring its direction, skip and limit, until visit
+// returns false. All range reads build on it. Skipped elements are not scanned: the start is found by rank.
 func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
 	s.writeSubkeys()
 	if r.Limit == 0 {
 		return
 	}
 	each := func(p sortKey) bool {
-		r.Limit--
+		r.Limit-- // a negative limit never reaches 0
 		return visit(p) && r.Limit != 0
 	}
+	// An element's value in the tree is empty unless its score is -0.
 	visitElement := func(key, value []byte) bool { return each(sortKey{key, len(value) > 0}) }
 	if s.tree != nil && r.Skip > 0 && !r.Reverse {
 		s.tree.AscendAt(s.Rank(r.From)+r.Skip, func(key, value []byte) bool {
@@ -112,6 +118,8 @@ func (s *SortedSet) visitKeys(r Range, visit func(sortKey) bool) {
 	}
 }
 
+// visitPacked visits the elements between r.From and r.To in a small set, which is packed in the head, until each
+// returns false. It follows r.Reverse. The caller handles r.Skip and r.Limit.
 func (s *SortedSet) visitPacked(r *Range, each func(sortKey) bool) {
 	from, to := s.search(r.From), len(s.packed)
 	if r.To != nil {
@@ -128,7 +136,9 @@ func (s *SortedSet) visitPacked(r *Range, each func(sortKey) bool) {
 	}
 }
 
-// skip moves the start of a range past the elements to skip, and reports whether any are left.
+// skip applies r.Skip, the offset of a range, without reading the skipped elements: it computes the rank at which the
+// visit starts and moves the bound there. That is r.From, or r.To for a reverse range. It returns false if the offset
+// leads beyond the end of the set.
 func (s *SortedSet) skip(r *Range) bool {
 	if r.Skip == 0 {
 		return true
@@ -173,19 +183,23 @@ func (s *SortedSet) At(rank int) (e Scored, found bool) {
 // walkedRanks is the distance up to which walking to the next rank reads fewer subkeys than searching for it.
 const walkedRanks = 128
 
-// AtRanks returns the elements with some ranks, in the same order. Elements that cannot be read stay empty.
+// AtRanks returns the elements with the given ranks, in the same order, for ZRANDMEMBER. Ranks may repeat. It reads
+// them in ascending order, and continues one scan while the next rank is near, which is cheaper than a seek. Elements
+// that cannot be read stay empty.
 func (s *SortedSet) AtRanks(ranks []int) []Scored {
 	elements, wanted := make([]Scored, len(ranks)), make([]int, len(ranks))
 	for i := range wanted {
 		wanted[i] = i
 	}
 	slices.SortFunc(wanted, func(a, b int) int { return ranks[a] - ranks[b] })
+	// wanted has the indexes of the ranks that are still unread. Each round is one scan. A round without progress, as
+	// after the read limit is exceeded, ends the loop.
 	for before := -1; len(wanted) > 0 && len(wanted) != before; {
 		before = len(wanted)
 		rank := ranks[wanted[0]]
 		s.Visit(Range{Skip: rank, Limit: -1}, func(e Scored) bool {
 			for again := false; len(wanted) > 0 && ranks[wanted[0]] == rank; again, wanted = true, wanted[1:] {
-				if again && s.tree != nil && !s.store.MayRead(len(e.Member)) { // limits the size of the reply
+				if again && s.tree != nil && !s.store.MayRead(len(e.Member)) { // repeats count as reads too
 					wanted = nil
 					break
 				}

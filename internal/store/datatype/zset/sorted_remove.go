@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// RemoveRange removes the elements of a range, which must ascend, and returns how many there were.
+// RemoveRange removes the elements of a range, which must not be reversed, and returns how many there were. A small
+// range is removed element by element. A large one is removed by rank, which can use a range deletion.
 func (s *SortedSet) RemoveRange(r Range) int {
 	// Most ranges are small, so first try to collect the whole range: that needs no ranks.
 	var few collection.Batch
@@ -24,12 +25,15 @@ func (s *SortedSet) RemoveRange(r Range) int {
 	return n
 }
 
-// Pop removes and returns up to n elements with the lowest scores, or the highest.
+// Pop removes and returns up to n elements with the lowest scores, or the highest. It deletes them one by one if the
+// command's budget for removals allows, and otherwise as a range of ranks. If they exceed what a reply may hold, the
+// command fails and Pop removes nothing.
 func (s *SortedSet) Pop(highest bool, n int) []Scored {
 	var popped collection.Batch
 	s.store.Skim(func() {
 		s.visitKeys(Range{Reverse: highest, Limit: n}, func(p sortKey) bool {
 			popped.Add(p.key, p.value())
+			// The reply has two values for each element, and at least the bytes of the members.
 			return s.store.CanReturn(2*popped.Len(), len(popped.Data)-scoreBytes*popped.Len())
 		})
 	})
@@ -49,8 +53,10 @@ func (s *SortedSet) Pop(highest bool, n int) []Scored {
 // affordable returns the cost of the largest batch that may be written. Each element has two subkeys.
 func (s *SortedSet) affordable() int { return s.store.Budget().Available() / 2 }
 
-// removeRanks removes n elements from a rank on, from a set with subkeys. If the budget allows, it writes the remaining
-// elements again or deletes the removed ones, whichever are fewer. Otherwise it leaves stale members.
+// removeRanks removes n consecutive elements, starting at rank first, from a set that is stored in subkeys. It bounds
+// the writes of one command. If the budget for removals allows, it rebuilds the set from the remaining elements or
+// deletes the removed ones, whichever are fewer. Otherwise it deletes a range of the score-ordered tree only, and
+// leaves stale entries in the member index, which later writes sweep.
 func (s *SortedSet) removeRanks(first, n int) {
 	left, limit := s.size-n, s.affordable()
 	if left <= 0 {
@@ -72,15 +78,17 @@ func (s *SortedSet) removeRanks(first, n int) {
 	case n*collection.SubkeyCost <= limit && s.tree.Collect(&removed, from, to, limit):
 		s.removeAll(&removed, false)
 	default:
-		// The removed members stay in the member index, at any hash. Unless the sweep restarts, lookups would take them
-		// for live ones.
+		// The removed members stay in the member index, at any hash. Unless the sweep restarts, lookups would treat
+		// them as live.
 		s.tree.RemoveRange(from, to)
 		s.size, s.changed = left, true
 		s.stale.restart()
 	}
 }
 
-// removeAll removes existing elements, which ascend, or descend if down is set.
+// removeAll removes a batch of existing elements, which ascend, or descend if down is set. A small batch is removed
+// one by one, and a large one from the tree in bulk. The command's budget for removals is charged twice, because each
+// element has two subkeys: one in the score-ordered tree and one in the member index.
 func (s *SortedSet) removeAll(b *collection.Batch, down bool) {
 	s.store.Budget().Spend(2 * b.Cost())
 	if b.Len() <= collection.MaxNodeWeight || s.tree == nil {

@@ -21,8 +21,8 @@ const (
 	maxScannedStale = 1024
 )
 
-// staleMembers is the state of the sweep. Stale members can exist only among the left hashes that begin at next,
-// wrapping around.
+// staleMembers is the progress of the sweep that deletes stale entries from the member index. They can exist only in
+// the range of hashes that begins at next and has the length left, wrapping around.
 type staleMembers struct {
 	next, left uint32
 	// changes counts the members that were added or removed since the last sweep. It is not stored.
@@ -70,7 +70,10 @@ func (s *SortedSet) sweep() {
 	}
 }
 
-// sweepSteps checks about steps entries of the member index, deletes the stale ones, and advances the sweep position.
+// sweepSteps does one increment of garbage collection in the member index, the hash-ordered subkeys that map members
+// to scores. A large range removal deletes elements only from the score-ordered tree, and leaves stale entries in
+// that index. sweepSteps checks about steps entries, deletes the stale ones, and advances the stored cursor.
+//
 // It is separate from sweep because its variables escape to the heap, even if it returns at once.
 func (s *SortedSet) sweepSteps(steps int) {
 	m := &s.stale

@@ -38,8 +38,9 @@ func (s *SortedSet) unpack() {
 	s.packed = nil
 }
 
-// writeSubkeys moves the elements from unpacked, if there are any, to the member index and the tree. Methods that need
-// the order of the elements call it first.
+// writeSubkeys finishes the conversion of a set that has outgrown its head during this command. Such a set keeps its
+// elements in the map s.unpacked, so that the member index and the tree can be built in one pass here. Save and all
+// methods that need the order of the elements call it first. It does nothing for other sets.
 func (s *SortedSet) writeSubkeys() {
 	if s.unpacked == nil {
 		return
@@ -52,7 +53,8 @@ func (s *SortedSet) writeSubkeys() {
 	s.fillSubkeys(keys)
 }
 
-// Fill adds elements, whose members must all differ, to an empty set. That is cheaper than to add them one by one.
+// Fill adds elements, whose members must all differ, to an empty set, as for ZUNIONSTORE. A set with too many
+// elements for the head gets its subkeys built in one pass, which is cheaper than adding the elements one by one.
 func (s *SortedSet) Fill(elements []Scored) {
 	if len(elements) <= maxPackedScores {
 		for _, e := range elements {
@@ -60,7 +62,7 @@ func (s *SortedSet) Fill(elements []Scored) {
 		}
 		return
 	}
-	if !s.store.CanRead(0) {
+	if !s.store.CanRead(0) { // the command has exceeded its read limit, and fails anyway
 		return
 	}
 	keys, size := make([]sortKey, len(elements)), 0
@@ -75,7 +77,9 @@ func (s *SortedSet) Fill(elements []Scored) {
 	s.fillSubkeys(keys)
 }
 
-// fillSubkeys builds the member index and the tree from all elements. The set must have no subkeys yet.
+// fillSubkeys writes all elements of a large set as subkeys, in its two structures: the member index, which maps
+// members to scores, and the tree in score order. The set must have no subkeys yet. The values share one buffer, to
+// save allocations.
 func (s *SortedSet) fillSubkeys(keys []sortKey) {
 	slices.SortFunc(keys, func(a, b sortKey) int { return bytes.Compare(a.key, b.key) })
 	name, values := []byte(nil), make([]byte, 0, scoreBytes*len(keys))
@@ -115,6 +119,8 @@ func (s *SortedSet) removeSubkeys(member []byte, p sortKey) {
 	s.stale.changes++
 }
 
+// subkeyScore looks up a member's score in the member index of a large set. An entry that a range deletion has left
+// behind (a stale one) counts as absent.
 func (s *SortedSet) subkeyScore(member []byte) (score float64, found bool) {
 	value, found := s.store.Subkey(collection.SubkeyName(member))
 	if !found {
@@ -135,9 +141,12 @@ func (s *SortedSet) readScore(value []byte) (score float64, ok bool) {
 	return math.Float64frombits(binary.BigEndian.Uint64(value)), true
 }
 
-// Scan visits about count members from a cursor on, and returns the cursor of the next page; 0 at the end. A member
-// that exists during the whole scan is visited at least once. The member is valid during the call of visit, which must
-// not write. As in Redis, a listpack is visited whole, by score.
+// Scan implements ZSCAN: it visits about count members, starting at a cursor, and returns the cursor of the next
+// page, or 0 at the end. Members are visited in the order of their hashes, and the cursor is a hash, so a member that
+// exists during the whole scan is visited at least once. As in Redis, a small set (a listpack) is visited in one
+// call, by score.
+//
+// The member is valid during the call of visit, which must not write.
 func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uint64) {
 	s.writeSubkeys()
 	if s.tree == nil || !s.skiplist {
@@ -152,6 +161,8 @@ func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uin
 	}
 	seen, stale, size, last := 0, 0, 0, uint32(0)
 	s.ascendMembers(uint32(cursor), collection.Hashes, func(_ []byte, hash uint32, e Scored) bool {
+		// The cursor is only a hash, so a page must not end between two members with the same hash. Stale entries,
+		// which a range deletion has left behind, are skipped, but bound the work of a page too.
 		if (seen >= count || size >= collection.MaxScanBytes || stale >= maxScannedStale) && hash != last {
 			next = uint64(hash)
 			return false
@@ -167,7 +178,9 @@ func (s *SortedSet) Scan(cursor uint64, count int, visit func(Scored)) (next uin
 	return next
 }
 
-// ascendMembers visits the entries of the member index whose hashes lie in [from, to), including stale ones.
+// ascendMembers visits the entries of the member index whose hashes lie in [from, to), including stale ones that a
+// range deletion has left behind. A subkey's name is the hash and the member. A long member does not fit into the
+// name, and is read from the value, after the score.
 func (s *SortedSet) ascendMembers(from, to uint32, visit func(name []byte, hash uint32, e Scored) bool) {
 	s.store.Ascend(collection.HashBound(from), collection.HashBound(to), func(name, value []byte) bool {
 		score, ok := s.readScore(value)
@@ -188,7 +201,9 @@ type elementSubkeys struct{}
 // HasSubkeys implements [collection.ElementSubkeys].
 func (elementSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && head[0]&flagSubkeys != 0 }
 
-// ChangedBy implements [collection.ElementSubkeys].
+// ChangedBy implements [collection.ElementSubkeys]. It decodes a written subkey, or a deleted one if value is nil,
+// into the member and score for a CDC event. counts is false for subkeys outside the member index, such as those of
+// the score-ordered tree, so that each change is reported once. ok is false for corrupt data.
 func (elementSubkeys) ChangedBy(subkey, value []byte) (e collection.Changed, counts, ok bool) {
 	// Subkeys are named as in a map, but have other values.
 	e, counts, ok = collection.MapSubkeys{}.ChangedBy(subkey, nil)

@@ -49,10 +49,12 @@ var commands = command.Family{
 
 var geoCommands = command.Family{Group: command.GroupGeo, Category: "@geo", FeatureLevel: feature.Geo}
 
+// dumpSortedSet encodes a sorted set in Redis's RDB format, as for DUMP. It writes the highest score first, because
+// Redis loads that order faster.
 func dumpSortedSet(s collection.Store) *rdb.Encoder {
 	z := Open(s)
 	e := rdb.NewSortedSet(z.Len())
-	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool { // which Redis inserts faster
+	z.Visit(Range{Reverse: true, Limit: -1}, func(m Scored) bool {
 		e.Text(m.Member)
 		e.Score(m.Score)
 		return true
@@ -69,6 +71,8 @@ func restoreSortedSet(s collection.Store, v *rdb.Value) {
 	z.Save()
 }
 
+// validSortedSet reports whether a decoded RDB value, in which members and scores alternate, may be restored as a
+// sorted set: all scores must be numbers, and no member may repeat.
 func validSortedSet(v *rdb.Value) bool {
 	for i := 1; i < len(v.Elements); i += 2 {
 		if _, ok := syntax.ParseDouble(v.Elements[i]); !ok {

@@ -84,7 +84,7 @@ func (b *Batch) addOwned(kind changeKind, data []byte, keyBytes int) {
 	b.bytes += len(data) + recordBytes
 }
 
-// Cache is what a batch tells of its changes.
+// Cache is a value cache that [Batch.Replay] keeps consistent with the commits.
 type Cache interface {
 	// Prefetch gets up to [prefetch.Group] keys that are about to change.
 	Prefetch(keys [][]byte)
@@ -94,8 +94,9 @@ type Cache interface {
 	DeleteRange(span engine.Span)
 }
 
-// Replay passes all changes to a cache, in order. The cache must not change their memory, which may belong to [Tables]
-// already.
+// Replay passes all changes of a committed batch to the value cache, in order, so that the cache never serves an
+// overwritten value. It works in groups, and prefetches each group's cache entries first so that their CPU cache
+// misses overlap. The cache must not modify the keys and values, which may already belong to [Tables].
 func (b *Batch) Replay(to Cache) {
 	for group := range slices.Chunk(b.changes, prefetch.Group) {
 		b.keys = b.keys[:0]
@@ -103,7 +104,7 @@ func (b *Batch) Replay(to Cache) {
 			b.keys = append(b.keys, group[i].key())
 		}
 		to.Prefetch(b.keys)
-		clear(b.keys)
+		clear(b.keys) // the reused slice must not keep the records alive
 		for i := range group {
 			switch c := &group[i]; c.kind {
 			case changeSet:

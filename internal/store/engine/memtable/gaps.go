@@ -33,16 +33,16 @@ type skipLog struct {
 	useless   []bool
 }
 
-// FoundLive tells the cursor that the scan found a live key, in the tables or in the underlying engine. The key is
-// copied.
+// FoundLive records that the scan found a live key, in the memtables or in the underlying engine, which ends the
+// current run of deleted keys. The key is copied.
 func (c *Cursor) FoundLive(key []byte) {
 	p := &c.skipped
 	p.endRun(c, key, true)
 	p.lastLive, p.hasLive, p.run = append(p.lastLive[:0], key...), true, 0
 }
 
-// FoundDeleted tells the cursor that the key which Next returned last is deleted, and whether the underlying engine
-// still has it.
+// FoundDeleted records for Prune that the key which Next returned last is deleted. inUnderlying says whether the
+// underlying engine still has the key. If neither it nor an older memtable does, the tombstone can be dropped.
 func (c *Cursor) FoundDeleted(inUnderlying bool) {
 	p := &c.skipped
 	p.run++
@@ -51,14 +51,15 @@ func (c *Cursor) FoundDeleted(inUnderlying bool) {
 	}
 }
 
-// SkippedDeleted tells the cursor that the underlying engine skipped n deleted keys of its own.
+// SkippedDeleted records that the underlying engine skipped n deleted keys of its own.
 func (c *Cursor) SkippedDeleted(n int) { c.skipped.run += n }
 
-// ReachedEnd tells the cursor that the scan went through its whole span.
+// ReachedEnd records that the scan has covered its whole span.
 func (c *Cursor) ReachedEnd() { c.skipped.endRun(c, nil, false) }
 
-// endRun ends the current run at a live key, or at the end of the span if hasKey is false. It keeps the gap if it is
-// long enough and the longest yet.
+// endRun ends a scan's current run of consecutive deleted keys: at a live key, or at the end of the scanned span if
+// hasKey is false. If the run is long enough and the longest so far, it saves the gap between the surrounding live
+// keys. Prune later marks that gap as one deleted range, which scans jump over.
 func (p *skipLog) endRun(c *Cursor, key []byte, hasKey bool) {
 	if p.run < c.view.tables.longGap || p.run <= p.longestRun {
 		return
@@ -67,6 +68,8 @@ func (p *skipLog) endRun(c *Cursor, key []byte, hasKey bool) {
 	if c.down {
 		lower, lowerLives, upper, upperLives = upper, upperLives, lower, lowerLives
 	}
+	// The gap must exclude both live keys. Appending a zero byte gives the next possible key, and End is exclusive.
+	// Where there is no live key, the gap reaches the bound of the span.
 	p.longestRun, p.longestGap = p.run, engine.Span{Start: bytes.Clone(c.span.Start), End: bytes.Clone(c.span.End)}
 	if lowerLives {
 		p.longestGap.Start = append(bytes.Clone(lower), 0)
@@ -76,8 +79,9 @@ func (p *skipLog) endRun(c *Cursor, key []byte, hasKey bool) {
 	}
 }
 
-// Prune removes useless deletions that the cursor skipped from the newest table, and hides the longest gap there. Call
-// it when the scan is over.
+// Prune speeds up later scans of a range with many tombstones, such as a queue. Call it when the scan is over. In the
+// newest memtable, it marks the longest run of deleted keys that the scan saw as one deleted range, and drops the
+// tombstones that are no longer needed. Neither changes what readers see.
 func (c *Cursor) Prune() {
 	skipped, t := &c.skipped, c.view.tables
 	if skipped.longestRun == 0 && !slices.Contains(skipped.useless, true) {
@@ -101,8 +105,12 @@ func (c *Cursor) Prune() {
 	t.version.Add(1) // so that the next view shows fewer deletions
 }
 
-// hideGap hides a range in which no older table and no underlying record is live. It merges the range with hidden ones
-// that it touches.
+// hideGap marks a key range as deleted, so that scans jump over it instead of stepping through its tombstones. No
+// older memtable and no record of the underlying engine may be live in the range. The table's own records stay
+// visible.
+//
+// It merges the range with hidden ranges that it touches. It drops the gap if maxGaps other ranges remain, because
+// each read checks all of them.
 func (t *table) hideGap(gap engine.Span) {
 	t.hiddenMu.Lock()
 	defer t.hiddenMu.Unlock()
@@ -120,7 +128,9 @@ func (t *table) hideGap(gap engine.Span) {
 	}
 }
 
-// dropDeletion removes the deletion r, unless the key has been written again.
+// dropDeletion removes a tombstone that a scan has found to be unnecessary. It does nothing if the key has been
+// written since. A write after the scan's view was taken always makes a new cell, so comparing the pointers detects
+// it.
 func (t *table) dropDeletion(r record) {
 	p := t.partition(engine.Partition(r.key()))
 	p.Lock()
@@ -131,9 +141,12 @@ func (t *table) dropDeletion(r record) {
 	t.remove(p, r)
 }
 
-// ChangeUnderlying calls change, which changes the underlying engine by other means than WriteOldest. change must first
-// write all earlier commits to it, and nobody may commit to the changed keys meanwhile. Prune does nothing for cursors
-// that overlap with the change.
+// ChangeUnderlying runs change, which modifies the underlying engine without going through the memtables, as an
+// ingestion does. change must first write all earlier commits to that engine, and no commit may touch the changed
+// keys meanwhile.
+//
+// The counters disable Prune for scans that overlap with the change. A range that such a scan saw as empty may have
+// records now, and marking it as deleted would hide them.
 func (t *Tables) ChangeUnderlying(change func() error) error {
 	count := func(n int) {
 		t.commits.Lock()

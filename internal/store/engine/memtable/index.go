@@ -14,14 +14,14 @@ var seed = maphash.MakeSeed()
 // hashOf returns the hash of a key. It differs between processes, so no order may depend on it.
 func hashOf(key []byte) uint32 { return uint32(maphash.Bytes(seed, key)) }
 
-// cellIndex finds the cells of a partition by their keys. A cell lies at the place that its hash names, or at the next
-// one that was free. With Go's map, a commit could not prefetch the places of its keys.
+// cellIndex is a hash table with linear probing that finds a partition's cells by key. It replaces Go's map so that a
+// commit can prefetch the buckets of its keys.
 type cellIndex struct {
 	places []place // a power of two; at least a quarter of them is free
 	used   int
 }
 
-// place is free if it has no cell.
+// place is a bucket of the hash table. It is free if it has no cell.
 type place struct {
 	hash uint32
 	cell *cell
@@ -29,10 +29,11 @@ type place struct {
 
 func newCellIndex() cellIndex { return cellIndex{places: make([]place, firstPlaces)} }
 
-// wrap turns a hash, or a position beyond the places, into a position.
+// wrap reduces a hash or a position modulo the number of buckets.
 func (x *cellIndex) wrap(i uint32) uint32 { return i & uint32(len(x.places)-1) }
 
-// search returns the position of a key's cell, or else the free one where it belongs.
+// search returns the position of the bucket with a key's cell, or else of the free bucket where the cell belongs. The
+// linear probing ends because the table is never full.
 func (x *cellIndex) search(key []byte, hash uint32) uint32 {
 	for i := x.wrap(hash); ; i = x.wrap(i + 1) {
 		if p := &x.places[i]; p.cell == nil || p.hash == hash && p.cell.hasKey(key) {
@@ -44,7 +45,8 @@ func (x *cellIndex) search(key []byte, hash uint32) uint32 {
 // find returns the cell of a key, or nil.
 func (x *cellIndex) find(key []byte, hash uint32) *cell { return x.places[x.search(key, hash)].cell }
 
-// put adds a cell, or replaces the one that has the same key.
+// put adds a cell (a memtable's record of a key) to the hash table, or replaces the one with the same key. The table
+// doubles when it is more than three quarters full, which keeps probe sequences short.
 func (x *cellIndex) put(hash uint32, c *cell) {
 	p := &x.places[x.search(c.key(), hash)]
 	if p.cell == nil {
@@ -56,6 +58,8 @@ func (x *cellIndex) put(hash uint32, c *cell) {
 	}
 }
 
+// double doubles the hash table and reinserts all cells by linear probing. It uses the stored hashes, and need not
+// compare keys because they are all distinct.
 func (x *cellIndex) double() {
 	old := x.places
 	x.places = make([]place, 2*len(old))
@@ -71,14 +75,16 @@ func (x *cellIndex) double() {
 	}
 }
 
-// remove removes the cell of a key, if there is one. A search ends at a free place, so cells that had to pass this one
-// move up.
+// remove deletes the cell of a key from the hash table, if there is one. A lookup by linear probing stops at the
+// first free bucket, so a hole would make later cells unreachable. remove therefore shifts them back into the hole
+// (backward-shift deletion).
 func (x *cellIndex) remove(key []byte, hash uint32) {
 	free := x.search(key, hash)
 	if x.places[free].cell == nil {
 		return
 	}
 	for i := x.wrap(free + 1); x.places[i].cell != nil; i = x.wrap(i + 1) {
+		// A cell may move only if the hole lies on its probe path, between its home bucket and its current one.
 		if passed := x.wrap(i - x.places[i].hash); passed >= x.wrap(i-free) {
 			x.places[free], free = x.places[i], i
 		}
@@ -87,10 +93,11 @@ func (x *cellIndex) remove(key []byte, hash uint32) {
 	x.used--
 }
 
-// prefetchPlace prefetches the place where the search for a hash begins.
+// prefetchPlace loads the home bucket of a hash into the CPU cache.
 func (x *cellIndex) prefetchPlace(hash uint32) { prefetch.At(&x.places[x.wrap(hash)]) }
 
-// prefetchCell prefetches the first cell with a hash.
+// prefetchCell loads the first cell with a hash into the CPU cache, ahead of a write of its key. It compares only
+// hashes, because comparing keys would wait for the very memory that it prefetches.
 func (x *cellIndex) prefetchCell(hash uint32) {
 	for i := x.wrap(hash); x.places[i].cell != nil; i = x.wrap(i + 1) {
 		if x.places[i].hash == hash {

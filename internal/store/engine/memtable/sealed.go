@@ -21,9 +21,12 @@ func (s Sealed) Bytes() (bytes int) {
 // DeletesRanges reports whether CopyTo writes range deletions.
 func (s Sealed) DeletesRanges() bool { return len(s.table.hiddenSpans()) > 0 }
 
-// CopyTo writes the hidden ranges, and then the newest record of each key in ascending order. It omits the deletion of
-// a key that was created and deleted within the table, unless exists finds the key in the underlying engine: in a
-// queue, scans would otherwise have to skip all deleted elements. It calls exists with ascending keys.
+// CopyTo writes the contents of a sealed memtable to b, for the underlying engine. The range deletions come first,
+// because the memtable's records are newer. Then follows the newest record of each key, in ascending order.
+//
+// It omits the tombstone of a key that was created and deleted within the memtable, unless exists finds the key in
+// the underlying engine. Otherwise scans of a queue would have to skip all deleted elements. It calls exists with
+// ascending keys.
 func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
 	hidden := s.table.hiddenSpans()
 	for _, span := range hidden {
@@ -34,7 +37,7 @@ func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
 			switch {
 			case !r.deleted:
 				b.Set(r.key(), r.value())
-			case anyContains(hidden, r.key()):
+			case anyContains(hidden, r.key()): // a range deletion makes the tombstone redundant
 			case r.deletedFirst || exists(r.key()):
 				b.Delete(r.key())
 			}
@@ -43,8 +46,9 @@ func (s Sealed) CopyTo(b Writer, exists func(key []byte) bool) {
 	})
 }
 
-// ascendSealed visits all records of a sealed table's partition in order. If nobody has needed the tree yet, it only
-// sorts them.
+// ascendSealed visits the records of one partition of a sealed memtable in key order, for a flush. The B-tree is
+// built lazily, by scans. If it is still empty, sorting the records is cheaper than building it. visit runs without
+// the lock, so that a throttled flush does not block readers; it must return true.
 func (p *partition) ascendSealed(visit func(record) bool) {
 	p.Lock()
 	if p.tree.Len() > 0 {
@@ -58,7 +62,9 @@ func (p *partition) ascendSealed(visit func(record) bool) {
 	visitSorted(records, visit)
 }
 
-// bySlot returns a copy of a partition's records that is sorted by their slots. It counts them instead of comparing.
+// bySlot returns a copy of a partition's records, grouped in ascending order of the low byte of their hash slot. It
+// is a counting sort, and the first pass of sorting a memtable for a flush: it needs no comparisons, and leaves only
+// small groups to sort.
 func bySlot(records []record) []record {
 	var starts [1<<8 + 1]int
 	for _, r := range records {
@@ -78,14 +84,17 @@ func bySlot(records []record) []record {
 // slot returns the third byte of the key, which tells the slots of a partition apart.
 func (r record) slot() uint8 { return uint8(r.order >> 56) }
 
-// visitSorted visits records in order, given those of bySlot. It orders them roughly without reading their cells, and
-// then a few at a time, which it prefetches.
+// visitSorted visits a partition's records in key order, given records that bySlot has grouped by hash slot. To avoid
+// CPU cache misses, it first sorts by record.order, eight key bytes that are stored inline. Then it takes a few
+// records at a time: it prefetches their keys, sorts those with equal order, and visits them. It ignores the result
+// of visit.
 func visitSorted(records []record, visit func(record) bool) {
 	for run := range runs(records, func(a, b record) bool { return a.slot() == b.slot() }) {
 		slices.SortFunc(run, compareOrders)
 	}
 	for len(records) > 0 {
 		n := min(prefetch.Group, len(records))
+		// Records with equal order are not sorted among themselves yet, so they must stay in one group.
 		for n < len(records) && records[n].order == records[n-1].order {
 			n++
 		}
@@ -113,9 +122,12 @@ func sortRecords(records []record) {
 
 func compareOrders(a, b record) int { return cmp.Compare(a.order, b.order) }
 
-// sortTies finishes the sorting of records that are sorted by their orders, which end at an offset of the keys. The
-// elements of a collection all have the same order at first. Comparing their keys would miss the CPU's cache in each
-// step, so they get the next eight bytes as their order for a while.
+// sortTies finishes sorting records by key. They are already sorted by record.order, an inline copy of the eight key
+// bytes that end at offset, so only runs with equal order remain. Such runs are common, since the subkeys of a
+// collection share a prefix.
+//
+// Comparing whole keys would miss the CPU cache at each step. So sortTies loads the next eight key bytes into order,
+// sorts by those, and recurses. It restores order afterwards, because the B-tree compares by it.
 func sortTies(records []record, offset int) {
 	for ties := range runs(records, func(a, b record) bool { return a.order == b.order }) {
 		order := ties[0].order
@@ -137,7 +149,8 @@ func sortTies(records []record, offset int) {
 	}
 }
 
-// runs returns each run of neighbors that are alike.
+// runs splits records into runs of consecutive records for which alike is true, and yields each run as a subslice.
+// The sorting code uses it to find the ties that one pass has left.
 func runs(records []record, alike func(a, b record) bool) iter.Seq[[]record] {
 	return func(yield func([]record) bool) {
 		for rest := records; len(rest) > 0; {

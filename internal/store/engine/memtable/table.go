@@ -21,7 +21,7 @@ const (
 	// recordBytes is about what a record takes in memory besides its key and value.
 	recordBytes = 80
 
-	// headBytes makes a cell as large as a cache line of the processor.
+	// headBytes makes a cell as large as a CPU cache line.
 	headBytes = 30
 )
 
@@ -65,12 +65,13 @@ func searchRecord(key []byte) record {
 	return record{orderOf(key), &cell{data: key, keyBytes: uint32(len(key))}}
 }
 
-// orderOf returns the eight bytes behind the first two, which choose the partition, as a number.
+// orderOf returns bytes 2 to 9 of a key as a number that sorts like them. The first two bytes select the partition.
 func orderOf(key []byte) uint64 { return orderAt(key, orderEnd-orderBytes) }
 
 const orderBytes = 8
 
-// orderAt returns the bytes of a key from an offset on as a number. Missing ones count as zeros.
+// orderAt returns eight bytes of a key, starting at an offset, as a big-endian number, so that sorting can compare
+// integers instead of keys. A short key is padded with zeros.
 func orderAt(key []byte, from int) uint64 {
 	if len(key) >= from+orderBytes {
 		return binary.BigEndian.Uint64(key[from:])
@@ -130,7 +131,9 @@ func (t *table) partition(index int) *partition {
 	return nil
 }
 
-// ensurePartition returns the partition with an index, and creates it if needed.
+// ensurePartition returns the memtable's partition for an index (the first two bytes of a key), and creates it if
+// needed. Partitions are in a two-level array whose rows are allocated on demand, since most are never used.
+// Concurrent commits need no lock: if two create the same row or partition, the compare-and-swap lets one win.
 func (t *table) ensurePartition(index int) *partition {
 	row := &t.partitions[index>>8]
 	if row.Load() == nil {
@@ -143,11 +146,11 @@ func (t *table) ensurePartition(index int) *partition {
 	return p.Load()
 }
 
-// each calls visit for the existing partitions from one index to another, both included, in order.
+// each calls visit for the memtable's existing partitions with indexes in [from, to], in key order.
 func (t *table) each(from, to int, visit func(index int, p *partition)) {
 	for index := from; index <= to; index++ {
 		if t.partitions[index>>8].Load() == nil {
-			index |= 0xff
+			index |= 0xff // partitions are allocated in rows of 256: skip the rest of this absent row
 			continue
 		}
 		if p := t.partition(index); p != nil {
@@ -156,7 +159,9 @@ func (t *table) each(from, to int, visit func(index int, p *partition)) {
 	}
 }
 
-// get returns the table's record of a key. It returns Deleted also for a key in a hidden range.
+// get looks up a key in one memtable. Unknown means that the caller must ask older memtables and the underlying
+// engine. A key in a deleted range counts as Deleted only if the memtable has no record of it, because the memtable's
+// own records are newer than its range deletions.
 func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 	if p := t.partition(engine.Partition(key)); p != nil {
 		p.RLock()
@@ -171,7 +176,9 @@ func (t *table) get(key []byte, hash uint32) ([]byte, State) {
 	return nil, Unknown
 }
 
-// prefetch prefetches what put reads for up to [prefetch.Group] changes. It returns the hashes of their keys.
+// prefetch loads into the CPU cache the memory that put will read for up to [prefetch.Group] changes, and returns the
+// hashes of their keys. It makes one pass for each pointer on the way (partition, hash bucket, cell), so that the
+// cache misses of different keys overlap. Prefetching is only a hint, so it skips a partition that is locked.
 func (t *table) prefetch(changes []change) (hashes [prefetch.Group]uint32) {
 	var partitions [prefetch.Group]*partition
 	for i := range changes {
@@ -190,7 +197,8 @@ func (t *table) prefetch(changes []change) (hashes [prefetch.Group]uint32) {
 	return hashes
 }
 
-// put applies a Set or Delete, and returns by how many bytes the table grows.
+// put applies a Set or Delete to the memtable, and returns by how many bytes the memtable grows. A Delete is stored
+// as a tombstone, since older data may have the key.
 func (t *table) put(c *change, hash uint32) int {
 	key := c.key()
 	p := t.ensurePartition(engine.Partition(key))
@@ -205,6 +213,8 @@ func (t *table) put(c *change, hash uint32) int {
 	}
 	growth := len(c.data) - len(old.data)
 	p.bytes += growth
+	// Views (snapshots) share cells with the table. A cell may be overwritten only if no view was taken since it was
+	// made. Otherwise the view must keep the old value, and a new cell replaces it.
 	if old.views == p.views {
 		old.data, old.deleted = c.data, deleted // overwritten in place, without an allocation
 	} else {
@@ -246,8 +256,9 @@ func (t *table) remove(p *partition, r record) {
 	t.bytes.Add(-int64(len(r.data) + recordBytes))
 }
 
-// deleteRange hides a range and then removes the table's records in it. In this order, a concurrent reader never sees
-// an older value of a removed key.
+// deleteRange applies a range deletion to the memtable. It first records the range as hidden, which masks older
+// memtables and the underlying engine, and then removes the memtable's own records in it. In the opposite order, a
+// concurrent reader could miss a removed key here and find an older value.
 func (t *table) deleteRange(span engine.Span) {
 	t.hiddenMu.Lock()
 	t.hidden.Store(new(append(slices.Clone(t.hiddenSpans()), span)))
@@ -256,7 +267,7 @@ func (t *table) deleteRange(span engine.Span) {
 	t.each(engine.Partition(span.Start), engine.Partition(span.End), func(index int, p *partition) {
 		p.Lock()
 		defer p.Unlock()
-		var removed []record
+		var removed []record // collected first: the tree must not change during an iteration
 		ascend(p.sortedTree(), index, span, func(r record) bool {
 			removed = append(removed, r)
 			return true
@@ -267,7 +278,8 @@ func (t *table) deleteRange(span engine.Span) {
 	})
 }
 
-// holdsMoreThan reports whether the table has more than limit records in a span.
+// holdsMoreThan reports whether the memtable has more than limit records in a span, which tells whether a range
+// deletion would be slow. It takes the write lock because sortedTree inserts pending records into the tree.
 func (t *table) holdsMoreThan(span engine.Span, limit int) bool {
 	n := 0
 	t.each(engine.Partition(span.Start), engine.Partition(span.End), func(index int, p *partition) {
@@ -290,6 +302,8 @@ func (t *table) hiddenSpans() []engine.Span {
 }
 
 // ascend visits the records of a partition's tree that lie in a span, in ascending order, until visit returns false.
+// index is the partition's. Only the partition of span.Start needs a seek, and only there is one valid: the tree's
+// comparison assumes that keys share their first two bytes.
 func ascend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	inside := func(r record) bool { return string(r.key()) < string(span.End) && visit(r) }
 	if index == engine.Partition(span.Start) {
@@ -299,7 +313,9 @@ func ascend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	}
 }
 
-// descend is ascend in descending order.
+// descend visits the records of a partition's tree that lie in a span, in descending order, until visit returns
+// false. index is the partition's. Only the partition of span.End needs a seek. The seek includes span.End, which the
+// span excludes, so that key is skipped.
 func descend(tree *tree, index int, span engine.Span, visit func(record) bool) {
 	inside := func(r record) bool { return string(r.key()) >= string(span.Start) && visit(r) }
 	if index != engine.Partition(span.End) {

@@ -46,9 +46,10 @@ type Writer interface {
 	DeleteRange(span engine.Span)
 }
 
-// Commit applies a batch, whose memory then belongs to the tables. A concurrent Get may see some of the changes before
-// the others; a [View] shows all or none.
+// Commit applies a batch to the newest memtable, which takes ownership of the batch's keys and values. A concurrent
+// Get may see some of the changes before the others; a [View] shows all or none.
 func (t *Tables) Commit(b *Batch) {
+	// The lock is shared, so commits run in parallel. Views and Seal take it exclusively, to never see half a commit.
 	t.commits.RLock()
 	defer t.commits.RUnlock()
 	newest, growth := (*t.all.Load())[0], 0
@@ -65,7 +66,7 @@ func (t *Tables) Commit(b *Batch) {
 	}
 	newest.bytes.Add(int64(growth))
 	newest.committed.Add(int64(b.bytes))
-	t.version.Add(1)
+	t.version.Add(1) // invalidates the cached view
 }
 
 // State is what tables know about a key.
@@ -78,7 +79,8 @@ const (
 	Present
 )
 
-// Get returns the newest value of a key, which the caller must not change.
+// Get looks up a key in the memtables, newest first, and returns the first value or deletion that it finds. Unknown
+// means that the caller must ask the underlying engine. The caller must not change the value.
 func (t *Tables) Get(key []byte) ([]byte, State) {
 	hash := hashOf(key)
 	for _, table := range *t.all.Load() {
@@ -132,8 +134,9 @@ func (t *Tables) DeletesMoreThan(b *Batch, limit int) bool {
 	return false
 }
 
-// Seal starts a new table for the next commits. It returns false and does nothing if the newest table is empty or has
-// taken less than minBytes of commits.
+// Seal makes the newest memtable immutable, so that it can be written to the underlying engine, and starts an empty
+// one for the next commits. It returns false and does nothing if the newest memtable is empty or has received less
+// than minBytes of commits. The list of memtables is copied, because Get reads it without a lock.
 func (t *Tables) Seal(minBytes int64) bool {
 	t.commits.Lock()
 	defer t.commits.Unlock()
@@ -145,8 +148,9 @@ func (t *Tables) Seal(minBytes int64) bool {
 	return true
 }
 
-// WriteOldest passes the oldest sealed table to write, which stores it in the underlying engine, and then drops the
-// table. It returns false if no table is sealed. One goroutine at a time may call it.
+// WriteOldest passes the oldest sealed memtable to write, which stores it in the underlying engine. Only then does it
+// drop the memtable, so readers always find the records in one of the two. It returns false if no memtable is sealed.
+// One goroutine at a time may call it.
 func (t *Tables) WriteOldest(write func(Sealed) error) (bool, error) {
 	all := *t.all.Load()
 	if len(all) == 1 {
@@ -157,7 +161,7 @@ func (t *Tables) WriteOldest(write func(Sealed) error) (bool, error) {
 	}
 	t.commits.Lock()
 	defer t.commits.Unlock()
-	all = *t.all.Load()
+	all = *t.all.Load() // commits continued during the write, and Seal may have added a table
 	t.setTables(slices.Clone(all[:len(all)-1]))
 	return true, nil
 }

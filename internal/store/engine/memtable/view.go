@@ -28,12 +28,14 @@ type partitionTree struct {
 	tree      *tree
 }
 
-// View returns a view of all keys. It calls openUnderlying while commits are blocked, so that the caller takes a
-// matching view of the underlying engine.
+// View returns a consistent snapshot of the memtables. It calls openUnderlying while commits are blocked, so that the
+// caller takes a matching snapshot of the underlying engine. If nothing has changed since the last view, it reuses
+// that view's layers.
 func (t *Tables) View(openUnderlying func()) View {
 	t.commits.RLock()
 	changed := t.changedLocked()
 	t.commits.RUnlock()
+	// Do most of the sorting before commits are blocked.
 	if changed {
 		t.sort(0, engine.Partitions-1)
 	}
@@ -68,7 +70,9 @@ func (t *Tables) sort(from, to int) {
 	}
 }
 
-// layers returns the layers of a view for a range of partitions. The caller holds commits for writing.
+// layers builds the contents of a view (a snapshot of the memtables) for a range of partitions: one layer for each
+// non-empty memtable, newest first, with its B-trees and deleted ranges. Only the newest memtable still changes, so
+// only its trees are cloned, copy-on-write. The caller holds commits for writing.
 func (t *Tables) layers(from, to int) []layer {
 	layers := make([]layer, 0, 1)
 	for i, table := range *t.all.Load() {
@@ -96,7 +100,9 @@ func (t *Tables) layers(from, to int) []layer {
 // Empty reports whether the tables had nothing to show: the underlying engine alone has the state.
 func (v *View) Empty() bool { return len(v.layers) == 0 }
 
-// Get returns the newest value of a key, which the caller must not change.
+// Get looks up a key in the snapshot of the memtables, newest first. Unknown means that the caller must ask the
+// underlying engine. Within a memtable, a record takes precedence over a deleted range, because it is newer. The
+// caller must not change the value.
 func (v *View) Get(key []byte) ([]byte, State) {
 	for i := range v.layers {
 		l := &v.layers[i]
@@ -147,12 +153,13 @@ func (v *View) Cursor(span engine.Span) *Cursor {
 	return c
 }
 
-// CursorDown returns a cursor over a span, in descending order.
+// CursorDown returns a cursor that merges the view's memtables over a span, in descending key order.
 func (v *View) CursorDown(span engine.Span) *Cursor {
 	c := &Cursor{view: v, span: span, layers: make([]layerIterator, len(v.layers)), down: true}
 	for i := range v.layers {
 		trees := v.layers[i].trees
 		n := firstTree(trees, span.End)
+		// span.End is exclusive, but its partition may also hold lower keys.
 		if n < len(trees) && trees[n].partition == engine.Partition(span.End) {
 			n++
 		}
@@ -169,8 +176,12 @@ func firstTree(trees []partitionTree, key []byte) int {
 	return n
 }
 
-// Next returns the next key with its value, or with Deleted. At the end it returns Unknown.
+// Next merges the memtables of a view: it returns the next key in scan order, with the value from the newest memtable
+// that has the key, or with Deleted. At the end it returns Unknown. It also remembers whether the record is a
+// tombstone that Prune might drop.
 func (c *Cursor) Next() (key, value []byte, state State) {
+	// Find the layer whose next key comes first in scan order. Layers are listed newest first, so the newest wins a
+	// tie.
 	newest := -1
 	for i := range c.layers {
 		r := c.layers[i].peek()
@@ -183,6 +194,7 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 	}
 	first := *c.layers[newest].peek()
 	value, state = first.result()
+	// A range deletion in a newer memtable deletes the record.
 	for i := range newest {
 		if anyContains(c.view.layers[i].hidden, key) {
 			value, state = nil, Deleted
@@ -193,6 +205,7 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 		c.newestDeletion = first
 	}
 	c.layers[newest].advance()
+	// Skip the older versions of the key.
 	for i := newest + 1; i < len(c.layers); i++ {
 		if r := c.layers[i].peek(); r != nil && bytes.Equal(r.key(), key) {
 			c.layers[i].advance()
@@ -202,9 +215,10 @@ func (c *Cursor) Next() (key, value []byte, state State) {
 	return key, value, state
 }
 
-// SkipTo moves an ascending cursor past all records below key.
+// SkipTo seeks an ascending cursor forward to the first record at or after key. Each memtable's iterator drops its
+// buffered records below key, and searches its B-trees again only if none is left.
 func (c *Cursor) SkipTo(key []byte) {
-	// The skipped keys may be live, so the next gap must not begin before key.
+	// Restart the run of deleted keys. The skipped keys may be live, and Prune must not mark them as a deleted range.
 	c.span.Start = bytes.Clone(key)
 	c.skipped.hasLive, c.skipped.run = false, 0
 	for i := range c.layers {
@@ -248,7 +262,9 @@ func (w *layerIterator) advance() {
 	}
 }
 
-// fill copies the next records into the buffer.
+// fill refills the iterator's buffer with the next records of one memtable, moving on to the next partition's B-tree
+// when one is exhausted. The B-tree can only be iterated with a callback, so each refill seeks again. The batch size
+// starts small and doubles, since many scans need only a few records.
 func (w *layerIterator) fill() {
 	w.records, w.limit = w.buffer[:0], min(max(2*w.limit, firstRecords), bufferedRecords)
 	if w.down {
@@ -257,6 +273,7 @@ func (w *layerIterator) fill() {
 	}
 	for len(w.trees) > 0 && w.trees[0].partition <= engine.Partition(w.span.End) {
 		take := func(r record) bool {
+			// The seek resumes at the last record of the previous batch, which must not be returned twice.
 			if w.last.cell != nil && bytes.Equal(r.key(), w.last.key()) {
 				return true
 			}
@@ -276,6 +293,9 @@ func (w *layerIterator) fill() {
 	}
 }
 
+// fillDown refills the buffer of a descending iterator from the highest partition that still has records in the span,
+// and drops exhausted partitions. It lowers the span's exclusive end to the last key copied, so that the next refill
+// resumes below that key.
 func (w *layerIterator) fillDown() {
 	take := func(r record) bool {
 		w.records = append(w.records, r)

@@ -16,7 +16,7 @@ import (
 // of the backlog, and they always leave gaps in which Go's scheduler polls the network. Only a level 0 that approaches
 // l0StopWrites lifts the limit.
 
-// cpuShare is CPU time per unit of wall time: 1 is one processor.
+// cpuShare is CPU time per unit of wall time: 1 is one CPU.
 type cpuShare float64
 
 const (
@@ -26,34 +26,35 @@ const (
 	// busyShare applies to any other load. fileReadShare is added while many reads pass through level 0.
 	busyShare, fileReadShare cpuShare = 0.1, 0.1
 
-	// furtherShare is added for each processor after the first, since requests then have others to run on.
+	// furtherShare is added for each CPU after the first, since requests then have others to run on.
 	furtherShare cpuShare = 0.3
 
-	// mostShare is the limit for each processor, and the budget of an idle engine.
+	// mostShare is the limit for each CPU, and the budget of an idle engine.
 	mostShare cpuShare = 0.75
 
-	// bytesPerProcessor is the write rate that adds one processor to the budget: enough to rewrite each small record
+	// bytesPerProcessor is the write rate that adds one CPU to the budget: enough to rewrite each small record
 	// about ten times.
 	bytesPerProcessor = 16 << 20
 
-	// Between these depths of level 0 the budget rises to all processors, so that commits do not reach l0StopWrites.
+	// Between these depths of level 0 the budget rises to all CPUs, so that commits do not reach l0StopWrites.
 	urgentLayers, criticalLayers = bulkLayers + 8, bulkLayers + 48
 
 	// compactionsShare is how much budget each running compaction needs. More of them would only finish later, and
-	// Pebble would compact level 0 into itself while the level below is taken.
+	// Pebble would compact level 0 into itself while another compaction holds the level below.
 	compactionsShare cpuShare = 0.4
 
 	// A compaction reads the clock after every clockKeys keys, and is charged once it has worked for shortestSlice.
 	clockKeys, shortestSlice = 16, 200 * time.Microsecond
 
-	// longestSlice limits one charge: a longer slice has mostly waited for the disk or for a processor.
+	// longestSlice limits one charge: a longer slice has mostly waited for the disk or for a CPU.
 	longestSlice = 2 * time.Millisecond
 
 	// sleepCredit is how much unused time may be spent later. A sleep lasts up to that much longer than requested.
 	sleepCredit = time.Millisecond
 )
 
-// compactionShare returns the budget of all compactions together.
+// compactionShare returns how many CPUs all compactions together may use. The budget follows the recent client load
+// r, so that compactions do not starve requests. layers is the number of sublevels in level 0.
 func compactionShare(r rates, processors, layers int) cpuShare {
 	all := cpuShare(processors)
 	share := mostShare * all
@@ -68,6 +69,8 @@ func compactionShare(r rates, processors, layers int) cpuShare {
 		share = min(share, needed)
 	case idle:
 	}
+	// Pebble stalls commits when level 0 gets too deep. To prevent that, the budget rises linearly to all CPUs
+	// between urgentLayers and criticalLayers, whatever the load.
 	urgency := min(max(cpuShare(layers-urgentLayers)/(criticalLayers-urgentLayers), 0), 1)
 	return share + urgency*(all-share)
 }
@@ -84,14 +87,16 @@ type budget struct {
 	paidUntil time.Time // when the work so far fits into the budget
 }
 
-// admits reports whether another compaction may start while so many run. Pebble's locks may be held.
+// admits reports whether the CPU budget is large enough for another compaction, given the number that are running.
+// The first one is always admitted. The caller may hold Pebble's locks.
 func (b *budget) admits(running int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.share >= compactionsShare*cpuShare(running)
 }
 
-// depth returns the layers of level 0, as they were at most bulkPeriod ago. It takes Pebble's lock.
+// depth returns the number of sublevels in level 0. Asking Pebble takes Pebble's lock, so the result is cached for
+// bulkPeriod.
 func (b *budget) depth() int {
 	return b.layers.conclude(&b.pace.usage, bulkPeriod, func(rates) int {
 		if db := b.db.Load(); db != nil {
@@ -101,7 +106,8 @@ func (b *budget) depth() int {
 	})
 }
 
-// charge accounts for a slice of work that has just ended, and sleeps until the budget covers it.
+// charge throttles a compaction: it accounts for a slice of work that has just ended, and sleeps until the CPU budget
+// covers that work. If no sleep is due, it still yields the CPU to requests.
 func (b *budget) charge(work time.Duration) {
 	if wait := b.book(min(work, longestSlice)); wait > 0 {
 		<-clock.After(wait)
@@ -110,7 +116,9 @@ func (b *budget) charge(work time.Duration) {
 	runtime.Gosched()
 }
 
-// book adds work to the account, and returns how long the caller must wait.
+// book charges a compaction's slice of work to the CPU budget that all compactions share, and returns how long the
+// compaction must sleep to stay within the budget. Like a token bucket, it advances paidUntil by work divided by the
+// allowed CPU share.
 func (b *budget) book(work time.Duration) time.Duration {
 	if b.unlimited.Load() {
 		return 0
@@ -119,6 +127,7 @@ func (b *budget) book(work time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := clock.Wall()
+	// Unused budget expires, except for sleepCredit. Otherwise compactions could run unthrottled after an idle time.
 	if earliest := now.Add(-work - sleepCredit); b.paidUntil.Before(earliest) {
 		b.paidUntil = earliest
 	}
@@ -126,7 +135,8 @@ func (b *budget) book(work time.Duration) time.Duration {
 	return b.paidUntil.Sub(now)
 }
 
-// budgetedPolicy is throttledPolicy for the levels below 0, which only compactions write.
+// budgetedPolicy is a Bloom filter policy that charges compactions to the CPU budget. It is used for the levels below
+// 0, which only compactions write. The filter writer is the only code of ours that Pebble calls for each key.
 type budgetedPolicy struct {
 	pebble.FilterPolicy
 	budget *budget
@@ -144,12 +154,14 @@ type budgetedWriter struct {
 	began  time.Time // of the current slice
 }
 
-// AddKey implements pebble.FilterWriter.
+// AddKey implements pebble.FilterWriter. Pebble calls it for each key that a compaction writes, so it serves as the
+// hook that throttles compactions: it measures the time worked and charges it to the CPU budget, which may sleep.
+// Reading the clock for every key would cost too much.
 func (w *budgetedWriter) AddKey(key []byte) {
 	if w.keys++; w.keys%clockKeys == 0 {
 		if work := clock.Wall().Sub(w.began); work >= shortestSlice {
 			w.budget.charge(work)
-			w.began = clock.Wall()
+			w.began = clock.Wall() // the sleep does not count as work
 		}
 	}
 	w.FilterWriter.AddKey(key)

@@ -37,7 +37,8 @@ const (
 	bulkFreeBytes = 4 << 30
 )
 
-// bulk recognizes bulk loads, and says when compactions wait for them.
+// bulk detects bulk loads (many writes, few reads from files) and decides whether compactions are postponed during
+// them.
 type bulk struct {
 	usage   *usage
 	loading periods[bool]
@@ -55,7 +56,9 @@ type sizes struct {
 	freeBytes   int64
 }
 
-// updateMayGrow decides whether level 0 may grow.
+// updateMayGrow decides whether level 0 may keep growing during a bulk load, instead of being compacted. It may
+// unless it is too deep, the disk is short of space, or too much of it overwrites or deletes older records, whose
+// space only a compaction frees.
 func (b *bulk) updateMayGrow(s sizes) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,7 +67,9 @@ func (b *bulk) updateMayGrow(s sizes) {
 	b.mayGrow.Store(wastesLittle && s.layers < bulkLayers && s.freeBytes >= bulkFreeBytes)
 }
 
-// postponesCompactions reports whether compactions should wait.
+// postponesCompactions reports whether compactions should wait because a bulk load is running and level 0 may still
+// grow. Compacting later rewrites the same data less often, and a bulk load has few reads that a deep level 0 could
+// slow.
 func (b *bulk) postponesCompactions() bool {
 	loading := b.loading.conclude(b.usage, bulkPeriod, func(r rates) bool {
 		return r.committed >= bulkBytes && r.committed >= r.fileReads*bulkBytesPerRead
@@ -72,14 +77,17 @@ func (b *bulk) postponesCompactions() bool {
 	return loading && b.mayGrow.Load()
 }
 
-// keySample looks up some of the keys that are about to be written to Pebble.
+// keySample estimates how many bytes of a memtable have keys that are new to Pebble, by looking up a sample of the
+// keys as they are written. The remaining bytes overwrite older records; see bulkWaste.
 type keySample struct {
 	db       pebble.Reader
 	bytes    int   // since the last lookup
 	newBytes int64 // of the records up to each key that was new
 }
 
-// add takes the next record. A key that cannot be looked up does not count as new.
+// add counts a record that is being flushed, to estimate how much of the flush is new data and not overwrites.
+// Lookups are expensive, so it looks up only one key for every sampleBytes. If Pebble lacks that key, all bytes since
+// the previous lookup count as new. A failed lookup does not count as new.
 func (s *keySample) add(key, value []byte) {
 	if s.bytes += len(key) + len(value); s.bytes < sampleBytes {
 		return
@@ -90,7 +98,7 @@ func (s *keySample) add(key, value []byte) {
 	s.bytes = 0
 }
 
-// addSample takes the sample of a memtable that Pebble has got.
+// addSample adds the estimated new bytes of a memtable that was just written to Pebble.
 func (b *bulk) addSample(s *keySample) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

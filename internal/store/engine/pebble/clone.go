@@ -31,6 +31,8 @@ func Clone(from, to string) error {
 		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
 		switch {
 		case name == stagingName || name == SearchName || name == "LOCK":
+			// These are unfinished tables, data derived from the engine, and Pebble's lock file: the clone needs
+			// none.
 			continue
 		case strings.HasSuffix(name, tableSuffix):
 			err = vfs.LinkOrCopy(fs, source, target)

@@ -17,7 +17,9 @@ func (e *Engine) Derived(key []byte) []byte {
 // KeepDerived implements engine.Keeper.
 func (e *Engine) KeepDerived(key, data []byte) { e.values.Set(key, data, true) }
 
-// derivedSpan returns the keys of the data that is derived from a span.
+// derivedSpan returns the key range under which the value cache keeps data derived from the records of a span (see
+// [engine.Keeper]): the same bounds with DerivedBit set. An ingestion drops that range, since it replaces the
+// records.
 func derivedSpan(span engine.Span) engine.Span {
 	start, end := bytes.Clone(span.Start), bytes.Clone(span.End)
 	for _, key := range [][]byte{start, end} {

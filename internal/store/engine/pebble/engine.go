@@ -44,6 +44,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.Default
 	}
+	// On a small disk, memtables must be so small that one flush needs no more than StepBytes of free space.
 	if opts.StepBytes > 0 {
 		opts.MemTableBytes = min(orDefault(opts.MemTableBytes, DefaultMemTableBytes), opts.StepBytes/tablesShare)
 	}
@@ -60,6 +61,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		opts.FS = e.removals
 	}
 	if spendable := opts.SpendableBytes; spendable != nil {
+		// Compactions must leave enough disk space to flush the memtables.
 		opts.FS = &spaceGuard{FS: opts.FS, available: func() int64 { return spendable() - e.memtables.Bytes() }}
 	}
 	e.fs, e.staging = opts.FS, opts.FS.PathJoin(dir, stagingName)
@@ -119,6 +121,8 @@ func (e *Engine) getCached(key []byte) ([]byte, valuecache.Place) {
 	return e.values.Get(key)
 }
 
+// getUncached reads a key that missed the value cache, from the memtables or else from disk, and caches the value.
+// place comes from the cache miss: with it, the cache rejects the value if a commit has changed the key since.
 func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error) {
 	switch value, state := e.memtables.Get(key); state {
 	case memtable.Present:
@@ -129,8 +133,9 @@ func (e *Engine) getUncached(key []byte, place valuecache.Place) ([]byte, error)
 	return e.getToCache(key, func(value []byte) []byte { return e.values.Add(place, key, value) })
 }
 
-// getToCache is getCopy for a key that the memtables lack, and whose value goes into the cache. So its block need not
-// be cached, and the map of tables can read it.
+// getToCache reads from disk a key that the memtables lack. add puts the value into the value cache and returns the
+// copy for the caller. Since the value is cached, its block need not be, so the read first tries the table map: a
+// faster path to Pebble's files that bypasses the block cache. If the table map cannot answer, Pebble does.
 func (e *Engine) getToCache(key []byte, add func([]byte) []byte) ([]byte, error) {
 	e.writer.pace.usage.fileReads.Add(1)
 	if value, state := e.tables.Get(key, add); state != memtable.Unknown {
@@ -154,6 +159,8 @@ func (e *Engine) ScanDown(span engine.Span, visit func(key, value []byte) bool) 
 	return e.scan(span, descending, visit, nil)
 }
 
+// scan visits the live keys of a span in the given direction. It merges the engine's own memtables, which hold the
+// commits that Pebble does not have yet, with an iterator of Pebble.
 func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool, skip engine.Skip) error {
 	if string(span.Start) >= string(span.End) {
 		return nil
@@ -161,6 +168,7 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 	e.writer.pace.usage.fileReads.Add(1)
 	var iter *pebble.Iterator
 	var err error
+	// The iterator is opened while commits are blocked, so that both sources show the state between the same commits.
 	view := e.memtables.ViewOf(span, func() { iter, err = e.db.NewIter(bounds(span)) })
 	if err != nil {
 		return fmt.Errorf("scan state engine: %w", err)
@@ -171,7 +179,8 @@ func (e *Engine) scan(span engine.Span, dir *direction, visit func(key, value []
 // NewBatch implements engine.Engine.
 func (e *Engine) NewBatch() engine.Batch { return &memtable.Batch{} }
 
-// Commit implements engine.Engine. It waits if too many full memtables are not written to Pebble yet.
+// Commit implements engine.Engine. It applies the batch to the newest memtable and to the value cache, and seals the
+// memtable for flushing if it is full. It blocks if too many full memtables are not written to Pebble yet.
 func (e *Engine) Commit(b engine.Batch) error {
 	own, ok := b.(*memtable.Batch)
 	invariant.Check(ok, "commit a %T to an engine on Pebble", b)
@@ -189,8 +198,11 @@ func (e *Engine) Commit(b engine.Batch) error {
 	return e.sealIfFull()
 }
 
-// sweepValues frees the memory of cached values in spans that were deleted since the last call.
+// sweepValues frees the memory of cached values in key ranges that were deleted since the last call. The sweep runs
+// in a throttled background goroutine, so that it does not delay the commit. With ManualCompaction it runs inline, to
+// keep tests reproducible.
 func (e *Engine) sweepValues() {
+	// Every commit gets here, so the usual case is a plain load. The swap lets only one of several callers sweep.
 	if n := e.values.Deletions(); e.swept.Load() == n || e.swept.Swap(n) == n {
 		return
 	}
@@ -219,7 +231,9 @@ func (e *Engine) Flush() error {
 	return e.FlushAtLeisure()
 }
 
-// FlushAtLeisure is Flush for a caller that can wait: the flush goes on pausing for requests.
+// FlushAtLeisure makes all earlier commits durable, as Flush does, but leaves background writes throttled in favor of
+// client requests. It is for periodic flushes, which are not urgent. It first writes the engine's own memtables to
+// Pebble, and then has Pebble flush its memtables to disk.
 func (e *Engine) FlushAtLeisure() error {
 	if err := e.writeAll(); err != nil {
 		return err
@@ -230,8 +244,9 @@ func (e *Engine) FlushAtLeisure() error {
 	return e.removeObsolete()
 }
 
-// removeObsolete removes files that are no longer needed, in an engine with ManualCompaction: the files on disk must
-// not depend on how fast Pebble's goroutines run.
+// removeObsolete carries out the file removals that an engine with ManualCompaction defers, and does nothing in other
+// engines. Removing files only at fixed points keeps crash tests reproducible: the files on disk must not depend on
+// how fast Pebble's goroutines run.
 func (e *Engine) removeObsolete() error {
 	if e.removals == nil {
 		return nil
@@ -279,6 +294,7 @@ func (e *Engine) Metrics() engine.Metrics {
 
 // Close implements engine.Engine. It waits for running flushes and compactions.
 func (e *Engine) Close() error {
+	// Turn throttling off, so that the background work that Close waits for ends as soon as possible.
 	e.writer.budget.unlimited.Store(true)
 	defer e.writer.pace.hurry()()
 	e.writer.background.Wait()

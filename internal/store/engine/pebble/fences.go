@@ -10,13 +10,13 @@ import (
 
 // A compaction needs free space for its output until it can delete its inputs. Keys are ordered by hash, so a flushed
 // table may overlap the whole level below, and compacting it would need as much space as all data. While space is
-// tight, new tables therefore end at fences: keys that divide the bottom level into ranges of about one step.
+// tight, new tables therefore end at fences: keys that divide the bottom level into ranges of about Options.StepBytes.
 
 // tightBytes is more than the largest compaction that Pebble usually picks. With more free space, there are no fences.
 const tightBytes = bulkFreeBytes
 
-// tightShare is the multiple of the data that must be free to do without fences. They only shape new tables, so they go
-// up well before a compaction of all data would not fit.
+// tightShare is the multiple of the data size that must be free to do without fences. Fences affect only new tables,
+// so they are placed well before a compaction of all data would no longer fit.
 const tightShare = 4
 
 // wideSteps is the size in steps of the largest compaction of level 0 that the reserve of a disk is meant to cover.
@@ -34,7 +34,8 @@ func (f *fences) all() [][]byte {
 	return nil
 }
 
-// after returns the first fence above a key, or nil.
+// after returns the first fence above a key, or nil. A fence is a key at which new tables must end, which keeps
+// compactions small on a nearly full disk. So a table that begins at key must end before the result.
 func (f *fences) after(key []byte) []byte {
 	keys := f.all()
 	at, found := slices.BinarySearchFunc(keys, key, bytes.Compare)
@@ -52,8 +53,11 @@ func (f *fences) spanPolicy(start []byte) (pebble.SpanPolicy, []byte, error) {
 	return pebble.SpanPolicy{}, f.after(start), nil
 }
 
-// placeFences returns the fences for the tables of the bottom level. Old fences stay unless the data before them is
-// gone: if fences moved, tables of different ages would overlap in a chain, and be compacted all at once.
+// placeFences chooses the fences: keys at which new tables must end, so that each compaction needs little temporary
+// space on a nearly full disk. The fences divide the tables of the bottom level into ranges of about stepBytes.
+//
+// An old fence is kept unless the range before it has become empty. If fences moved, tables of different ages would
+// overlap in a chain, and would have to be compacted all at once.
 func placeFences(old [][]byte, bottom []table, stepBytes int64) (keys [][]byte) {
 	var size int64 // of the tables since the last fence
 	for _, t := range bottom {

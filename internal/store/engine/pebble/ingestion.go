@@ -33,7 +33,9 @@ type ingestion struct {
 	done       bool
 }
 
-// NewIngestion implements engine.Engine.
+// NewIngestion implements engine.Engine. The ingestion writes its records to table files in the staging directory,
+// and its Commit replaces the contents of the spans with them atomically. That is how a Raft snapshot is installed.
+// The spans are copied, because the ingestion outlives the call.
 func (e *Engine) NewIngestion(spans []engine.Span) (engine.Ingestion, error) {
 	own := make([]engine.Span, len(spans))
 	for i, s := range spans {
@@ -64,8 +66,11 @@ func (in *ingestion) Set(key, value []byte) error {
 	return nil
 }
 
-// ensureTable makes sure that a table is open for key, which lies in the span with index at. It closes the open table
-// if that belongs to an earlier span or is large enough.
+// ensureTable makes sure that a staged table file is open for key, which lies in the span with index at. It closes
+// the open table if that belongs to an earlier span or is large enough.
+//
+// Each table also deletes the old records in its part of the span. So the first table begins at the start of the
+// span, and each later one exactly where the previous one ends: old records in a gap would survive.
 func (in *ingestion) ensureTable(at int, key []byte) error {
 	if err := in.finishSpansBefore(at); err != nil {
 		return err
@@ -82,7 +87,9 @@ func (in *ingestion) ensureTable(at int, key []byte) error {
 	return in.openTable(key)
 }
 
-// finishSpansBefore finishes all spans before the one with index at.
+// finishSpansBefore completes all spans before the one with index at, which get no more records because keys ascend.
+// It closes a span's last table with a range deletion up to the end of the span. A span without records has no table,
+// and is only remembered: Commit checks whether it has old records to delete.
 func (in *ingestion) finishSpansBefore(at int) error {
 	for ; in.finishedSpans < at; in.finishedSpans++ {
 		span := in.spans[in.finishedSpans]
@@ -97,7 +104,8 @@ func (in *ingestion) finishSpansBefore(at int) error {
 	return nil
 }
 
-// deleteEmptySpans writes a table with only a range deletion for each empty span in which the engine has records.
+// deleteEmptySpans handles the spans for which the ingestion got no records. The ingestion replaces those too, so
+// each one that has old records in the engine gets a table with only a range deletion.
 func (in *ingestion) deleteEmptySpans() error {
 	for _, span := range in.emptySpans {
 		empty, err := in.isEmpty(span)
@@ -117,8 +125,8 @@ func (in *ingestion) deleteEmptySpans() error {
 	return nil
 }
 
-// isEmpty reports whether the engine has no record in span, so that no table is needed to delete them. Nobody writes
-// there during Commit.
+// isEmpty reports whether the engine has no record in span, in which case the ingestion needs no table to delete old
+// records there. The answer stays valid because writes to the spans are forbidden during Commit.
 func (in *ingestion) isEmpty(span engine.Span) (bool, error) {
 	empty := true
 	err := in.engine.Scan(span, func(_, _ []byte) bool {
@@ -139,14 +147,17 @@ func (in *ingestion) closeTable(end []byte) error {
 	return errors.Join(in.tables.deleteRange(in.tableStart, end), in.tables.finish())
 }
 
-// Commit implements engine.Ingestion.
+// Commit implements engine.Ingestion. It atomically and durably replaces the contents of the spans with the staged
+// tables. The tables go straight into Pebble, so the memtables and the value cache in front of Pebble must not keep
+// old records of the spans.
 func (in *ingestion) Commit() error {
 	if in.done {
 		return errIngestionDone
 	}
-	defer in.Abort()
+	defer in.Abort() // ends the ingestion, and removes the staged files after an error
 	return in.engine.memtables.ChangeUnderlying(func() error {
-		// Flush first, so that isEmpty sees no record that is only in memory.
+		// Flush first: an old record in a memtable would hide the ingested one, and isEmpty must see no record that
+		// is only in memory.
 		if err := in.engine.Flush(); err != nil {
 			return fmt.Errorf("ingest: %w", err)
 		}
@@ -158,7 +169,8 @@ func (in *ingestion) Commit() error {
 	})
 }
 
-// stage writes the tables that are still missing.
+// stage writes the remaining tables before they are added to Pebble: it closes the last open table, and writes range
+// deletions for the spans that got no records.
 func (in *ingestion) stage() error {
 	if err := in.finishSpansBefore(len(in.spans)); err != nil {
 		return fmt.Errorf("ingest: %w", err)
@@ -169,7 +181,8 @@ func (in *ingestion) stage() error {
 	return nil
 }
 
-// dropCached removes the spans from the cache of values.
+// dropCached invalidates the value cache for the replaced spans, including data derived from their records. An
+// ingestion bypasses Engine.Commit, which otherwise keeps the cache current.
 func (in *ingestion) dropCached() {
 	for _, span := range in.spans {
 		in.engine.values.DeleteRange(span)

@@ -27,7 +27,7 @@ const (
 	// binary the cache is on Go's heap.
 	DefaultCacheBytes = 128 << 20
 
-	// DefaultMemTableBytes is half the size of one of our memtables. With 100,000 keys, larger ones cost more processor
+	// DefaultMemTableBytes is half the size of one of our memtables. With 100,000 keys, larger ones cost more CPU
 	// time for each write than they save in flushes.
 	DefaultMemTableBytes = 16 << 20
 
@@ -83,7 +83,7 @@ const (
 	// consists of several tables of the next level.
 	tablesPerStep = 4
 
-	// processorsPerCompaction is how many processors a node needs for each compaction that may run at a time. Two
+	// processorsPerCompaction is how many CPUs a node needs for each compaction that may run at a time. Two
 	// always may. Further ones run only while the first cannot keep up.
 	processorsPerCompaction, leastCompactions = 2, 2
 
@@ -112,7 +112,7 @@ type Options struct {
 	// MustExist makes Open fail if dir has no engine, so that a lost engine is not replaced by an empty one.
 	MustExist bool
 	// ReadsYield makes a read that has to wait for the disk let other goroutines run first. Then the disk serves many
-	// reads at once, but a single one takes longer on busy processors; see [Engine.Urgent].
+	// reads at once, but a single one takes longer on busy CPUs; see [Engine.Urgent].
 	ReadsYield bool
 	// MachineBytes is the memory of the machine or container. Reads that may yield bypass the kernel's page cache if
 	// the tables are larger than that and the cache seldom has what they want. 0 means never.
@@ -135,6 +135,9 @@ type counters struct {
 	writeStalls atomic.Int64
 }
 
+// pebbleOptions builds Pebble's configuration from the engine's options. It connects Pebble to the engine's
+// throttling, compaction scheduling and handling of fatal errors. The write-ahead log is off because the Raft log
+// serves as one.
 func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Map) *pebble.Options {
 	compactions := max(runtime.GOMAXPROCS(0)/processorsPerCompaction, leastCompactions)
 	events := listener(c, w, tables)
@@ -155,16 +158,19 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 		EventListener:               &events,
 		Logger:                      logger{log: w.log, fatal: w.fatal},
 	}
+	// A flushable ingest may return while it is only queued in memory, but an ingestion must be durable on return.
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.Experimental.SpanPolicyFunc = w.fences.spanPolicy
 	p.TargetFileSizes[0] = min(l0TableBytes, orDefault(o.StepBytes/tablesPerStep, l0TableBytes))
 	if !o.ManualCompaction {
 		p.Experimental.CompactionScheduler = newScheduler(w.admitsCompaction)
+		// Our own memtables buffer the commits, so Pebble's can be small. More of them may wait, for the same total.
 		p.MemTableSize /= pebbleShare
 		p.MemTableStopWritesThreshold *= pebbleShare
 	} else {
 		p.L0StopWritesThreshold = neverStopWrites
 	}
+	// The filter policies also throttle flushes and compactions, because Pebble calls them for each key it writes.
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
 		p.Levels[i].IndexBlockSize = indexBlockBytes
@@ -180,7 +186,7 @@ func (o *Options) pebbleOptions(c *counters, w *tableWriter, tables *tablemap.Ma
 }
 
 // compressedLevels is how many of the lowest levels are compressed. Tables in higher levels are replaced within
-// seconds, so compressing them would cost more processor time than it saves in disk space.
+// seconds, so compressing them would cost more CPU time than it saves in disk space.
 const compressedLevels = 2
 
 // compression selects Snappy for the lowest levels and no compression above.
@@ -227,7 +233,9 @@ func (o *Options) logger() *slog.Logger {
 	return o.Logger
 }
 
-// listener returns handlers for the events that the node needs. Others stay nil, so that Pebble does not prepare them.
+// listener returns the handlers for Pebble's events. They report background errors and corruption as fatal, notify
+// the table map and the node of flushes, and log stalls. Other handlers stay nil, so that Pebble does not prepare
+// their events.
 func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventListener {
 	log, fatal := w.log, w.fatal
 	return pebble.EventListener{
@@ -262,7 +270,9 @@ func listener(c *counters, w *tableWriter, tables *tablemap.Map) pebble.EventLis
 	}
 }
 
-// fatalFunc returns a function that calls fatal and never returns.
+// fatalFunc wraps the node's handler for fatal engine errors in a function that never returns. The handler must stop
+// the process. If it returns first, the calling goroutine blocks forever, so that it cannot continue as if the failed
+// write had succeeded.
 func fatalFunc(fatal func(error)) func(error) {
 	return func(err error) {
 		if fatal == nil {

@@ -6,16 +6,17 @@ import (
 )
 
 const (
-	// fullCredit is how many misses the page cache is allowed in each creditPeriod. So it still fills, and gets all
-	// reads back once it has what they want.
+	// fullCredit is how many misses the page cache is allowed in each creditPeriod. These let the cache fill, so that
+	// all reads return to it once it holds the data that they need.
 	fullCredit, creditPeriod = 32, 100 * time.Millisecond
 
 	// hitCredit is how many more misses a hit pays for: a page cache that answers over a sixth of the reads gets all.
 	hitCredit = 5
 )
 
-// pageCache decides whether a read of a table goes through the kernel's page cache. With far more data than memory that
-// cache answers few reads, and to fill and empty it takes a third of their processor time.
+// pageCache decides whether a read of a table goes through the kernel's page cache or uses direct I/O. With far more
+// data than memory that cache answers few reads, and filling and evicting it takes a third of their CPU time. The
+// decision follows a credit, which hits raise and misses lower.
 //
 // Goroutines use it without a lock, so the credit may be off by a few reads.
 type pageCache struct {
@@ -25,8 +26,9 @@ type pageCache struct {
 	renewAt      atomic.Int64 // a time.Duration
 }
 
-// worthAsking reports whether the next read should go through the page cache. Tables that fit into memory are always
-// read that way, so that the cache fills quickly after a start of the machine.
+// worthAsking reports whether the next read of a table should go through the kernel's page cache instead of using
+// direct I/O. It should while there is credit, which cache hits earn and misses use up. Tables that fit into memory
+// are always read through the cache, so that it fills quickly after a reboot.
 func (c *pageCache) worthAsking(now time.Duration) bool {
 	if c.credit.Load() > 0 || c.machineBytes == 0 || c.tableBytes.Load() <= c.machineBytes {
 		return true
@@ -34,6 +36,7 @@ func (c *pageCache) worthAsking(now time.Duration) bool {
 	if int64(now) < c.renewAt.Load() {
 		return false
 	}
+	// Renew the credit periodically. Without some reads, the cache could never fill and earn credit by hits.
 	c.renewAt.Store(int64(now + creditPeriod))
 	c.credit.Store(fullCredit)
 	return true
@@ -46,7 +49,7 @@ func (c *pageCache) recordMiss() {
 	}
 }
 
-// recordHit adds credit. Once it is full, readers no longer write to memory that they share.
+// recordHit adds credit unless it is full. A hit then writes nothing, which avoids contention between CPUs.
 func (c *pageCache) recordHit() {
 	if c.credit.Load() < fullCredit {
 		c.credit.Add(hitCredit)

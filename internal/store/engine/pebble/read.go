@@ -17,7 +17,8 @@ func get(r pebble.Reader, key []byte) ([]byte, error) {
 	return getCopy(r, key, func(value []byte) []byte { return append(make([]byte, 0, len(value)), value...) })
 }
 
-// getCopy is get with a function that copies the value, which is valid only during the call.
+// getCopy reads one key from Pebble and returns the copy of its value that clone makes. The value that clone receives
+// is Pebble's memory, and is valid only during that call. An absent key gives engine.ErrNotFound.
 func getCopy(r pebble.Reader, key []byte, clone func([]byte) []byte) ([]byte, error) {
 	value, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -76,7 +77,9 @@ type visibleIterator struct {
 func (b *visibleIterator) first() bool { return b.skipHidden(b.dir.first(b.Iterator)) }
 func (b *visibleIterator) next() bool  { return b.skipHidden(b.dir.next(b.Iterator)) }
 
-// skipHidden moves to the next key that is not hidden. more says whether the iterator is at a key.
+// skipHidden advances Pebble's iterator past hidden keys: those covered by a range deletion that is still in our
+// memtables, and so unknown to Pebble. more says whether the iterator is at a key, and the result says the same
+// afterwards. A seek costs as much as several steps, so it seeks past the range only after maxSteps steps.
 func (b *visibleIterator) skipHidden(more bool) bool {
 	for steps := 0; more; steps++ {
 		hidden, ok := b.view.Hides(b.Key())
@@ -98,9 +101,10 @@ func (b *visibleIterator) skippedDeleted() int {
 	return stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
 }
 
-// visitMerged visits the keys of a span in the memtables and in Pebble, merged in order; where both have a key, the
-// memtables win. It closes the iterator. It informs the memtables' cursor of live and deleted keys, so that later scans
-// skip long runs of deleted ones. skip is nil in a descending scan.
+// visitMerged implements a scan: it visits the live keys of a span in order, merging the memtables with Pebble's
+// iterator, which it closes. Where both have a key, the memtables' record is newer and wins. It reports live and
+// deleted keys to the memtables' cursor, which prunes long runs of tombstones so that later scans skip them. skip
+// lets the caller jump ahead, and is nil in a descending scan.
 func visitMerged(
 	view *memtable.View, span engine.Span, it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool,
 	skip engine.Skip,
@@ -158,6 +162,7 @@ func visitMerged(
 		take(old.Key(), value)
 		more = old.next()
 	}
+	// Only a complete scan proves that there is no live key between the last one visited and the end of the span.
 	if goOn && it.Error() == nil {
 		recent.ReachedEnd()
 	}
@@ -173,15 +178,16 @@ func bounds(span engine.Span) *pebble.IterOptions {
 	return opts
 }
 
-// closeScan closes an iterator and adds its errors to err. It is deferred, because a node survives a visitor that
-// panics, and an open iterator would keep obsolete files.
+// closeScan closes an iterator and adds its errors to err. Callers defer it, because a node survives a panic in a
+// scan's callback, and a leaked iterator would keep Pebble from deleting obsolete files.
 func closeScan(it *pebble.Iterator, err *error) {
 	if all := errors.Join(*err, it.Error(), it.Close()); all != nil {
 		*err = fmt.Errorf("scan state engine: %w", all)
 	}
 }
 
-// visitAll visits all keys of an iterator and closes it.
+// visitAll calls visit for the keys of Pebble's iterator until visit returns false, and closes the iterator. It is
+// the scan for cases in which no memtable has to be merged in.
 func visitAll(it *pebble.Iterator, dir *direction, visit func(key, value []byte) bool) (err error) {
 	defer closeScan(it, &err)
 	for ok := dir.first(it); ok; ok = dir.next(it) {
@@ -231,6 +237,8 @@ func (s *snapshot) ScanDown(span engine.Span, visit func(key, value []byte) bool
 	return s.scan(span, descending, visit, nil)
 }
 
+// scan visits the live keys of a span as they were when the snapshot was taken. It merges the snapshot's view of the
+// memtables with Pebble's snapshot. The read is counted because the rate of file reads steers compactions.
 func (s *snapshot) scan(span engine.Span, dir *direction, visit func(key, value []byte) bool, skip engine.Skip) error {
 	if string(span.Start) >= string(span.End) {
 		return nil
@@ -252,7 +260,8 @@ type durable struct {
 	it *pebble.Iterator
 }
 
-// Get implements engine.Reader.
+// Get implements engine.Reader for the state that a crash would leave. Pebble offers that state only to iterators, so
+// Get seeks to the key and checks that the iterator has found exactly that key.
 func (d *durable) Get(key []byte) ([]byte, error) {
 	if !d.it.SeekGE(key) || string(d.it.Key()) != string(key) {
 		if err := d.it.Error(); err != nil {
@@ -280,7 +289,8 @@ func (d *durable) ScanDown(span engine.Span, visit func(key, value []byte) bool)
 	return d.scan(span, descending, visit)
 }
 
-// scan visits only records that are on disk, whatever the memtables hold.
+// scan visits the records of a span that a crash would leave, ignoring all memtables. It clones the snapshot's
+// iterator, because a new iterator would also show flushes that have ended since the snapshot was taken.
 func (d *durable) scan(span engine.Span, way *direction, visit func(key, value []byte) bool) error {
 	if string(span.Start) >= string(span.End) {
 		return nil

@@ -43,9 +43,12 @@ func (c *aheadCredit) spend(cost int) {
 // WaitsForDisk reports whether reads have lately waited for the disk, so that [Engine.ReadAhead] is worth calling.
 func (e *Engine) WaitsForDisk() bool { return e.reads.ahead.Load() > 0 }
 
-// ReadAhead brings the values of keys into the cache, so that GetShared need not wait for the disk. It reads many of
-// them at a time, and may leave out any. Errors are left to GetShared. It changes the slice.
+// ReadAhead loads the values of keys into the value cache before a batch of commands runs, so that GetShared need not
+// wait for the disk for one key after the other. It reads in parallel, with helper goroutines, and returns when they
+// are done. It is best effort: it may omit any key, and leaves errors for GetShared to report. It overwrites the
+// slice.
 func (e *Engine) ReadAhead(keys [][]byte) {
+	// Calls use up credit and waits for the disk earn it, so read-ahead turns itself off when the data is in memory.
 	defer e.reads.ahead.spend(max(len(keys), 1))
 	if len(keys) == 0 {
 		return
@@ -54,6 +57,7 @@ func (e *Engine) ReadAhead(keys [][]byte) {
 		_, lacks := e.values.Lacks(key)
 		return !lacks
 	})}
+	// Concurrent calls divide the readers among them. The caller is one of its own readers, hence one helper fewer.
 	share := usualReaders / int(e.helpers.callers.Add(1))
 	defer e.helpers.callers.Add(-1)
 	for range min(len(call.keys), share, readersPerCall) - 1 {
@@ -78,7 +82,9 @@ type aheadCall struct {
 	helping      sync.WaitGroup
 }
 
-// work reads keys until none is left, or no more are worth reading.
+// work is the loop that the caller of ReadAhead and each of its helper goroutines run: claim the next key and load it
+// into the value cache. It stops early after maxAheadBytes, since more might be evicted before it is used, or when
+// reads no longer wait for the disk.
 func (c *aheadCall) work() {
 	for c.bytes.Load() < maxAheadBytes && c.engine.WaitsForDisk() {
 		next := c.taken.Add(1) - 1
@@ -89,6 +95,9 @@ func (c *aheadCall) work() {
 	}
 }
 
+// read loads the value of one key from disk into the value cache, for ReadAhead. It skips a key that is cached or in
+// a memtable: reading it needs no disk, and the memtable's record is newer than the one on disk. Errors are ignored,
+// because the real read will meet and report them.
 func (c *aheadCall) read(key []byte) {
 	e := c.engine
 	place, lacks := e.values.Lacks(key)
@@ -103,6 +112,7 @@ func (c *aheadCall) read(key []byte) {
 		c.bytes.Add(int64(len(key) + len(value)))
 		return nil
 	})
+	// Lookups use up credit and waits for the disk earn it, so read-ahead stops if the lookups do not have to wait.
 	e.reads.ahead.spend(lookupCost)
 }
 
@@ -114,7 +124,9 @@ type helpers struct {
 	running sync.WaitGroup
 }
 
-// recruit lets an idle helper work on a call, or else a new one.
+// recruit adds one helper goroutine to a call of ReadAhead, so that more of its keys are read in parallel. The
+// channel is unbuffered, so the send succeeds only if a helper is idle. Otherwise a new helper starts, which stays
+// for later calls until the channel is closed.
 func (h *helpers) recruit(call *aheadCall) {
 	call.helping.Add(1)
 	select {

@@ -31,6 +31,9 @@ type table struct {
 // tree has the tables of each level.
 type tree [][]table
 
+// tree lists Pebble's table files by level, with their key ranges, sizes and deletion statistics. The planning of
+// compactions on a nearly full disk works on this list. A table whose statistics are not loaded yet is assumed to
+// have deletions.
 func (e *Engine) tree() (tree, error) {
 	levels, err := e.db.SSTables()
 	if err != nil {
@@ -64,6 +67,8 @@ func (t *table) overlaps(other *table) bool {
 	return bytes.Compare(t.first, other.last) <= 0 && bytes.Compare(other.first, t.last) <= 0
 }
 
+// add merges another table's description into t: the key range grows to cover both, and the sizes add up. The result
+// describes the input of a compaction.
 func (t *table) add(other *table) {
 	if bytes.Compare(other.first, t.first) < 0 {
 		t.first = other.first
@@ -75,7 +80,9 @@ func (t *table) add(other *table) {
 	t.deletes, t.deletedBytes = t.deletes || other.deletes, t.deletedBytes+other.deletedBytes
 }
 
-// compactions returns those that would move the tables of each level down, the most profitable first.
+// compactions lists the candidate compactions for reclaiming disk space. Each consists of a table, or of a chain of
+// overlapping tables in level 0, plus the tables that it overlaps in the next non-empty level. Candidates that free
+// the most bytes per byte of input come first.
 func (t tree) compactions() (all []compaction) {
 	for level := range len(t) - 1 {
 		var below []table
@@ -88,6 +95,7 @@ func (t tree) compactions() (all []compaction) {
 				return bytes.Compare(t.last, key)
 			})
 			for ; at < len(below) && below[at].overlaps(&upper); at++ {
+				// The lower table's deletions are left out: they free space only in levels below this compaction.
 				c.add(&table{first: below[at].first, last: below[at].last, bytes: below[at].bytes})
 			}
 			all = append(all, c)
@@ -98,14 +106,16 @@ func (t tree) compactions() (all []compaction) {
 	return all
 }
 
-// joinOverlapping returns one table for each chain of overlapping ones. Only those of level 0 can overlap.
+// joinOverlapping merges each chain of overlapping tables of a level into one description, because such tables can
+// only be compacted together. Only tables of level 0 can overlap.
 func joinOverlapping(tables []table, level0 bool) (joined []table) {
 	if !level0 {
 		return tables
 	}
 	byFirst := func(a, b table) int { return bytes.Compare(a.first, b.first) }
 	for _, t := range slices.SortedFunc(slices.Values(tables), byFirst) {
-		// A table whose range deletion ends at a fence has that key as its last one, although it excludes it.
+		// Equal bounds are no overlap: a table whose range deletion ends at a split key (a fence) reports that key as
+		// its last one, although it excludes the key.
 		if n := len(joined); n > 0 && bytes.Compare(t.first, joined[n-1].last) < 0 {
 			joined[n-1].add(&t)
 		} else {
@@ -129,9 +139,11 @@ func (c *compaction) excessBytes(stepBytes int64) int64 {
 	return max(c.bytes-wideSteps*stepBytes, 0)
 }
 
-// PlanCompactions tells the engine how much disk space it may use, and how large one compaction should be once that is
-// little. It returns how much more than the usual reserve the largest pending compaction of level 0 needs. Call it
-// regularly.
+// PlanCompactions keeps compactions small enough for a nearly full disk. Call it regularly, with the disk space that
+// the engine may use and the desired size of one compaction. While space is short, it places fences: keys at which
+// new tables must end, about stepBytes apart. With enough space, it removes them.
+//
+// It returns how many bytes the largest pending compaction of level 0 needs beyond the usual disk reserve.
 func (e *Engine) PlanCompactions(spendableBytes, stepBytes int64) (excessBytes int64, err error) {
 	f, m := &e.writer.fences, e.db.Metrics()
 	if spendableBytes > min(tightShare*int64(m.DiskSpaceUsage()), tightBytes) {
@@ -193,8 +205,9 @@ func (e *Engine) HoldsTemporarySpace(stepBytes int64) bool {
 	return m.Compact.NumInProgress > 0 || int64(m.Table.ZombieSize+m.Table.ObsoleteSize) > stepBytes
 }
 
-// fits reports whether the output of a compaction is at most limit bytes. It is no larger than the input, nor than the
-// keys and values that are still live in its range.
+// fits reports whether the output of a compaction is certain to fit into limit bytes of free disk space. The output
+// is no larger than the input. If the input is too large but has deletions, the output may still fit, so fits scans
+// the key range and adds up the live keys and values, which also bound the output.
 func (e *Engine) fits(c *compaction, limit int64) (bool, error) {
 	if c.bytes <= limit || !c.deletes {
 		return c.bytes <= limit, nil
@@ -213,15 +226,18 @@ func (e *Engine) fits(c *compaction, limit int64) (bool, error) {
 	return limit >= 0, nil
 }
 
-// compact moves the tables that contain the seed of a compaction to the bottom level. It returns false if that, or a
-// compaction that Pebble ran first, was aborted for lack of space.
+// compact runs a manual compaction to free disk space, and waits for it. It moves the tables that contain the key
+// c.seed to the bottom level. It returns false if this compaction, or one that Pebble ran first, was aborted for lack
+// of space.
 func (e *Engine) compact(ctx context.Context, c *compaction) (bool, error) {
 	w := e.writer
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w.cancelManual.Store(&cancel) // before the suspension ends, so that every later one cancels the wait
+	w.cancelManual.Store(&cancel) // before compactions resume, so that any later abort cancels the wait
+	// The scheduler starts no compaction while they are suspended, not even this one. So lift the suspension
+	// meanwhile.
 	suspended := w.suspended.Swap(false)
-	defer w.budget.unlimited.Store(w.budget.unlimited.Swap(true)) // writes are waiting for it
+	defer w.budget.unlimited.Store(w.budget.unlimited.Swap(true)) // no CPU limit: writes wait for the space
 	err := e.db.Compact(ctx, c.seed, successor(c.seed), false)
 	if errors.Is(err, errNoSpace) || errors.Is(context.Cause(ctx), errNoSpace) {
 		return false, nil

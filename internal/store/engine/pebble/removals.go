@@ -27,7 +27,9 @@ func newDeferredRemovals(base vfs.FS) *deferredRemovals {
 	return l
 }
 
-// Remove implements vfs.FS.
+// Remove implements vfs.FS. It only records the name, and removeAll deletes the file later, at a point that does not
+// depend on the timing of Pebble's goroutines. That keeps crash tests reproducible. A missing file is still an error
+// at once, as for a real removal.
 func (l *deferredRemovals) Remove(name string) error {
 	if _, err := l.Stat(name); err != nil {
 		return err
@@ -38,14 +40,15 @@ func (l *deferredRemovals) Remove(name string) error {
 	return nil
 }
 
-// keep cancels the removal of a name that another file gets.
+// keep cancels the deferred removal of a name that is being reused, or removeAll would delete the new file.
 func (l *deferredRemovals) keep(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.mu.names, name)
 }
 
-// removeAll removes the files that were removed since the last call, in order of their names.
+// removeAll deletes the files whose removal was deferred since the last call. It deletes them in order of their
+// names, so that crash tests are reproducible.
 func (l *deferredRemovals) removeAll() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

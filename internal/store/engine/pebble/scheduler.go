@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// scheduler starts Pebble's compactions like Pebble's own scheduler, as far as admits allows.
+// scheduler decides when Pebble's compactions start. It works like Pebble's own scheduler, but also asks admits, so
+// that the engine can postpone compactions for a bulk load, a full disk or the CPU budget.
 type scheduler struct {
 	admits func(running int) bool
 	db     pebble.DBForCompaction
@@ -61,7 +62,9 @@ func (s *scheduler) wakeUp() {
 	}
 }
 
-// reserve counts one more compaction as running, if one may start.
+// reserve counts one more compaction as running, if both the engine's policy and Pebble's concurrency limit allow
+// another. It reports whether it did. The compare-and-swap keeps concurrent callers from exceeding the limits
+// together.
 func (s *scheduler) reserve() bool {
 	for {
 		n := s.running.Load()
@@ -74,7 +77,9 @@ func (s *scheduler) reserve() bool {
 	}
 }
 
-// grant starts compactions that wait, until Unregister is called.
+// grant is the scheduler's goroutine, which runs until Unregister. It starts the compactions that were refused
+// earlier, since Pebble does not ask again. It tries when it is woken, and after a refusal also on a timer: no event
+// signals that the engine admits compactions again, as at the end of a bulk load.
 func (s *scheduler) grant() {
 	var again <-chan time.Time // nil while no compaction waits
 	for {
@@ -90,11 +95,12 @@ func (s *scheduler) grant() {
 	}
 }
 
-// startWaiting starts compactions as long as it may, and reports whether none is left.
+// startWaiting starts the compactions that Pebble has waiting, as many as the limits allow. It returns true if Pebble
+// has no more to start, and false if a limit stopped it, in which case the caller must retry later.
 func (s *scheduler) startWaiting() bool {
 	for s.reserve() {
 		if waits, _ := s.db.GetWaitingCompaction(); !waits || !s.db.Schedule(s) {
-			s.running.Add(-1)
+			s.running.Add(-1) // undo the reservation: no compaction has started
 			return true
 		}
 	}

@@ -20,14 +20,16 @@ const (
 	// ends, so those of different memtables line up, and one compaction takes only a part of level 0.
 	stripePartitions = 8
 
-	// leastTableBytes makes a table go on into the next stripe while it is small, since each table is synced.
+	// leastTableBytes makes a table continue into the next stripe while it is small, since each table is synced.
 	leastTableBytes = 1 << 20
 )
 
-// write gives Pebble the records of a sealed memtable. A small one becomes a batch, which Pebble flushes later with
-// others. One that Pebble would flush at once is written to tables here: that saves a copy and a merge, a third of the
-// work. Range deletions would have to be cut to fit each table, so they are left to Pebble.
+// write moves the records of one of our sealed (full and immutable) memtables into Pebble. A small memtable becomes a
+// batch, which Pebble flushes later with others. One so large that Pebble would flush it at once is written directly
+// to table files: that saves a copy and a merge, a third of the work. A memtable with range deletions always becomes
+// a batch, because the ranges would have to be cut to fit each file.
 func (e *Engine) write(m memtable.Sealed) error {
+	// The sample estimates how much of the data is new, which decides whether a bulk load may postpone compactions.
 	sample := &keySample{db: e.db}
 	if !e.writer.manual && !m.DeletesRanges() && uint64(m.Bytes()) >= e.options.MemTableSize {
 		e.writeAsTables(m, sample)
@@ -45,6 +47,8 @@ func (e *Engine) copyRecords(w memtable.Writer, m memtable.Sealed) {
 	m.CopyTo(w, lookup.exists)
 }
 
+// writeAsBatch copies a sealed memtable into one batch of Pebble, throttled, and applies the batch. The change is
+// announced to the table map, which reads Pebble's files directly and must not answer until the batch is in them.
 func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
 	b := e.db.NewBatchWithSize(m.Bytes() + batchSlack) // growing the batch would copy all of it without a pause
 	e.copyRecords(&batch{b: b, throttle: throttle{pace: &e.writer.pace}, sample: sample}, m)
@@ -54,7 +58,8 @@ func (e *Engine) writeAsBatch(m memtable.Sealed, sample *keySample) error {
 	return b.Close()
 }
 
-// writeAsTables does the work of a flush, and ends like one: it calls OnFlush, or Fatal after an error.
+// writeAsTables writes a sealed memtable directly to table files and ingests them, bypassing Pebble's memtable. That
+// replaces a flush, so it ends like one: it calls OnFlush, or Fatal after an error.
 func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 	w := &stripes{tables: stagedTables{engine: e, paced: true}, sample: sample}
 	e.copyRecords(w, m)
@@ -72,7 +77,8 @@ func (e *Engine) writeAsTables(m memtable.Sealed, sample *keySample) {
 	e.writer.onFlush()
 }
 
-// stripes is a memtable.Writer that fills staged tables.
+// stripes is a memtable.Writer that writes a memtable to staged table files. It ends files at the boundaries of
+// stripes, fixed ranges of slots; see stripePartitions.
 type stripes struct {
 	tables stagedTables
 	sample *keySample
@@ -101,7 +107,12 @@ func (*stripes) DeleteRange(engine.Span) {
 	invariant.Check(false, "a memtable with range deletions is written as tables")
 }
 
-// ensureTable makes sure that the right table is open for the next key. It returns false after an error.
+// ensureTable makes sure that the right table file is open for the next key of a memtable flush. It returns false
+// after an error.
+//
+// A new file begins at each stripe (a fixed range of slots), so that the files of different flushes line up and can
+// be compacted separately. A small file continues instead, since each file costs a sync. A new file always begins at
+// a fence: a split key that keeps compactions small on a nearly full disk.
 func (w *stripes) ensureTable(key []byte) bool {
 	stripe := engine.Partition(key) / stripePartitions
 	fenced := w.fence != nil && bytes.Compare(key, w.fence) >= 0
@@ -115,7 +126,8 @@ func (w *stripes) ensureTable(key []byte) bool {
 	return w.err == nil
 }
 
-// apply commits a batch to Pebble, and returns the number of its last record, or 0.
+// apply commits a batch to Pebble, and returns the sequence number of its last record, or 0 if it is empty. The table
+// map uses that number to tell when the batch has been flushed.
 func (e *Engine) apply(b *pebble.Batch) (pebble.SeqNum, error) {
 	data, records := b.Repr(), pebble.SeqNum(b.Count()) // Apply takes the data of a large batch away
 	if err := e.db.Apply(b, pebble.NoSync); err != nil || records == 0 {
@@ -161,8 +173,9 @@ type keyLookup struct {
 	it *pebble.Iterator // nil before the first call; then at the first key that is not below the last one asked for
 }
 
-// exists reports whether Pebble has a key. It returns true after an error: the caller then writes a deletion, which
-// does no harm if the key is absent.
+// exists reports whether Pebble has a key, so that a flush can omit the tombstone of a key that never reached Pebble.
+// Keys must be passed in ascending order: one iterator serves all calls, and seeks only if it is still before the
+// key. After an error it returns true, because a needless tombstone does no harm.
 func (p *keyLookup) exists(key []byte) bool {
 	if p.it == nil {
 		it, err := p.db.NewIter(nil)

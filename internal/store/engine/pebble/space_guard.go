@@ -41,7 +41,8 @@ func (g *spaceGuard) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 // Unwrap implements vfs.FS.
 func (g *spaceGuard) Unwrap() vfs.FS { return g.FS }
 
-// admits reports whether a compaction may write so many more bytes.
+// admits reports whether a compaction may write this many more bytes. It measures the free space only when the total
+// crosses a multiple of spaceCheckBytes, and admits the writes in between.
 func (g *spaceGuard) admits(bytes int64) bool {
 	total := g.written.Add(bytes)
 	return total/spaceCheckBytes == (total-bytes)/spaceCheckBytes || bytes <= g.available()
@@ -60,8 +61,8 @@ func (f *guardedFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// compactionAborted suspends compactions, because Pebble might retry the same one at once. A manual compaction would
-// then wait for ever, so it is canceled.
+// compactionAborted handles a compaction that ran out of disk space. It suspends all compactions, because Pebble
+// might retry the same one at once. A manual compaction would then wait forever, so it is canceled.
 func (w *tableWriter) compactionAborted() {
 	w.suspended.Store(true)
 	if cancel := w.cancelManual.Load(); cancel != nil {

@@ -32,7 +32,8 @@ type stagedTables struct {
 	bytes int             // of the keys and values in the open table
 }
 
-// create starts the next table.
+// create opens the next table file (sstable) in the staging directory, to be ingested into Pebble later. The file has
+// the format and filters of Pebble's own tables.
 func (s *stagedTables) create() error {
 	e := s.engine
 	name := e.fs.PathJoin(e.staging, fmt.Sprintf("%06d.sst", e.lastStaged.Add(1)))
@@ -42,9 +43,11 @@ func (s *stagedTables) create() error {
 	}
 	const level = 0 // it selects block sizes and compression, which are the same for all tables here
 	options := e.options.MakeWriterOptions(level, e.db.TableFormat())
+	// The filter policy of level 0 also throttles the writer, which is unwanted if a caller waits for the file.
 	if !s.paced {
 		options.FilterPolicy = unthrottled(options.FilterPolicy)
 	}
+	// Write back in steps, as Pebble does for its own tables, so that the final sync has little left to do.
 	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: e.options.BytesPerSync})
 	s.names, s.bytes = append(s.names, name), 0
 	s.open = sstable.NewWriter(objstorageprovider.NewFileWritable(file), options)
@@ -86,7 +89,8 @@ func (s *stagedTables) withName(err error) error {
 	return fmt.Errorf("write %s: %w", s.names[len(s.names)-1], err)
 }
 
-// ingest adds the finished tables to Pebble in one step, which is durable on return.
+// ingest adds the finished table files to Pebble in one atomic step, which is durable on return. The change is
+// announced to the table map, which reads Pebble's files directly and would otherwise return old values.
 func (s *stagedTables) ingest() error {
 	if len(s.names) == 0 {
 		return nil
@@ -100,7 +104,8 @@ func (s *stagedTables) ingest() error {
 	return e.removeObsolete()
 }
 
-// remove removes the tables that Pebble has not got. The next Open removes files that cannot be removed now.
+// remove deletes the staged files that were not ingested. It ignores errors, because the next Open empties the
+// staging directory.
 func (s *stagedTables) remove() {
 	_ = s.finish() // the file is removed below
 	for _, name := range s.names {

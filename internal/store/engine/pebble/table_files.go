@@ -23,7 +23,8 @@ type tableFiles struct {
 // Unwrap implements vfs.FS.
 func (fs *tableFiles) Unwrap() vfs.FS { return fs.FS }
 
-// Create implements vfs.FS.
+// Create implements vfs.FS. It buffers the writes of table files, which Pebble would write with one system call for
+// each 4 KiB. Other files are not buffered.
 func (fs *tableFiles) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, category)
 	if err != nil || !strings.HasSuffix(name, ".sst") {
@@ -32,7 +33,9 @@ func (fs *tableFiles) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 	return &bufferedTable{File: f, buffer: bufio.NewWriterSize(f, tableWriteBytes)}, nil
 }
 
-// Open implements vfs.FS. Pebble opens a table for random reads, and a second time if it reads much of it in order.
+// Open implements vfs.FS. It wraps a table that Pebble opens for random reads, so that its readers let other
+// goroutines run while they wait for the disk. Pebble opens a table a second time to read much of it sequentially;
+// that file, like all others, is not wrapped.
 func (fs *tableFiles) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.Open(name, opts...)
 	if err != nil || !slices.Contains(opts, vfs.RandomReadsOption) {

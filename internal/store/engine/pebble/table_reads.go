@@ -25,7 +25,9 @@ type tableReads struct {
 	open map[string]int // how often each table is open
 }
 
-// countOpen counts a table once for the page cache, however often it is open. by is 1 or -1.
+// countOpen records that a table file was opened (by is 1) or closed (by is -1). It maintains the total size of the
+// open tables, which is compared with the machine's memory to decide whether reads may bypass the page cache. A file
+// that is open several times counts only once.
 func (r *tableReads) countOpen(name string, bytes int64, by int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -41,7 +43,9 @@ func (r *tableReads) countOpen(name string, bytes int64, by int) {
 	}
 }
 
-// wrap returns a table that reads f. It closes f after an error.
+// wrap turns an open table file into a yieldingTable, whose readers let other goroutines run while they wait for the
+// disk. It returns f itself if that is turned off, or if f has no descriptor, like a file in memory. It closes f
+// after an error.
 func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 	if !r.yields || f.Fd() == vfs.InvalidFd {
 		return f, nil
@@ -56,8 +60,8 @@ func (r *tableReads) wrap(f vfs.File) (vfs.File, error) {
 
 // yieldingTable is a table whose readers let other goroutines run while the disk works.
 //
-// A goroutine in a system call keeps its processor for up to ten milliseconds. So with plain reads the disk gets only
-// one request for each processor at a time, and the processors are idle meanwhile.
+// A goroutine in a system call keeps its CPU for up to ten milliseconds. So with plain reads the disk gets only
+// one request for each CPU at a time, and the CPUs are idle meanwhile.
 type yieldingTable struct {
 	vfs.File
 	fd    int
@@ -66,12 +70,13 @@ type yieldingTable struct {
 	reads *tableReads
 
 	opening sync.Once
-	queued  *disk.QueuedFile // nil before the first read past the page cache, or if there can be none
+	queued  *disk.QueuedFile // nil before the first direct read, or if there can be none
 	// prefetchedFrom and prefetchedTo are the offsets of the last Prefetch.
 	prefetchedFrom, prefetchedTo atomic.Int64
 }
 
-// ReadAt implements vfs.File. If a faster way fails, a plain read gives the bytes or the error.
+// ReadAt implements vfs.File. It first tries the ways to read that do not block a thread: a direct read, or a read of
+// cached pages. If these fail, a plain read returns the bytes or the error.
 func (t *yieldingTable) ReadAt(p []byte, offset int64) (int, error) {
 	mayYield := t.reads.urgent.Load() == 0
 	if mayYield && t.tryPastPageCache(p, offset) || t.tryPageCache(p, offset, mayYield) {
@@ -88,7 +93,9 @@ func (t *yieldingTable) Prefetch(offset, length int64) error {
 	return t.File.Prefetch(offset, length)
 }
 
-// tryPastPageCache fills p from the disk, if the page cache is not worth asking.
+// tryPastPageCache fills p with an asynchronous direct read (O_DIRECT), which saves CPU time while the kernel's page
+// cache seldom hits. It returns false if the caller must read in another way: because the page cache is likely to
+// have the bytes, as in a range that a scan has prefetched, or because the direct read is unsupported or has failed.
 func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
 	prefetched := offset >= t.prefetchedFrom.Load() && offset < t.prefetchedTo.Load()
 	if prefetched || t.reads.pageCache.worthAsking(clock.Monotonic()) {
@@ -102,8 +109,11 @@ func (t *yieldingTable) tryPastPageCache(p []byte, offset int64) bool {
 	return t.queued.TryReadAt(p, offset)
 }
 
-// tryPageCache fills p if the kernel has the bytes in memory. Otherwise, if it may yield, it has the kernel fetch them,
-// and lets other goroutines start their reads.
+// tryPageCache fills p and returns true if the kernel's page cache has the bytes. After a miss it returns false, and
+// the caller does a blocking read. Before that, if mayYield is set, it has the kernel fetch the bytes in the
+// background and yields the CPU, so that other goroutines start their reads and the disk serves them in parallel.
+//
+// It records hits and misses, which decide whether later reads use direct I/O and read-ahead.
 func (t *yieldingTable) tryPageCache(p []byte, offset int64, mayYield bool) bool {
 	n, err := readCached(t.fd, p, offset)
 	switch {

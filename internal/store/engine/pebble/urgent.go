@@ -2,10 +2,11 @@ package pebble
 
 import "github.com/katakv/katakv/internal/store/engine"
 
-// Urgent returns the engine for a goroutine that others wait for, such as a core. Its reads never yield: it reads one
-// key after the other, and would wait behind all other readers at each of them.
+// Urgent returns the engine for a latency-critical goroutine, such as a core. Its reads never yield the CPU while
+// they wait for the disk: such a goroutine reads one key after the other, and would queue behind all other readers
+// for each key.
 //
-// Pebble does not tell a file who reads it. So while an urgent read is under way, no read yields.
+// A file cannot tell which goroutine reads it through Pebble. So while an urgent read is under way, no read yields.
 func (e *Engine) Urgent() engine.Engine { return urgent{e} }
 
 type urgent struct{ *Engine }
@@ -20,7 +21,8 @@ func (u urgent) Get(key []byte) ([]byte, error) {
 	return u.Engine.Get(key)
 }
 
-// GetShared implements engine.Reader.
+// GetShared implements engine.Reader for a goroutine whose disk reads must not yield the CPU, such as a core. Only a
+// cache miss is marked as urgent: a hit reads no file, and the mark keeps all other reads from yielding too.
 func (u urgent) GetShared(key []byte) ([]byte, error) {
 	value, place := u.getCached(key)
 	if value != nil {

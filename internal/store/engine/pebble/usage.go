@@ -17,7 +17,7 @@ type usage struct {
 	reads atomic.Int64
 }
 
-// countRead counts a read. Once there are enough, readers no longer write to memory that they share.
+// countRead counts a read, up to idleReads. Beyond that it writes nothing, which avoids contention between CPUs.
 func (u *usage) countRead() {
 	if u.reads.Load() < idleReads {
 		u.reads.Add(1)
@@ -36,7 +36,7 @@ type rates struct {
 	manyReads                     bool // at least idleReads in the period; only pace sets it
 }
 
-// periods divides time into periods, and remembers a conclusion from the usage in the last one.
+// periods caches a value that is computed from the engine's load, and recomputes it once per measuring period.
 type periods[T any] struct {
 	mu sync.Mutex
 	// began is when the current period began, with the counts of that time.
@@ -45,8 +45,10 @@ type periods[T any] struct {
 	last                          T
 }
 
-// conclude returns the conclusion from the last period, or T's zero value during the first. If the current period has
-// lasted for length, conclude ends it first and calls from.
+// conclude returns a value computed from the engine's load in the last completed measuring period. Throttling
+// decisions use it. No timer ends a period: the first call after length has passed does, by passing the period's
+// commit and read rates to from and caching the result. The very first call only records the counters as a baseline,
+// so the result is T's zero value until a period has ended.
 func (p *periods[T]) conclude(u *usage, length time.Duration, from func(rates) T) T {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -59,6 +59,9 @@ type tableWriter struct {
 	background sync.WaitGroup
 }
 
+// newTableWriter returns the state with which an engine writes its memtables to Pebble and throttles background work.
+// With ManualCompaction, which is for reproducible tests, throttling is off because it depends on the clock, and the
+// limits are small so that little data reaches them.
 func newTableWriter(o *Options) *tableWriter {
 	w := &tableWriter{
 		tableBytes: tablesShare * orDefault(o.MemTableBytes, DefaultMemTableBytes), manual: o.ManualCompaction,
@@ -81,9 +84,12 @@ func (w *tableWriter) admitsCompaction(running int) bool {
 	return !w.suspended.Load() && !w.bulk.postponesCompactions() && w.budget.admits(running)
 }
 
-// sealIfFull seals the newest memtable if it is full. It waits if maxSealed others are not written yet. It also seals a
-// memtable with range deletions, if it need not wait for that: scans would step through the hidden keys again and
-// again.
+// sealIfFull runs after each commit. If the newest memtable is full, it seals the memtable: a new one takes the
+// commits, and the sealed one is written to Pebble. If maxSealed others are still unwritten, it blocks, which is the
+// engine's write stall.
+//
+// It also seals a memtable that is not full but has range deletions, if that needs no wait. Until Pebble has those
+// deletions, every scan has to step over the deleted keys.
 func (e *Engine) sealIfFull() error {
 	w := e.writer
 	fill := e.memtables.Newest()
@@ -101,11 +107,13 @@ func (e *Engine) sealIfFull() error {
 		w.log.Warn("write stall: waiting for the state engine's disk")
 		w.slots <- struct{}{}
 	}
+	// The minimum size keeps this call from sealing a fresh memtable if a concurrent commit has sealed the full one.
 	return e.seal(min(fill.Committed, w.tableBytes))
 }
 
-// sealBeforeDeleting seals the newest memtable if the batch deletes ranges with many of its records, and if it need not
-// wait for that. The new memtable then only hides the ranges, which is faster than removing the records.
+// sealBeforeDeleting seals the newest memtable before a batch whose range deletion covers many of its records. The
+// commit would have to remove those records one by one, whereas a new, empty memtable only records the range. This is
+// just an optimization, so it does nothing if sealing would have to wait for earlier memtables to be written.
 func (e *Engine) sealBeforeDeleting(b *memtable.Batch) error {
 	w := e.writer
 	if !e.memtables.DeletesMoreThan(b, w.maxCleared) {
@@ -119,8 +127,11 @@ func (e *Engine) sealBeforeDeleting(b *memtable.Batch) error {
 	}
 }
 
-// seal seals the newest memtable if at least minBytes were committed to it, and starts writing it to Pebble. The caller
-// has taken one of the slots.
+// seal makes the newest memtable immutable, if at least minBytes were committed to it, and starts writing it to
+// Pebble in the background. With ManualCompaction it writes inline.
+//
+// The caller has sent a token to the channel that limits the number of sealed memtables. The token is released once
+// the memtable is written, or at once if nothing was sealed.
 func (e *Engine) seal(minBytes int64) error {
 	w := e.writer
 	if !e.memtables.Seal(minBytes) { // a concurrent commit has sealed it
@@ -139,8 +150,9 @@ func (e *Engine) seal(minBytes int64) error {
 	return nil
 }
 
-// choosePace decides whether writing to Pebble keeps up with commits, so that it may pause for other goroutines, and
-// whether compactions may wait.
+// choosePace updates two throttling decisions from Pebble's current metrics, before and after a memtable is written.
+// One is whether level 0 may grow further, so that a bulk load may postpone compactions. The other is whether flushes
+// have a backlog, in which case a busy engine stops throttling them so that commits do not stall.
 func (e *Engine) choosePace() {
 	w, m := e.writer, e.db.Metrics()
 	usage, _ := e.fs.GetDiskUsage(e.staging) // after an error nothing counts as free
@@ -155,7 +167,9 @@ func (e *Engine) choosePace() {
 	w.pace.behind.Store(len(w.slots) == maxSealed || m.MemTable.Count > leisureMemTables)
 }
 
-// writeAll writes to Pebble everything that was committed.
+// writeAll seals the newest memtable and writes all sealed ones, so that Pebble has every earlier commit. Sealing
+// takes a token, which limits the number of sealed memtables. If the memtable is empty, the token is returned at
+// once.
 func (e *Engine) writeAll() error {
 	e.writer.slots <- struct{}{}
 	if !e.memtables.Seal(0) {
@@ -164,8 +178,9 @@ func (e *Engine) writeAll() error {
 	return e.writeSealed(maxSealed)
 }
 
-// writeSealed writes up to limit sealed memtables to Pebble, the oldest first; maxSealed covers all that are sealed
-// now. Without a limit, it would never return while commits seal them faster than they are written.
+// writeSealed writes up to limit sealed memtables to Pebble, oldest first, so that Pebble always holds a prefix of
+// the commits. A limit of maxSealed covers all that are sealed now. Without a limit, it would never return while
+// commits seal memtables faster than they are written.
 func (e *Engine) writeSealed(limit int) error {
 	e.writer.writeMu.Lock()
 	defer e.writer.writeMu.Unlock()
