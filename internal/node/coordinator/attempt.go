@@ -27,7 +27,8 @@ type attempt struct {
 	takenOver bool
 	// answered is set if the client was told that the transaction is committed, before the primary has logged it.
 	answered bool
-	// appliedEarly is set if the other shards do not wait for that. followed is [Transaction.Followed].
+	// appliedEarly is set if the other participants apply their writes without waiting for the primary's decision.
+	// followed is [Transaction.Followed].
 	appliedEarly, followed bool
 	// steps are those that the shards have to take in this phase; see finish.go. They are sent again at retryAt.
 	phase   phase
@@ -40,7 +41,8 @@ type attempt struct {
 type participant struct {
 	slot  katakv.Slot
 	state participantState
-	// replies are those of the trial, or of the earlier attempt that the slot remembers.
+	// replies come from the trial execution of the commands during the prepare, or are the stored replies of an earlier
+	// attempt with the same request id.
 	replies []command.Reply
 }
 
@@ -55,11 +57,11 @@ const (
 	participantAbsent
 )
 
-// begin begins the next attempt of a transaction, or lets it wait for a group. It divides the transaction anew, since
-// a shard may have been split.
+// begin starts the next two-phase commit attempt of a transaction, or queues the transaction to share an attempt with
+// others (group commit). It divides the commands among the shards for every attempt, since a shard may have been split.
 func (c *Coordinator) begin(t *Transaction) {
 	t.place.waits = false
-	if t.Deadline <= c.now { // Tick has yet to answer it, and the prepares would be sent for nobody
+	if t.Deadline <= c.now { // Tick has yet to notice the timeout; prepares would lock keys in vain
 		c.fail(t, errContended)
 		return
 	}
@@ -72,6 +74,8 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.refused(t, err)
 		return
 	}
+	// A command with keys in several slots and invalid arguments goes to no shard. If all commands are like that, their
+	// errors are the whole result.
 	if len(t.shares) == 0 {
 		t.Replies = t.join(nil)
 		c.answer(t)
@@ -80,7 +84,8 @@ func (c *Coordinator) begin(t *Transaction) {
 	c.sendPrepares(t)
 }
 
-// sendPrepares begins an attempt: it sends each share of the transaction to its shard, all in one round.
+// sendPrepares starts phase one of a two-phase commit: it creates an attempt, and emits one request with a prepare for
+// each shard of the transaction. The shard of the first share is the primary participant.
 func (c *Coordinator) sendPrepares(t *Transaction) {
 	locking := t.Clients()
 	for _, m := range locking {
@@ -90,7 +95,7 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 		c.preferLocalPrimary(t.shares)
 	}
 	// Every attempt has a new id. Shards remember the refusals of an aborted id, and its delayed prepares and steps
-	// must not be taken for those of the next attempt.
+	// must not be mistaken for those of the next attempt.
 	c.number++
 	c.stats.Unfinished++
 	a := &attempt{
@@ -123,7 +128,8 @@ func (c *Coordinator) sendPrepares(t *Transaction) {
 	c.out.Requests = append(c.out.Requests, r)
 }
 
-// writers returns the number of shares with write commands, or zero if they are not counted.
+// writers returns how many shards of a transaction have write commands. CDC uses that number to link the changes of one
+// transaction. It is zero unless CountsWriters is set.
 func (c *Coordinator) writers(t *Transaction) (n int) {
 	for i := range t.shares {
 		if c.CountsWriters && t.shares[i].writes() {
@@ -137,8 +143,8 @@ func (sh *share) writes() bool {
 	return slices.ContainsFunc(sh.commands, func(op command.Operation) bool { return op.WritesKeys() })
 }
 
-// scriptRules returns the access rules for scripts. They are those of the user, and so the same for all commands that
-// have some.
+// scriptRules returns the ACL rules that the transaction's scripts must obey, or nil. The rules belong to the user, so
+// the first command that has some speaks for all.
 func (t *Transaction) scriptRules() []byte {
 	for i := range t.Commands {
 		if rules := t.Commands[i].ScriptRules; len(rules) > 0 {
@@ -160,11 +166,11 @@ func (c *Coordinator) Answered(r *Request, replies []command.Reply) {
 // votes count the answers to the prepares of an attempt.
 type votes struct {
 	absent, doubtful, changed int
-	// recalled and executed count the participants with commands: those of which the slot remembers an earlier attempt,
-	// and those that are logged now.
+	// recalled and executed count only participants with commands. recalled are those that have stored replies for the
+	// request id, and executed are those that have logged their prepare in this attempt.
 	recalled, executed int
 	err                *katakv.Error
-	// released is set if a shard has rejected the request id, because the client has gone on to a later request.
+	// released is set if a shard has rejected the request id, because the client has already sent a later request.
 	released bool
 	// locked are the answers that name a key which another transaction has locked.
 	locked []txn.ParticipantAnswer
@@ -173,7 +179,8 @@ type votes struct {
 	highest   uint64
 }
 
-// count tallies the answers to the prepares of an attempt, and sets the state of each participant.
+// count tallies the shards' answers to the prepares of an attempt. It also records for each participant whether its
+// prepare is logged, definitely not logged (absent), or in doubt.
 func (a *attempt) count(replies []command.Reply) (v votes) {
 	for i := range a.participants {
 		p, reply := &a.participants[i], &replies[i]
@@ -192,6 +199,7 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 			v.doubtful++
 		case answer.Outcome == txn.ParticipantLogged:
 			p.state = participantLogged
+			// A participant that only checks watched keys has no replies, and is not counted.
 			v.executed += min(len(answer.Replies), 1)
 		default:
 			p.state = participantAbsent
@@ -216,7 +224,9 @@ func (a *attempt) count(replies []command.Reply) (v votes) {
 	return v
 }
 
-// judge decides an attempt once there is an answer or error for each prepare.
+// judge ends phase one of a two-phase commit, once each prepare has an answer or an error. It commits the attempt if
+// all participants have logged their prepares, and otherwise aborts it. A takeover is another node finishing the same
+// attempt because this coordinator seems lost.
 //
 // Invariant: a takeover commits the attempt if and only if every participant has logged its prepare, unless the primary
 // has logged an abort first. What the coordinator tells its client must hold whether or not a takeover is running.
@@ -249,8 +259,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		// which would otherwise be half as large.
 		c.release(a)
 	default:
-		// The transaction is committed. But after a long time somebody may have aborted it, and all shards may have
-		// forgotten that. Then the client has to wait for the decision.
+		// The transaction is committed. But after finishTime a takeover may have aborted it, and all shards may have
+		// forgotten that abort. Then the client has to wait for the primary's decision.
 		if c.boot-a.began <= finishTime {
 			a.answered = true
 			c.committed(a)
@@ -259,8 +269,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	}
 }
 
-// judgeAbsent answers or retries a transaction after an attempt that cannot commit, because some participant will never
-// log its prepare.
+// judgeAbsent answers or retries a transaction whose attempt cannot commit, because some participant will never log its
+// prepare. The votes give the reason: a known request id, a changed watched key, an error, or a lock conflict.
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.released {
 		c.fail(t, command.ErrReleasedRequest)
@@ -272,6 +282,8 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		case v.recalled == t.sharesWithCommands():
 			c.reply(t, a)
 			return
+		// Some shards have stored replies for the request id, but others have none. The original result is incomplete,
+		// and committing the commands of those shards would apply them twice.
 		case v.executed > 0:
 			c.fail(t, ErrLostReply)
 			return
@@ -285,6 +297,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		c.answer(t)
 	case v.err != nil:
 		c.refused(t, v.err)
+	// Every refusal names the priority of a lock, so the next attempt can exceed it and wait for that lock.
 	case v.outranked == v.absent:
 		c.lostTo(t, v.highest)
 	default:
@@ -305,7 +318,8 @@ func (t *Transaction) sharesWithCommands() int {
 	return n
 }
 
-// committed answers the client of a committed attempt.
+// committed delivers the result of a committed attempt to its client, unless the client has been answered already. If
+// replies were lost and the transaction has a request id, it starts another attempt to fetch them.
 func (c *Coordinator) committed(a *attempt) {
 	t := a.transaction
 	a.transaction = nil
@@ -323,7 +337,8 @@ func (c *Coordinator) committed(a *attempt) {
 	c.reply(t, a)
 }
 
-// reply answers a client with the replies of all participants.
+// reply answers the client of a committed transaction with the combined replies of all participants. If the replies of
+// a participant were lost, the client gets ErrLostReply.
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
 	replies := make([][]command.Reply, len(a.participants))
 	for i := range a.participants {
@@ -334,7 +349,7 @@ func (c *Coordinator) reply(t *Transaction, a *attempt) {
 			c.fail(t, ErrLostReply)
 			return
 		}
-		// Members without commands in this participant still get their replies.
+		// In a group of transactions, only the members with commands on this shard get the error.
 		replies[i] = slices.Repeat([]command.Reply{command.ErrorReply(ErrLostReply)}, len(t.shares[i].commands))
 	}
 	t.Replies = t.join(replies)
@@ -355,6 +370,9 @@ func (c *Coordinator) repeat(t *Transaction) {
 	c.repeatAfter(t, min(time.Duration(t.repeats)*pauseStep, maxPause))
 }
 
+// repeatAfter schedules the next attempt of an aborted transaction: at once if pause is zero, and otherwise through
+// Tick. The transaction fails with a retryable error if that attempt would begin too late. A group is never retried as
+// a whole: it fails, which makes its members retry individually.
 func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	if len(t.Members) > 0 {
 		c.fail(t, errContended) // dissolves the group
@@ -363,6 +381,7 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
 	c.stats.Repeated++
+	// In a healthy cluster the time was spent on a slow attempt, not on an outage, so the deadlines restart.
 	if c.Healthy && t.repeatAt >= t.RepeatUntil && t.extensions < maxExtensions && c.renew(t) {
 		t.extensions++
 	}

@@ -23,6 +23,9 @@ const (
 // by a 33rd of all conflicts at most.
 type conflicts []Conflict
 
+// add counts a transaction conflict on a key, for the report of the most contended keys. It implements the Misra-Gries
+// heavy-hitters algorithm: if the table is full, a new key decrements all counters instead of being stored, so rare
+// keys drop out and frequent ones stay.
 func (c *conflicts) add(database uint8, key []byte) {
 	key = key[:min(len(key), maxConflictKeyBytes)]
 	all := *c

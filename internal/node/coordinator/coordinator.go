@@ -26,7 +26,7 @@ type Transaction struct {
 	Reserved bool
 	// Alone keeps the transaction from being merged or grouped with others; see merge.go and group.go.
 	Alone bool
-	// Caller is for whoever has started the transaction.
+	// Caller is opaque data of the code that has started the transaction.
 	Caller any
 
 	// Replies has one reply for each command, unless a watched key has Changed, or Err is set.
@@ -175,7 +175,9 @@ func (c *Coordinator) Start(self katakv.NodeID, t *Transaction) {
 	c.admit(t)
 }
 
-// admit begins a transaction, or lets it wait for others.
+// admit merges a new transaction into a waiting one, queues it after earlier transactions on the same keys, or begins
+// it at once. A transaction with key reservations never waits, because the earlier ones may be blocked by those
+// reservations.
 func (c *Coordinator) admit(t *Transaction) {
 	if c.merge(t) {
 		return
@@ -186,10 +188,12 @@ func (c *Coordinator) admit(t *Transaction) {
 	}
 }
 
-// Tick begins attempts and repeats steps whose pause is over, and answers the clients whose deadline has passed.
+// Tick runs the coordinator's timers. It fails transactions whose deadline has passed, begins attempts that are due,
+// resends failed commit and abort steps, and deletes the records of finished attempts.
 func (c *Coordinator) Tick() {
 	for _, t := range c.waiting { // transactions that are admitted meanwhile are not due yet
 		switch {
+		// A member of a group is handled through the group, which has the earliest deadline of its members.
 		case t.answered, t.grouped:
 		case t.attempt != nil && c.now < t.Deadline+c.Overtime:
 		case t.Deadline <= c.now:
@@ -203,7 +207,8 @@ func (c *Coordinator) Tick() {
 	c.forgetIfDue()
 }
 
-// expire answers a client whose deadline has passed.
+// expire fails a transaction whose deadline has passed. Between attempts the error is retryable. During an attempt the
+// outcome is unknown, because that attempt continues without its client and may still commit.
 func (c *Coordinator) expire(t *Transaction) {
 	if t.attempt == nil {
 		c.fail(t, errContended)
@@ -214,8 +219,8 @@ func (c *Coordinator) expire(t *Transaction) {
 		"not all shards have answered in time; the transaction may or may not take effect: read before you retry"))
 }
 
-// refused handles a refusal of a transaction. If the cause may be a command that was merged into it, it is repeated
-// without those.
+// refused fails a transaction with an error that has prevented its attempt. If other transactions were merged into it,
+// one of their commands may be the cause, so each is retried separately instead.
 func (c *Coordinator) refused(t *Transaction, err *katakv.Error) {
 	if len(t.Merged) == 0 {
 		c.fail(t, err)
@@ -225,7 +230,8 @@ func (c *Coordinator) refused(t *Transaction, err *katakv.Error) {
 	c.begin(t)
 }
 
-// fail answers a client with an error.
+// fail answers a client with an error. If an earlier attempt has taken effect, an error that means "not applied"
+// becomes "outcome unknown", so that the client does not execute the transaction twice.
 func (c *Coordinator) fail(t *Transaction, err *katakv.Error) {
 	if t.doubtful && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
@@ -235,6 +241,9 @@ func (c *Coordinator) fail(t *Transaction, err *katakv.Error) {
 	c.answer(t)
 }
 
+// answer completes a transaction whose result is set: it adds the transaction to Effects.Done, passes the result on to
+// the transactions merged into it, and lets those queued after it begin once its keys are unlocked. A group has no
+// client of its own, so only its members are answered.
 func (c *Coordinator) answer(t *Transaction) {
 	t.answered, t.attempt, t.place.waits = true, nil, false
 	if len(t.Members) > 0 {

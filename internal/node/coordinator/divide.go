@@ -35,7 +35,8 @@ type shares struct {
 	homeOf func(katakv.Slot) katakv.Slot
 }
 
-// of returns the share of the shard that has a slot.
+// of returns the share (the commands and watched keys) of the shard that owns a slot, and creates it on first use. The
+// pointer is valid only until the next call.
 func (s *shares) of(at katakv.Slot) *share {
 	at = s.homeOf(at)
 	i, known := s.at[at]
@@ -52,8 +53,9 @@ func (sh *share) add(p fragment, op command.Operation) {
 	sh.commands, sh.fragments = append(sh.commands, op), append(sh.fragments, p)
 }
 
-// divide divides a transaction by shards. The share of the first key comes first. There is none for a command with keys
-// in several slots and wrong arguments: as in Redis, it returns an error, and the others are executed.
+// divide splits the commands and watched keys of a transaction into one share for each shard. The share of the first
+// key comes first, and becomes the primary participant. A command with keys in several slots and invalid arguments is
+// in no share: as in Redis, it returns an error, and the other commands are executed.
 func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *katakv.Error) {
 	s := shares{at: make(map[katakv.Slot]int), homeOf: homeOf}
 	for i := range t.Commands {
@@ -66,11 +68,11 @@ func divide(t *Transaction, homeOf func(katakv.Slot) katakv.Slot) ([]share, *kat
 				"'%s' without keys cannot be in a transaction on several slots", op.Spec.FullName())
 		case op.OneSlot():
 			s.of(op.Slot()).add(fragment{command: i}, *op)
-		case op.CheckOptions() != nil: // join has the reply
+		case op.CheckOptions() != nil: // join creates its error reply
 		case op.Spec.Join == command.JoinNone:
 			return nil, katakv.Errorf(katakv.CodeCrossSlot,
 				"the keys of '%s' must be in one slot: give them the same hash tag", op.Spec.FullName())
-		case t.Idempotent != nil: // each slot remembers the replies for its own keys
+		case t.Idempotent != nil: // by slot, so that a retry finds the stored replies after a shard split
 			s.addFragments(i, op, op.KeysBySlot())
 		case len(t.Members) > 0 && op.Spec.Name == "mset":
 			s.addPairs(i, op)
@@ -97,15 +99,17 @@ func (s *shares) addFragments(i int, op *command.Operation, groups []command.Key
 	}
 }
 
-// addPairs divides an MSET of a group. Consecutive ones become one command for each shard, which would otherwise parse
-// and answer a command for nearly every key.
+// addPairs distributes the key-value pairs of the i-th command, an MSET in a group commit, among their shards.
+// Consecutive MSETs are coalesced into one command for each shard, which would otherwise parse and answer a command for
+// nearly every key.
 func (s *shares) addPairs(i int, op *command.Operation) {
-	noKeys := []int{} // the reply does not depend on them
+	noKeys := []int{} // not nil, which marks an undivided command; MSET's reply needs no key positions
 	for k := range op.NumKeys() {
 		sh := s.of(op.KeySlot(k))
 		switch {
 		case !sh.endsWithPairsLike(op):
 			sh.add(fragment{command: i, keys: noKeys}, op.Fragment(nil))
+		// The pairs join the command of an earlier MSET. This MSET still needs a fragment, to get that reply.
 		case sh.fragments[len(sh.fragments)-1].command != i:
 			sh.fragments = append(sh.fragments, fragment{command: i, keys: noKeys, at: len(sh.commands) - 1})
 		}
@@ -114,8 +118,9 @@ func (s *shares) addPairs(i int, op *command.Operation) {
 	}
 }
 
-// endsWithPairsLike reports whether the last command can take the pairs of an MSET. The arguments of an undivided
-// command belong to its client.
+// endsWithPairsLike reports whether the pairs of an MSET may be appended to the share's last command. That must be a
+// fragment of an MSET with the same database and flags. An undivided command does not qualify, because its arguments
+// belong to its client.
 func (sh *share) endsWithPairsLike(op *command.Operation) bool {
 	if len(sh.fragments) == 0 || sh.fragments[len(sh.fragments)-1].keys == nil {
 		return false
@@ -124,7 +129,8 @@ func (sh *share) endsWithPairsLike(op *command.Operation) bool {
 	return last.Spec == op.Spec && last.DB == op.DB && last.AllowOOM == op.AllowOOM
 }
 
-// addFlush gives each shard with some of the slots its range of a flush.
+// addFlush divides the i-th command, a FLUSHDB or FLUSHALL, into one range deletion for each shard that owns some of
+// the slots. It walks the slots backwards, because homeOf returns only the first slot of a shard.
 func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 	for last := int(slots.Last); last >= int(slots.First); {
 		first := max(s.homeOf(katakv.Slot(last)), slots.First)
@@ -135,13 +141,16 @@ func (s *shares) addFlush(i int, database uint8, slots slot.Range, all bool) {
 	}
 }
 
-// join returns the replies to the commands of a transaction. replies has those of the participants, by share.
+// join is the inverse of divide: it assembles one reply for each command of a transaction from the replies of its
+// shards. replies is indexed like t.shares. The replies to the fragments of a multi-key command, such as DEL, are
+// combined into one.
 func (t *Transaction) join(replies [][]command.Reply) []command.Reply {
 	joined, merges := make([]command.Reply, len(t.Commands)), make(map[int]*command.JoinedReply)
 	for i := range t.Commands {
 		if t.Commands[i].OneSlot() { // its shard has checked it
 			continue
 		}
+		// divide has sent such a command to no shard.
 		if err := t.Commands[i].CheckOptions(); err != nil {
 			joined[i] = command.ErrorReply(err)
 		}

@@ -49,8 +49,8 @@ func (c *Coordinator) decide(a *attempt, step txn.Step) {
 	c.sendSteps(a)
 }
 
-// discard ends an attempt that can never commit, because one participant will never log its prepare. So the others may
-// unlock their keys without waiting for the primary's decision.
+// discard aborts an attempt that can never commit, because one participant will never log its prepare. No takeover can
+// reach another decision, so the other participants may unlock their keys without waiting for the primary.
 func (c *Coordinator) discard(a *attempt) {
 	a.phase, a.steps = dropping, nil
 	for i, p := range a.participants {
@@ -66,8 +66,9 @@ func (c *Coordinator) discard(a *attempt) {
 	c.unlocked(a)
 }
 
-// addStep adds a step for a participant other than the primary. A prepare without an answer may still be waiting for a
-// lock. StepAsk makes the shard refuse it, so that it cannot lock its keys after StepDrop.
+// addStep adds a commit protocol step for a participant other than the primary to the attempt's next request. If the
+// step is StepDrop and the prepare is unanswered, that prepare may still be waiting for a lock. StepAsk then goes
+// first: it makes the shard refuse the prepare, which could otherwise lock its keys after StepDrop.
 func (a *attempt) addStep(p participant, step txn.Step) {
 	if step == txn.StepDrop && p.state == participantInDoubt && !a.takenOver {
 		a.steps = append(a.steps, slotStep{a.id, p.slot, txn.StepAsk})
@@ -75,8 +76,9 @@ func (a *attempt) addStep(p participant, step txn.Step) {
 	a.steps = append(a.steps, slotStep{a.id, p.slot, step})
 }
 
-// release answers the client of an attempt whose prepares were all logged in time, and has all participants apply it in
-// one round, in parallel with the primary's decision.
+// release is the fast path of a commit, for an attempt whose prepares were all logged in time. It answers the client,
+// and makes all participants apply their writes and unlock their keys in one round, in parallel with the primary's
+// decision.
 func (c *Coordinator) release(a *attempt) {
 	// The primary has not decided yet, so a takeover may still count the prepares. A participant that had applied its
 	// writes and kept nothing would look as if it had never been prepared, and the takeover would abort an acknowledged
@@ -93,7 +95,8 @@ func (c *Coordinator) release(a *attempt) {
 	c.spread(a, step)
 }
 
-// sendSteps asks the shards to take the steps of the current phase. If there are none, the phase is over.
+// sendSteps sends the outstanding commit protocol steps of an attempt to their shards. If none are left, the current
+// phase is complete, and the attempt moves to its next phase or ends.
 func (c *Coordinator) sendSteps(a *attempt) {
 	switch {
 	case len(a.steps) > 0:
@@ -104,12 +107,12 @@ func (c *Coordinator) sendSteps(a *attempt) {
 		c.out.Requests = append(c.out.Requests, r)
 	case a.phase == counting: // all participants are prepared
 		c.decide(a, txn.StepCommit)
-	case a.phase == applying && a.takenOver: // its coordinator may still ask
+	case a.phase == applying && a.takenOver: // the original coordinator may still need the decision
 		a.phase, a.steps = forgetting, []slotStep{{a.id, a.participants[0].slot, txn.StepForgetOld}}
 		c.sendSteps(a)
 	case a.phase == applying:
-		// Only now may the decision go. Without it, the primary answers a takeover with Aborted, and a participant that
-		// was still prepared would drop the writes of a committed transaction.
+		// Only now may the decision be deleted. Without it, the primary answers a takeover with Aborted, and a
+		// participant that was still prepared would drop the writes of a committed transaction.
 		c.forgetLater(a)
 		c.end(a)
 	default:
@@ -117,7 +120,9 @@ func (c *Coordinator) sendSteps(a *attempt) {
 	}
 }
 
-// forgetLater schedules the deletion of the records of an attempt that all shards have applied.
+// forgetLater schedules the deletion of the records of an attempt that all shards have applied: the primary's decision,
+// and the applied records of participants that did not wait for it. The deletions of many attempts are batched in one
+// pseudo-attempt, c.cleanup, to save log entries.
 func (c *Coordinator) forgetLater(a *attempt) {
 	if c.cleanup == nil {
 		c.cleanup = &attempt{phase: forgetting, began: c.boot, retryAt: c.now + forgetDelay}
@@ -147,8 +152,9 @@ func (c *Coordinator) end(a *attempt) {
 	}
 }
 
-// finish handles the answers to the steps of an attempt's current phase. It repeats the steps that have failed, or
-// moves on to the next phase.
+// finish handles the shards' answers to the steps that follow the prepares in a two-phase commit, or to those of a
+// takeover for a lost coordinator. It schedules a retry of the steps that have failed, or moves the attempt to its next
+// phase.
 func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	var failed []slotStep
 	// After the loop, state is the last answer. The phases that use it have only one step, that of the primary.
@@ -169,7 +175,7 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	}
 	a.steps = failed
 	switch {
-	case a.phase == counting && missing: // whatever the other shards have
+	case a.phase == counting && missing: // one missing prepare suffices, even if other steps have failed
 		// This is only a proposal. The participant may be missing because it has applied a commit meanwhile; then the
 		// primary has that decision, and answers with it.
 		c.decide(a, txn.StepAbort)
@@ -188,7 +194,9 @@ func (c *Coordinator) finish(a *attempt, replies []command.Reply) {
 	}
 }
 
-// decided handles the primary's decision.
+// decided carries out the decision that the primary participant has logged. After a commit it answers the client, and
+// makes the other participants apply their writes. After an abort it makes them drop their prepares, and retries the
+// transaction. If the decision is unknown, it ends the attempt and reports that to the client.
 func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	// A primary that has forgotten a commit answers Aborted. Trusting that late answer would repeat a transaction that
 	// has taken effect.
@@ -210,7 +218,7 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 			a.transaction = nil
 			c.repeat(t)
 		}
-	default: // others have finished it, and the primary may have forgotten the decision
+	default: // a takeover has finished the attempt, and the primary may have forgotten the decision
 		a.phase = dropping
 		c.sendSteps(a)
 		if t := a.transaction; t != nil {
@@ -220,7 +228,8 @@ func (c *Coordinator) decided(a *attempt, outcome txn.Outcome) {
 	}
 }
 
-// spread asks all participants but the primary to take a step.
+// spread sends a commit protocol step to all participants but the primary, and lets the transactions that are queued
+// for the attempt's keys proceed.
 func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	for _, p := range a.participants[1:] {
 		a.addStep(p, step)
@@ -229,7 +238,9 @@ func (c *Coordinator) spread(a *attempt, step txn.Step) {
 	c.unlocked(a)
 }
 
-// resumeSteps repeats steps whose pause is over, and gives up attempts that cannot be finished for long.
+// resumeSteps resends the failed commit protocol steps whose backoff is over. It abandons attempts older than
+// finishTime, because the primary's answers can no longer be trusted then. The nodes of the participants finish such an
+// attempt in a takeover.
 func (c *Coordinator) resumeSteps() {
 	paused := c.paused
 	c.paused = nil

@@ -56,6 +56,8 @@ type gathering struct {
 	contention int
 }
 
+// record updates the contention score after the prepares of an attempt. Group commit is suspended while the score is
+// high, because one lock conflict aborts a whole group.
 func (g *gathering) record(a *attempt, conflict bool) {
 	if conflict {
 		g.contention = min(g.contention+conflictCost, maxContention)
@@ -74,8 +76,10 @@ func (t *Transaction) Clients() []*Transaction {
 	return []*Transaction{t}
 }
 
-// mayJoinGroup reports whether the next attempt of a transaction may be shared.
+// mayJoinGroup reports whether the next attempt of a transaction may be a group commit, shared with unrelated
+// transactions. Only small transactions qualify that are unlikely to abort the group.
 func (t *Transaction) mayJoinGroup() bool {
+	// A size of zero marks a transaction that must commit alone: see sharedBytes.
 	if t.bytes == 0 || t.bytes > maxMemberBytes || t.ungrouped || t.repeats >= maxGroups || len(t.Merged) > 0 {
 		return false
 	}
@@ -90,7 +94,9 @@ func (t *Transaction) mayJoinGroup() bool {
 	return keys <= maxMemberKeys
 }
 
-// beginGroups begins the transactions that are ready, unless they should wait for more.
+// beginGroups implements group commit: it combines the transactions that are ready into groups, and sends their
+// prepares. While at least fewPreparing transactions are preparing, it does nothing, so that larger groups accumulate.
+// While a shard is unavailable, each transaction begins at once and alone.
 func (c *Coordinator) beginGroups() {
 	g := &c.gathering
 	for len(g.ready) > 0 {
@@ -115,7 +121,9 @@ func (c *Coordinator) beginGroups() {
 	}
 }
 
-// preparing counts the transactions in recent attempts whose prepares are not all answered.
+// preparing counts the transactions whose prepares are in flight, which decides whether new ones wait for a group
+// commit. It drops attempts older than maxGatherTime: they may be blocked by a lock, and must not delay unrelated
+// transactions.
 func (g *gathering) preparing(boot time.Duration) (n int) {
 	g.recent = slices.DeleteFunc(g.recent, func(a *attempt) bool {
 		return a.phase != preparing || boot-a.began >= maxGatherTime
@@ -126,7 +134,8 @@ func (g *gathering) preparing(boot time.Duration) (n int) {
 	return n
 }
 
-// formGroup returns a group of first and suitable candidates, or first itself, and the remaining candidates.
+// formGroup combines first and the suitable candidates into one transaction for a group commit. It returns that group,
+// or first itself if no candidate fits, and the remaining candidates.
 //
 // Shards check all watched keys before they execute any command, so members must not share keys. The queue almost
 // ensures that, but a transaction may leave it early.
@@ -195,8 +204,9 @@ func (c *Coordinator) preferLocalPrimary(shares []share) {
 	}
 }
 
-// blame finds the members that may be the reason why a participant has not logged its prepare, and keeps them out of
-// further groups.
+// blame marks the members of a shared attempt that may be the reason why a shard has not logged its prepare, so that
+// they cannot abort another group. If the shard's answer names a key, those are the members that use the key; otherwise
+// all that use the shard. For a changed watched key, only members that watch keys are blamed.
 func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []command.Reply) {
 	for i, p := range a.participants {
 		if p.state == participantLogged {
@@ -216,7 +226,9 @@ func (c *Coordinator) blame(members []*Transaction, a *attempt, replies []comman
 	}
 }
 
-// answerMembers gives each member its replies, or retries it. Only an unknown outcome is shared, and only by writers.
+// answerMembers distributes the result of a group commit to the member transactions. After a commit each member gets
+// its own replies, and after an abort each is retried. If the outcome is unknown, members that write get that error,
+// and read-only ones are retried.
 func (c *Coordinator) answerMembers(group *Transaction) {
 	// An abort has changed nothing, and its cause may be a single member. So every member retries: passing the error or
 	// failed watch on would give it to clients that have nothing to do with it. After an unknown outcome only readers

@@ -15,8 +15,9 @@ import (
 // maxMergedBytes is the size up to which commands are merged into a transaction.
 const maxMergedBytes = 1 << 20
 
-// sharedBytes returns the size of a transaction that may share an attempt with others, or zero. It must use only the
-// keys that it names.
+// sharedBytes returns the size of a transaction's commands if it may be merged or grouped with other transactions, and
+// zero if it must commit alone. To share an attempt it must use only the keys that it names, which excludes scripts,
+// and it must have no request id or reservations.
 func (t *Transaction) sharedBytes() (n int) {
 	if t.Alone || t.Reserved || t.Idempotent != nil ||
 		slices.ContainsFunc(t.Watched, func(w txn.WatchedIn) bool { return w.AllKeys }) {
@@ -32,7 +33,9 @@ func (t *Transaction) sharedBytes() (n int) {
 	return n
 }
 
-// merge adds the commands of t to a waiting transaction, and reports whether there is a suitable one.
+// merge appends the commands of t to a transaction that is already queued for one of t's keys, so that both commit in
+// one attempt. That raises the throughput on a hot key. It returns false if there is no suitable transaction. Neither
+// may watch keys, because a changed key would fail both.
 func (c *Coordinator) merge(t *Transaction) bool {
 	if t.bytes = t.sharedBytes(); t.bytes == 0 || t.bytes > maxMergedBytes || len(t.Watched) > 0 {
 		return false
@@ -52,8 +55,9 @@ func (c *Coordinator) merge(t *Transaction) bool {
 	return true
 }
 
-// youngestRival returns the youngest transaction that uses a key of t or waits for one that does. If t joins it, that
-// transaction still waits only for older ones, so it cannot deadlock or starve.
+// youngestRival returns the transaction into which t could be merged: the youngest that uses a key of t, or is queued
+// after one that does. It returns nil if there is none. If t joins the youngest, that transaction still waits only for
+// older ones, so it cannot deadlock or starve.
 func (c *Coordinator) youngestRival(t *Transaction) (youngest *Transaction) {
 	for database, key := range t.keys {
 		rival := c.lastUsers[hashOf(database, key)]
@@ -80,8 +84,8 @@ func (t *Transaction) separate() []*Transaction {
 	return merged
 }
 
-// retrySingly gives each transaction that was merged into t an attempt of its own. Blamed ones queue last, because they
-// may wait for an election while they lock the common keys.
+// retrySingly undoes a merge after a refusal: each transaction that was merged into t gets an attempt of its own. Those
+// that are blamed for the refusal queue last, because they may wait for an election while they lock the common keys.
 func (c *Coordinator) retrySingly(t *Transaction) {
 	merged := t.separate()
 	for _, blamed := range [...]bool{false, true} {
@@ -94,8 +98,8 @@ func (c *Coordinator) retrySingly(t *Transaction) {
 	}
 }
 
-// answerMerged gives the transactions that were merged into t their share of its result. If t was refused, they are
-// retried: they may need other shards, and have more time left.
+// answerMerged splits the result of t among t and the transactions whose commands were appended to it. If t has failed
+// without effect, those are retried separately instead: they may need other shards, and have more time left.
 func (c *Coordinator) answerMerged(t *Transaction) {
 	if t.Err != nil && t.Err.Code.Outcome() == katakv.OutcomeNotApplied {
 		c.retrySingly(t)

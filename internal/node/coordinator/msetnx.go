@@ -8,7 +8,9 @@ import (
 // MSETNX depends on keys of several slots: none of them sets anything if another one has its key. So the coordinator
 // replaces it by an MSET that watches the keys as absent ones.
 
-// replaceMSetNX does that if the transaction is a single MSETNX.
+// replaceMSetNX rewrites a transaction that is a single MSETNX as an MSET that watches all its keys as absent. MSETNX
+// cannot be divided among shards, because a key on one shard must prevent the writes on all others. A failed watch has
+// exactly that effect. restoreMSetNX converts the result back.
 func (t *Transaction) replaceMSetNX() {
 	if len(t.Commands) != 1 || len(t.Watched) > 0 || t.Commands[0].Spec.FullName() != "msetnx" {
 		return

@@ -25,7 +25,9 @@ const (
 	immediateRepeats = 3
 )
 
-// priority returns the priority of the next attempt of a transaction.
+// priority returns the lock priority of a transaction's next attempt. A prepare waits for a lock only if its priority
+// is higher than the holder's, and is aborted otherwise. So a transaction that has met contention takes the
+// coordinator's next turn, a rising number. The retry count in the low bits breaks ties.
 func (c *Coordinator) priority(t *Transaction) uint64 {
 	turn := uint64(0)
 	if c.nextTurn > 0 && (t.contended || t.repeats > 0) {
@@ -35,9 +37,12 @@ func (c *Coordinator) priority(t *Transaction) uint64 {
 	return turn<<attemptBits | min(t.repeats, 1<<attemptBits-1)
 }
 
-// lostTo repeats a transaction that has lost against a lock with a priority. The next attempt can wait for that lock at
-// the shard, so it needs no pause unless there are so many competitors that it keeps losing.
+// lostTo retries a transaction that was aborted by a lock of the given priority. It raises the coordinator's turn above
+// that priority, so that the next attempt waits for the lock at the shard. No backoff is needed unless there are so
+// many competitors that the transaction keeps losing.
 func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
+	// The lead doubles with each loss, so that a transaction does not starve. One less than a whole stride avoids a tie
+	// with the holder's next turn.
 	lead := uint64(turnStride)<<min(t.repeats, maxBoost) - 1
 	c.nextTurn = max(c.nextTurn, priority>>attemptBits+lead)
 	c.advanced(t)
@@ -51,8 +56,9 @@ func (c *Coordinator) lostTo(t *Transaction, priority uint64) {
 // patience returns how long a transaction may wait without progress before its last attempt.
 func (t *Transaction) patience() time.Duration { return t.RepeatUntil - t.since }
 
-// renew restarts the deadlines of a transaction that has only waited for others to commit. Contention is no reason to
-// fail. A transaction with a request id keeps its deadlines, since shards remember the id for a limited time.
+// renew restarts the deadlines of a transaction that has only waited for others to commit, because contention is no
+// reason to fail. It returns false for a transaction with a request id, which keeps its deadlines: shards remember the
+// id only for a limited time.
 func (c *Coordinator) renew(t *Transaction) (renewed bool) {
 	if t.Idempotent != nil {
 		return false

@@ -17,7 +17,7 @@ const maxQueuedKeys = 4096
 type place struct {
 	number uint64   // in the order of arrival
 	keys   []uint32 // hashes
-	// advanced is when a transaction of the same line last made progress. All that wait for each other share it.
+	// advanced is when this transaction, or one of its wait chain, last made progress. The chain shares the value.
 	advanced *time.Duration
 	// waits is set until the first attempt. ahead counts the transactions for which it waits, and behind are those that
 	// wait for this one.
@@ -28,7 +28,9 @@ type place struct {
 	locking int
 }
 
-// keys yields the first keys of a transaction with their databases.
+// keys iterates over the keys of a transaction with their databases: first those of its commands, then the watched
+// ones. It stops after maxQueuedKeys, since the router is blocked meanwhile. That is safe, because the coordinator uses
+// these keys only to avoid conflicts: the shards' locks ensure isolation.
 func (t *Transaction) keys(yield func(database uint8, key []byte) bool) {
 	left := maxQueuedKeys
 	for i := range t.Commands {
@@ -50,20 +52,23 @@ func hashOf(database uint8, key []byte) uint32 {
 	return crc32.Update(uint32(database), crc32.IEEETable, key)
 }
 
-// enqueue puts a transaction behind the others that use its keys, and reports whether there are any.
+// enqueue queues a transaction after this node's earlier transactions on the same keys, and reports whether it must
+// wait for any. That avoids attempts that would only lose a lock conflict.
 func (c *Coordinator) enqueue(t *Transaction) (waits bool) {
 	c.enqueued++
 	t.place.number = c.enqueued
 	c.use(t, t)
 	if t.place.waits = t.place.ahead > 0; t.place.waits {
+		// After half of its time, the transaction begins anyway if the queue is stuck: see keepsWaiting.
 		t.repeatAt, t.contended = c.now+(t.RepeatUntil-c.now)/2, true
 		c.stats.Waited++
 	}
 	return t.place.waits
 }
 
-// keepsWaiting reports whether a transaction stays in the queue after half of its time. It does while its line
-// advances. Otherwise one that is ahead may be stuck at a shard which this one does not need.
+// keepsWaiting reports whether a queued transaction continues to wait after half of its time, and if so restarts its
+// deadlines. It waits as long as the transactions before it make progress. Otherwise one of those may be stuck at a
+// shard that this transaction does not need.
 func (c *Coordinator) keepsWaiting(t *Transaction) bool {
 	if !t.place.waits || *t.place.advanced <= t.since || !c.renew(t) {
 		return false
@@ -72,14 +77,16 @@ func (c *Coordinator) keepsWaiting(t *Transaction) bool {
 	return true
 }
 
-// advanced records that the line of a transaction is not stuck: it was executed, or it competes with a live one.
+// advanced records progress for the wait chain of a transaction: the transaction was executed, or competes with a live
+// one. The transactions queued after it then keep waiting.
 func (c *Coordinator) advanced(t *Transaction) {
 	if t.place.advanced != nil {
 		*t.place.advanced = c.now
 	}
 }
 
-// use makes user the last user of the keys of t, which is user itself or was merged into it.
+// use registers user as the newest transaction on each key of t, and queues user after the previous transaction on each
+// of those keys. t is user itself, or a transaction that was merged into user.
 func (c *Coordinator) use(user, t *Transaction) {
 	counted := false
 	for database, key := range t.keys {
@@ -88,6 +95,7 @@ func (c *Coordinator) use(user, t *Transaction) {
 		if last != user {
 			c.lastUsers[hash], user.place.keys = user, append(user.place.keys, hash)
 		}
+		// last is t if t names the key twice, which is no conflict.
 		if last == nil || last == t {
 			continue
 		}
@@ -101,7 +109,8 @@ func (c *Coordinator) use(user, t *Transaction) {
 	}
 }
 
-// waitFor puts t behind an older transaction, unless it is there already.
+// waitFor queues t after an older transaction with a common key, unless it is queued there already. Both then share one
+// progress timestamp, by which t can tell a long queue from a stuck one.
 func (t *Transaction) waitFor(older *Transaction) {
 	if slices.Contains(older.place.behind, t) {
 		return
@@ -124,8 +133,8 @@ func (c *Coordinator) unlocked(a *attempt) {
 	}
 }
 
-// dequeue removes a transaction once it is answered and has released its keys, and begins those that only waited for
-// it.
+// dequeue removes a transaction from the per-key queue, and begins the transactions that waited only for it. It does
+// nothing until the transaction is both answered and has released its locks, which can happen in either order.
 func (c *Coordinator) dequeue(t *Transaction) {
 	if !t.answered || t.place.locking > 0 {
 		return

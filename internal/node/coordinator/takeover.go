@@ -14,9 +14,10 @@ const maxTakenOver = 64
 // shard that stays out of reach, the transaction should not keep its place among the maxTakenOver.
 const maxTakeOverRetries = 3
 
-// TakeOver finishes a transaction whose coordinator was lost. Several nodes may do so at the same time, also beside a
-// coordinator that is only slow. If a shard cannot be asked, the attempt ends, and the replicas that have reported the
-// transaction do so again.
+// TakeOver starts to commit or abort a transaction whose coordinator seems lost, so that its keys do not stay locked.
+// Several nodes may do so at the same time, even while the original coordinator is only slow. If too many takeovers are
+// running or a shard is unreachable, the takeover is dropped: the replicas that have reported the transaction report it
+// again.
 func (c *Coordinator) TakeOver(t kv.Transaction) {
 	limit := maxTakenOver
 	if !t.Locks { // leftover records must not delay the release of keys
@@ -46,8 +47,9 @@ func (a *attempt) setSlots(primary katakv.Slot, all []katakv.Slot) {
 	}
 }
 
-// primaryAsked continues a takeover with the primary's answer. A decision is carried out. If the primary is only
-// prepared, the other participants are asked whether they are too.
+// primaryAsked continues the takeover of a lost coordinator's transaction, once the primary participant has reported
+// its state. If the primary has logged a decision, that is carried out. If the primary is only prepared, the other
+// participants are asked whether they are prepared too.
 func (c *Coordinator) primaryAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
 		a.setSlots(a.participants[0].slot, state.Slots)

@@ -14,9 +14,10 @@ import (
 // maxShardSkew is by how many milliseconds the time of a shard may differ from the nodes' time without a clock step.
 const maxShardSkew = 5000
 
-// requireOneClock makes every shard of a group that uses or writes times check that it has the group's time. Shards
-// follow a step of the wall clocks one after the other. An expiry time from before the step would delete the key in a
-// shard that has stepped forward, or be far too late in one that has stepped back.
+// requireOneClock adds a condition on the shard's time to the commit of a group of commands that reads the time or
+// writes expiry times. Each shard then checks that its time is close to the time at which the commands ran. This guards
+// against steps of the wall clocks, which shards follow one after the other. An expiry time from before the step would
+// delete the key in a shard that has stepped forward, or be far too late in one that has stepped back.
 //
 // While the nodes' clocks differ, the shards' times do not converge, so the check could never succeed.
 func (l *Lane) requireOneClock(o *workspace.Outcome) {
@@ -41,6 +42,8 @@ func (l *Lane) requireOneClock(o *workspace.Outcome) {
 		checked[shard.ID] = true
 		return first
 	}
+	// One check for each shard is enough. It is attached to a key that was read there, or else to an extra entry that
+	// checks only the time.
 	for i := range o.Watched {
 		if w := &o.Watched[i]; isFirstIn(slot.In(w.DB, w.Key)) {
 			w.From, w.Until = max(w.From, from), min(cmp.Or(w.Until, until), until)

@@ -17,7 +17,8 @@ import (
 // count clocks that far apart as equal.
 const maxTimeError = 2000
 
-// seal ends a group whose members have all run: it commits their writes, or only validates their reads.
+// seal finishes a group of client requests (members) that have all run optimistically on the workspace. It commits
+// their writes in one cross-shard transaction, or only validates their reads if they have written nothing.
 //
 // Invariant: no member gets a result before the leaders have confirmed the revision of every key that the group has
 // read. The members ran without locks, on replicas that may be stale, so even an error or an empty reply may come from
@@ -57,8 +58,9 @@ func (l *Lane) seal() {
 	})
 }
 
-// admissionProbes returns a write that changes nothing, if the group has write commands without effect that a leader
-// may have to refuse. Otherwise LMOVE from an empty list would succeed in a read-only cluster, and BLMOVE would wait.
+// admissionProbes returns a no-op write to send before a group is answered, if its write commands have changed nothing
+// and the cluster is read-only or may be full. No leader would otherwise see a write that it can refuse: LMOVE from an
+// empty list would succeed in a read-only cluster, and BLMOVE would wait.
 func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	if len(o.Writes) > 0 || !o.Demands.Writes {
 		return nil
@@ -73,8 +75,10 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	return []command.Operation{inDatabase(key.DB, scripting.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
 }
 
-// limitTime makes a shard check the time from which the group has computed expiry times and stream ids. After a
-// mismatch, the next attempt takes its time from the shards.
+// limitTime makes the commit fail if this node's clock, from which the commands have computed expiry times and stream
+// ids, is more than maxTimeError from a shard's time. It attaches that range to one watched key. After a mismatch, the
+// next attempt takes its time from the shards. Below feature.WatchLimits it removes all time ranges instead, because
+// older leaders do not support them.
 func (l *Lane) limitTime(o *workspace.Outcome) {
 	switch {
 	case l.limits.FeatureLevel < feature.WatchLimits:
@@ -89,7 +93,9 @@ func (l *Lane) limitTime(o *workspace.Outcome) {
 	}
 }
 
-// commit writes the changes of the group, if the watched keys are unchanged.
+// commit sends the writes of a group of requests as one cross-shard transaction, which takes effect only if the watched
+// keys are unchanged. The transaction also releases the group's key reservations on its shards. On success the members
+// get their replies; after a conflict they run again.
 func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 	// A client that has given up may have sent its request to another node. The members' writes cannot be separated, so
 	// the others run again without it.
@@ -125,11 +131,13 @@ func stateOf(w txn.WatchedIn) command.Operation {
 	return inDatabase(w.DB, txn.Watch([]txn.Watched{w.Watched}))
 }
 
-// validate confirms the reads of a group without changes, and writes no log entry.
+// validate checks at the leaders that the keys read by a read-only group of requests still have the same revisions, and
+// then answers the requests. It writes no log entry. second is set for the second round of checks.
 //
 // A key that still has the revision that was read has had it all the time, so all such keys were as read when the
-// validation began. That does not follow for a key or field that is absent. A second round then confirms that nothing
-// has changed since the first.
+// validation began. That does not follow for a key or hash field that is absent: it may have been created and deleted
+// in between. A second round then confirms that nothing has changed since the first. A single key needs no second
+// round, because one read is atomic.
 func (l *Lane) validate(watched []txn.WatchedIn, second bool) {
 	reads := make([]command.Operation, len(watched))
 	for i := range watched {

@@ -32,6 +32,9 @@ type hotKey struct {
 	heat     int
 }
 
+// conflicted records the revisions that an attempt had read when it failed validation. The next attempt compares them
+// with the current ones, to find the keys that other clients write. reserved says that the attempt had reserved its
+// keys.
 func (c *contention) conflicted(watched []txn.WatchedIn, reserved bool) {
 	c.suspects, c.rivals = make(map[kv.UsedKey]katakv.Revision, len(watched)), c.rivals || reserved
 	for i := range watched {
@@ -41,7 +44,9 @@ func (c *contention) conflicted(watched []txn.WatchedIn, reserved bool) {
 	}
 }
 
-// observe takes the current revision of a reserved key. own is set if the lane's workspace has that revision.
+// observe updates the heat of a key, given the revision that its leader has reported with a reservation. A write by
+// another client raises the heat, and each group without one lowers it. The lane reserves keys in advance while they
+// have heat. own is set if the lane's workspace has that revision, so that a change was the lane's own.
 func (c *contention) observe(key kv.UsedKey, revision katakv.Revision, own bool) {
 	k, hot := c.hot[key]
 	read, suspect := c.suspects[key]
@@ -60,8 +65,8 @@ func (c *contention) observe(key kv.UsedKey, revision katakv.Revision, own bool)
 	}
 }
 
-// order sorts keys and removes duplicates. Keys that others keep writing come first, so competing nodes mostly agree
-// on the first one.
+// order sorts the keys to reserve, and removes duplicates. Keys that other clients keep writing come first. Their heat
+// is rounded to three ranks, so that competing nodes mostly agree on the first key, for which they queue.
 func (c *contention) order(keys []kv.UsedKey) []kv.UsedKey {
 	rank := func(key kv.UsedKey) int { return min((c.hot[key].heat+heatPerWrite-1)/heatPerWrite, 2) }
 	slices.SortFunc(keys, func(a, b kv.UsedKey) int {

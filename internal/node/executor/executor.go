@@ -71,7 +71,7 @@ type queue struct {
 	// keys has the lane's entries in Executor.byKey, each with the last group that has used it.
 	keys   map[kv.UsedKey]uint64
 	groups uint64
-	// progressed is when the lane has last got an answer.
+	// progressed is when the lane last started, or received the replies to a batch.
 	progressed time.Duration
 	// A detached lane accepts no further requests, and closes when it is done.
 	idle, detached, closed bool
@@ -83,6 +83,8 @@ func New(cfg Config) *Executor {
 	return &Executor{cfg: cfg, byKey: make(map[kv.UsedKey]*Lane), number: cfg.Boot.Numbers()}
 }
 
+// locked calls do under the lock of the queues, if there is one. A panic in do ends the process, because it may leave
+// the queues of all lanes inconsistent.
 func (x *Executor) locked(do func()) {
 	if lock := x.cfg.Lock; lock != nil {
 		lock.Lock()
@@ -103,7 +105,9 @@ func (x *Executor) Submit(batch router.Batch, done func()) {
 	x.enqueue(m)
 }
 
-// enqueue adds a member to the oldest lane that uses one of its keys, so that lanes with common keys converge.
+// enqueue queues a client's request in a lane, and starts that lane if it is idle. Requests with common keys would
+// conflict if they ran in parallel, so it picks the oldest lane that uses one of the keys; overlapping lanes thus
+// converge. It creates a lane if there is none, or if the request is isolated.
 func (x *Executor) enqueue(m *member) {
 	var l *Lane
 	start, now := false, x.cfg.Host.Monotonic()
@@ -134,6 +138,7 @@ func (x *Executor) oldestLaneLocked(keys []kv.UsedKey) (oldest *Lane) {
 	return oldest
 }
 
+// registerLocked directs later requests on these keys to a lane, unless the lane accepts no further requests.
 func (x *Executor) registerLocked(l *Lane, keys []kv.UsedKey) {
 	if l.queue.detached {
 		return
@@ -143,7 +148,9 @@ func (x *Executor) registerLocked(l *Lane, keys []kv.UsedKey) {
 	}
 }
 
-// unregisterLocked removes the keys that a lane has not used since the group with a number.
+// unregisterLocked stops directing requests to a lane for the keys that it last used before its group number since.
+// Requests on those keys can then run in parallel in other lanes. A key that another lane has registered meanwhile
+// stays with that lane.
 func (x *Executor) unregisterLocked(l *Lane, since uint64) {
 	for key, used := range l.queue.keys {
 		if used >= since {
@@ -165,7 +172,9 @@ func (x *Executor) closeLocked(l *Lane) {
 	l.queue.closed, l.workspace, x.idle = true, nil, x.idle-1
 }
 
-// rest makes a lane idle, unless members wait. Afterwards another goroutine may drive it.
+// rest marks a lane as idle and returns true, unless requests are queued in it. Afterwards another goroutine may drive
+// the lane. An idle lane keeps its workspace as a cache for the next request on its keys. It is closed instead if it
+// cannot be reused, or if the limits on idle lanes are exceeded.
 func (x *Executor) rest(l *Lane) (idle bool) {
 	x.locked(func() {
 		q := &l.queue
@@ -181,7 +190,8 @@ func (x *Executor) rest(l *Lane) (idle bool) {
 	return idle
 }
 
-// account records how much a lane has fetched, and reports whether the node has capacity for it.
+// account records how many bytes a lane has fetched from other shards, and reports whether the node's memory budget
+// allows that. A lane with little data always fits, so that large commands cannot make small ones fail.
 func (x *Executor) account(l *Lane, bytes int) (fits bool) {
 	x.locked(func() {
 		x.fetched += bytes - l.queue.fetched
@@ -190,8 +200,8 @@ func (x *Executor) account(l *Lane, bytes int) (fits bool) {
 	return fits
 }
 
-// Tick closes lanes that have been idle for long. It also moves waiting members out of a lane that gets no answer: they
-// may not need the shard that it waits for. Call it about ten times a second.
+// Tick closes lanes that have been idle for long. It also requeues the waiting requests of a lane that makes no
+// progress, because they may not need the shard that the lane waits for. Call it about ten times a second.
 func (x *Executor) Tick() {
 	var stuck []*member
 	now := x.cfg.Host.Monotonic()
@@ -209,6 +219,7 @@ func (x *Executor) Tick() {
 		x.lanes = slices.DeleteFunc(x.lanes, func(l *Lane) bool { return l.queue.closed })
 	})
 	for _, m := range stuck {
+		// A request that needs a group of its own and has stalled twice gets a lane of its own.
 		m.isolated, m.stalled = m.isolated || m.stalled && m.alone, true
 		x.enqueue(m)
 	}

@@ -24,6 +24,9 @@ type requestID struct {
 // its request id: on changed data, the script may no longer need other shards.
 const keylessTag = "{06S}"
 
+// newRequestID returns the request id of a cross-shard request, with the key (home) in whose slot its reply is stored.
+// Every retry must choose the same slot. So it is that of the first declared key, or is derived from the id if there is
+// no key.
 func newRequestID(idempotent *command.Idempotent, m *member) *requestID {
 	id := &requestID{
 		Remembered: txn.Remembered{Idempotent: *idempotent, Fingerprint: kv.Fingerprint(m.Commands)},
@@ -51,7 +54,9 @@ func (id *requestID) remember(result *workspace.Result) command.Operation {
 	return inDatabase(id.home.DB, txn.Remember([]byte(id.home.Key), &r))
 }
 
-// recalled returns the result that a stored reply stands for.
+// recalled converts the reply that a shard has stored under the request id back into a result, for a retried request. A
+// transaction's reply is stored as EXEC returns it: nil if a watched key had changed, and otherwise one element for
+// each command.
 func (id *requestID) recalled(reply *command.Reply, commands int) workspace.Result {
 	switch {
 	case id.single:
@@ -64,7 +69,8 @@ func (id *requestID) recalled(reply *command.Reply, commands int) workspace.Resu
 	return workspace.Result{Replies: reply.Array}
 }
 
-// recall answers the members whose request ids the shards know.
+// recall looks up the request ids of the group's members at the shards, before any command runs. A member whose reply
+// is stored was executed before, so it gets that reply and leaves the group. The others continue with checkAbsent.
 func (l *Lane) recall() {
 	var recalls []command.Operation
 	for _, m := range l.members {
@@ -77,6 +83,7 @@ func (l *Lane) recall() {
 			if m.id == nil {
 				return false
 			}
+			// calls has one element for each member with a request id, in the order of the members.
 			call := &calls[0]
 			switch calls = calls[1:]; {
 			case call.Reply.Kind == command.ReplyError:
@@ -93,8 +100,9 @@ func (l *Lane) recall() {
 	})
 }
 
-// checkAbsent finds the members whose conflict was caused by a watched key that was created and deleted again. Only
-// leaders know that, so running again would not reveal it.
+// checkAbsent handles retried transactions that WATCH an absent key: it asks the leaders whether that key was created
+// and deleted again, and marks the member so that its EXEC returns nil. Only leaders know that. Running the member
+// again would find the key absent and fail validation again. The lane then runs the members.
 func (l *Lane) checkAbsent() {
 	var checks []command.Operation
 	var watchers []*member

@@ -52,7 +52,8 @@ type attempt struct {
 	schedule    schedule
 }
 
-// Next returns the next batch for the router, or nil once the lane is idle. The previous batch must have its replies.
+// Next advances the lane's state machine until it needs a batch executed, and returns that batch for the router. It
+// returns nil once no request is left and the lane is idle. The previous batch must have its replies.
 func (l *Lane) Next() *router.Batch {
 	now := l.host.Monotonic()
 	l.executor.locked(func() { l.queue.progressed = now })
@@ -70,7 +71,8 @@ func (l *Lane) Next() *router.Batch {
 	return l.out
 }
 
-// begin starts an attempt with the members that wait.
+// begin starts an attempt to execute the lane's next group of queued requests (members). It drops those whose clients
+// have disconnected, prepares the workspace, and continues with reserving contended keys and looking up request ids.
 func (l *Lane) begin() {
 	l.attempt = attempt{members: l.take()}
 	l.remove(func(m *member) bool {
@@ -95,6 +97,7 @@ func (l *Lane) begin() {
 	if topology.Map.Settings.PlainDatabase0 == placement.DatabaseSingle && l.members[0].Commands[0].DB != 0 {
 		limits.DatabaseZero = slot.Single
 	}
+	// The workspace caches the keys of earlier groups, so it is replaced only if the settings have changed.
 	if l.workspace == nil || limits != l.limits {
 		l.workspace, l.limits = workspace.New(l.number+uint64(l.host.Monotonic()), limits), limits
 	}
@@ -106,7 +109,9 @@ func (l *Lane) begin() {
 	})
 }
 
-// takeArrivals adds waiting members to the group, up to the first that needs reservations of its own.
+// takeArrivals enlarges the current group with the requests that were queued while its keys were being reserved. It
+// keeps their order, and stops at the first that cannot share the group, or that has had a conflict and so needs
+// reservations of its own.
 func (l *Lane) takeArrivals() {
 	l.executor.locked(func() {
 		q, before := &l.queue, len(l.members)
@@ -120,7 +125,9 @@ func (l *Lane) takeArrivals() {
 	})
 }
 
-// take removes the members of the next group from the queue.
+// take dequeues the requests that the lane executes and commits together next: the longest prefix of its queue that can
+// share a transaction, up to maxMembers. It also unregisters the keys that the last keyGroups groups have not used, so
+// that requests on those keys can run in other lanes.
 func (l *Lane) take() (group []*member) {
 	l.executor.locked(func() {
 		q := &l.queue
@@ -137,7 +144,9 @@ func (l *Lane) take() (group []*member) {
 	return group
 }
 
-// mayJoin reports whether a member can share a workspace and a transaction with others.
+// mayJoin reports whether a request can share a workspace and a transaction with a group of others. The workspace's
+// settings depend on whether the requests use database 0. A request and its own retry must not share a group, because
+// both would be executed.
 func mayJoin(m *member, group []*member) bool {
 	first := group[0]
 	return !m.alone && !first.alone && (m.Commands[0].DB == 0) == (first.Commands[0].DB == 0) &&
@@ -149,9 +158,10 @@ func (l *Lane) abandoned(m *member) bool {
 	return l.host.Monotonic()-m.arrived > router.ProposeTimeout(l.executor.cfg.Timeout)/2 && m.gone()
 }
 
-// remove takes members out of the group. leaves is called once for each, in order.
+// remove drops the members of the current group for which leaves returns true. leaves is called once for each member,
+// in order, and must answer or requeue those that it drops.
 func (l *Lane) remove(leaves func(*member) bool) {
-	defer panics.Fatal() // members that have left would be answered twice
+	defer panics.Fatal() // recovery from a panic here would answer the dropped members twice
 	var kept []*member
 	for _, m := range l.members {
 		if !leaves(m) {
@@ -167,7 +177,8 @@ func (l *Lane) putBack(from int) {
 	l.members = l.members[:from]
 }
 
-// send has the host execute operations, as a transaction unless atomic is nil, and then continues with their replies.
+// send makes operations the lane's next batch for the router, as a transaction unless atomic is nil. It does not block:
+// then becomes the lane's next step, and runs once the batch has its replies. Without operations, no batch is sent.
 func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then func([]router.Call)) {
 	calls := make([]router.Call, len(operations))
 	for i := range operations {
@@ -182,7 +193,8 @@ func (l *Lane) send(operations []command.Operation, atomic *router.Atomic, then 
 	}
 }
 
-// ask sends independent operations. It repeats those that a shard postponed because its answer was full.
+// ask sends independent operations, and calls then with all their replies. A shard postpones operations when its
+// response is full. ask resends the operations from the first postponed one on, as long as each round makes progress.
 func (l *Lane) ask(operations []command.Operation, then func([]router.Call)) {
 	l.send(operations, nil, func(calls []router.Call) {
 		at := slices.IndexFunc(calls, func(call router.Call) bool { return call.Postponed() })
@@ -194,7 +206,8 @@ func (l *Lane) ask(operations []command.Operation, then func([]router.Call)) {
 	})
 }
 
-// require is ask for operations without which the attempt fails.
+// require sends independent operations, and calls then with their replies if all succeed. Any error fails the current
+// attempt of the group instead.
 func (l *Lane) require(operations []command.Operation, then func([]router.Call)) {
 	l.ask(operations, func(calls []router.Call) {
 		if err := firstError(calls); err != nil {

@@ -17,7 +17,9 @@ import (
 var errFlush = katakv.Errorf(katakv.CodeCrossSlot, "FLUSHDB and FLUSHALL cannot be in a transaction with scripts, or "+
 	"with commands like RENAME whose keys are in several slots; nothing was changed: send the flush separately")
 
-// Needed reports whether a batch is a transaction that the router cannot divide among the shards.
+// Needed reports whether a batch must run in the executor instead of going to the router. That is the case for a
+// transaction with a command that cannot be divided among shards, such as RENAME across slots, or that may use
+// undeclared keys, such as a script.
 func Needed(batch *router.Batch) bool {
 	if batch.Atomic == nil {
 		return false
@@ -36,12 +38,14 @@ func Needed(batch *router.Batch) bool {
 			mayUseOtherKeys = true
 		}
 	}
+	// If the executor cannot run one of the commands, the router gets the transaction, even though it may use
+	// undeclared keys.
 	return mayUseOtherKeys &&
 		!slices.ContainsFunc(batch.Calls, func(call router.Call) bool { return unsupported(call.Operation) != nil })
 }
 
-// unsupported returns an error if a workspace cannot execute one of the commands. KATA commands reply with revisions,
-// which are unknown before the commit.
+// unsupported returns an error if the executor cannot run one of the commands on a workspace: a flush, or a KATA
+// command. KATA commands reply with revisions, which are unknown before the commit.
 func unsupported(commands ...command.Operation) *katakv.Error {
 	for i := range commands {
 		op := &commands[i]
@@ -90,6 +94,9 @@ type member struct {
 	moved, stalled bool
 }
 
+// newMember wraps a client's atomic batch as a request for a lane. It collects the keys that choose the lane, and
+// prepares the special cases: SWAPDB, a request id, and a transaction packed into one command. A traced request and
+// SWAPDB are never grouped with others.
 func newMember(batch router.Batch, done func(), topology *router.Topology, now time.Duration) *member {
 	m := &member{batch: batch, done: done, arrived: now, alone: batch.Journey != nil}
 	m.Watched, m.Commands = batch.Atomic.Watched, make([]command.Operation, len(batch.Calls))
@@ -117,7 +124,8 @@ func newMember(batch router.Batch, done func(), topology *router.Topology, now t
 	return m
 }
 
-// unpack replaces the member's only command, a transaction that its shard could not execute alone, with its contents.
+// unpack replaces the member's only command, a packed transaction that its shard could not execute alone, with the
+// commands and watched keys inside it. They inherit the database and the ACL rules of the outer command.
 func (m *member) unpack(t *txn.Transaction) {
 	whole := m.Commands[0]
 	m.packed, m.Commands = true, t.Commands
@@ -156,7 +164,8 @@ func (m *member) handlesFull() bool {
 		slices.ContainsFunc(m.Commands, func(op command.Operation) bool { return op.MayHaveScripts() })
 }
 
-// fail answers the client with an error.
+// fail answers the client with an error. If an earlier attempt may have committed, the client gets that attempt's
+// "outcome unknown" error instead, since err might claim that nothing was changed.
 func (m *member) fail(err *katakv.Error) {
 	if m.doubt != nil {
 		err = m.doubt
@@ -165,7 +174,9 @@ func (m *member) fail(err *katakv.Error) {
 	m.done()
 }
 
-// reply answers the client with the validated result. served are the shards that have validated it.
+// reply delivers the validated result of a request to its client. served has the log indexes at which the shards have
+// validated it. They are recorded in the client's session even for an error, so that its later reads see no older
+// state.
 func (m *member) reply(served []katakv.Served, epoch katakv.Epoch) {
 	b := &m.batch
 	if b.Session != nil {

@@ -51,7 +51,10 @@ func (r *reservation) lapsed(now time.Duration) bool {
 	return r.renewedLate || len(r.keys) > 0 && now-r.renewed >= reservationLife
 }
 
-// reserve reserves the lane's hot keys, and all keys of members that have had a conflict.
+// reserve takes reservations (advisory locks at the leaders) before a group of requests runs, and then calls then. They
+// delay other writers, so that optimistic retries do not starve. It reserves the lane's hot keys, and all keys of
+// members that have had a conflict. While the nodes' clocks disagree it reserves the keys of all members, because the
+// replies also carry the shards' time.
 func (l *Lane) reserve(then func()) {
 	r, c := &l.reservation, &l.contention
 	_, agreed := l.host.ClusterTime()
@@ -85,7 +88,9 @@ func (l *Lane) reserve(then func()) {
 	})
 }
 
-// reserveForLong reserves all keys of the group while it copies a large collection or a database.
+// reserveForLong takes long-lived reservations (advisory locks) on all keys of the group, and then calls then. It
+// precedes the copy of a large collection or a database, which may take many seconds, and which any concurrent write
+// would invalidate.
 func (l *Lane) reserveForLong(then func()) {
 	r := &l.reservation
 	if r.long = true; l.limits.FeatureLevel < feature.KeyReservations {
@@ -111,7 +116,8 @@ func (l *Lane) reserveForLong(then func()) {
 	})
 }
 
-// renew extends the reservations if that is due.
+// renew extends the attempt's key reservations at their leaders if that is due, and then calls then. It records whether
+// they had already expired, so that the retry after a conflict takes longer ones.
 func (l *Lane) renew(then func()) {
 	r, after := &l.reservation, renewAfter
 	if len(r.keys) > manyKeys {
@@ -134,8 +140,9 @@ func (l *Lane) newHolder() txn.ID {
 	return id
 }
 
-// sendReservations fails the attempt if a shard is unavailable. It ignores other refusals, such as that of a full disk:
-// reservations are advisory.
+// sendReservations asks the leaders to reserve keys for the current attempt, and calls then with their replies. It
+// fails the attempt if a shard is unavailable. It ignores other refusals, such as that of a full disk: reservations are
+// advisory, and the commit validates all reads anyway.
 func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
 	operations := make([]command.Operation, len(keys))
 	for i, key := range keys {
@@ -152,7 +159,9 @@ func (l *Lane) sendReservations(keys []kv.UsedKey, then func([]router.Call)) {
 	})
 }
 
-// adoptShardTime makes the attempt use the earliest time of the shards, at which no key that they have has expired.
+// adoptShardTime makes the attempt use the shards' time, as reported in the replies to its reservations, instead of
+// this node's clock. Commands run at the earliest reported time, so that they treat no key as expired that its shard
+// still has.
 func (l *Lane) adoptShardTime(reservations []router.Call) {
 	r := &l.reservation
 	r.time, r.latest, r.timeAt = 0, 0, l.host.Monotonic()
@@ -173,7 +182,9 @@ func (l *Lane) shardTimes() (earliest, latest int64) {
 	return now, now
 }
 
-// expectReserved tells the workspace the revisions of the reserved keys. It returns false if some must be fetched.
+// expectReserved passes the current revisions of the reserved keys, which the leaders have reported, to the workspace
+// and to the hot-key statistics. The commands then do not run on stale copies. It returns false if neither the
+// workspace nor a local replica has one of those revisions, so that the key must be fetched first.
 func (l *Lane) expectReserved(local workspace.Source) (ready bool) {
 	r := &l.reservation
 	ready = true
@@ -188,8 +199,9 @@ func (l *Lane) expectReserved(local workspace.Source) (ready bool) {
 	return ready
 }
 
-// releasesIn returns the operations that release the reserved keys in the shards of a transaction, and the other
-// reserved keys. The operations also let the transaction pass its own reservations.
+// releasesIn returns operations to add to a commit, which release the attempt's key reservations on the shards that
+// take part in it anyway. They also keep the transaction from being blocked by its own reservations. others are the
+// reserved keys on other shards, which are released separately so that the commit needs no more participants.
 func (l *Lane) releasesIn(
 	watched []txn.WatchedIn, writes []command.Operation,
 ) (releases []command.Operation, others []kv.UsedKey) {
@@ -217,7 +229,8 @@ func (l *Lane) releasesIn(
 	return releases, others
 }
 
-// release ends an attempt that has no members left. A reservation that cannot be released expires.
+// release cleans up after an attempt that has no members left: it releases the key reservations, and deletes the
+// staging keys of large copies. It ignores errors, because both expire by themselves.
 func (l *Lane) release() {
 	var releases []command.Operation
 	for _, key := range l.reservation.keys {

@@ -24,7 +24,9 @@ func (l *Lane) retry() {
 	l.release()
 }
 
-// conflicted retries a group that has read outdated data. watched is what it has read, if that is known.
+// conflicted retries a group of requests that has read outdated data. watched is what it has read, if that is known. A
+// request fails instead if its timeout is over and more retries are unlikely to help: it has had too many conflicts, an
+// earlier commit has an unknown outcome, or the cluster does not support key reservations.
 func (l *Lane) conflicted(watched []txn.WatchedIn) {
 	l.contention.conflicted(watched, len(l.reservation.keys) > 0)
 	l.reschedule()
@@ -43,8 +45,9 @@ func (l *Lane) conflicted(watched []txn.WatchedIn) {
 
 func (l *Lane) age(m *member) time.Duration { return l.host.Monotonic() - m.arrived }
 
-// failed handles an error of the whole attempt. Members fail separately, so one fails only by an error that it gets on
-// its own, or if it may have taken effect.
+// failed handles an error that has hit the attempt of a whole group of requests. One request must not get the error of
+// another, so each is retried on its own where that is safe. A request fails only by an error that it gets alone, or if
+// it may have taken effect.
 func (l *Lane) failed(err *katakv.Error) {
 	shared, unavailable := len(l.members) > 1, pipeline.Interrupts(err)
 	if unavailable {
@@ -66,7 +69,8 @@ func (l *Lane) failed(err *katakv.Error) {
 	l.retry()
 }
 
-// mayRetry reports whether a member gets another attempt after an error, and records what the error implies for it.
+// mayRetry reports whether a request gets another attempt after its group has failed with err, and records on the
+// request what the error implies. shared says that the group had other members, one of which may have caused the error.
 func (l *Lane) mayRetry(m *member, err *katakv.Error, shared bool) bool {
 	timeout := l.executor.cfg.Timeout
 	switch {

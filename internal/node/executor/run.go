@@ -42,7 +42,9 @@ type progress struct {
 	replyBytes   int
 }
 
-// run executes members until one lacks data, or the group is ready to commit.
+// run executes the commands of the group's requests optimistically on the workspace, reading from local replicas where
+// possible. If a command lacks data, run has it fetched from the leaders and is called again. Once all requests have
+// run, it continues with the commit.
 func (l *Lane) run() {
 	switch {
 	case len(l.members) == 0:
@@ -70,7 +72,9 @@ func (l *Lane) run() {
 	}
 }
 
-// localReplicas returns the source of the slots of which this node has a sound replica.
+// localReplicas returns a function that gives the workspace this node's engine snapshot for a slot, or nil if the slot
+// must be read from its leader. Stale data is safe, because the commit validates every read. After several conflicts
+// there is no such function, since the local replicas may lag far behind.
 func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
 	if snapshot == nil || l.conflicts > maxLocalConflicts {
 		return nil
@@ -87,6 +91,7 @@ func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
 			read, _ := layout.ReadMeta(snapshot, shard.ID) // empty if the replica does not exist yet
 			meta, metas[shard.ID] = &read, &read
 		}
+		// The map may be ahead of the disk: the replica may not have been created or split yet.
 		if meta.Replica != replica.ID || meta.Slots == nil || !meta.Slots.Contains(s) {
 			return nil
 		}
@@ -94,7 +99,9 @@ func (l *Lane) localReplicas(snapshot engine.Reader) workspace.Source {
 	}
 }
 
-// runMembers continues with the first unfinished member. It returns false if data must be fetched.
+// runMembers executes the group's requests on the workspace in order, from the first unfinished one. It returns false
+// if a request lacks data, which must be fetched before that request runs again. If the group becomes too large or
+// slow, the remaining requests return to the queue for the next group.
 func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 	p, now := &l.progress, l.time()
 	if p.finished+p.runs == 0 {
@@ -118,6 +125,7 @@ func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 			l.explore(now, local)
 			return false
 		}
+		// The earlier members have used up the capacity, so this one may fit into the next group.
 		if err := m.result.Err; err != nil && err.Code == katakv.CodeNoRoom && p.finished > 0 {
 			break
 		}
@@ -129,8 +137,9 @@ func (l *Lane) runMembers(local workspace.Source) (complete bool) {
 	return true
 }
 
-// explore requests what the members after an incomplete one will probably need. Workers that each pop a job and read it
-// then share one round trip.
+// explore prefetches for a group whose current request lacks data: it runs the remaining requests speculatively, only
+// to record what they lack too. Workers that each pop a job and read it then share one round trip. It is skipped if few
+// requests remain, or after maxExplorations.
 func (l *Lane) explore(now int64, local workspace.Source) {
 	rest := l.members[l.progress.finished:]
 	if len(rest) <= 2 || l.progress.explorations == maxExplorations {
@@ -146,7 +155,9 @@ func (l *Lane) explore(now int64, local workspace.Source) {
 	l.workspace.Explore(commands, now, local)
 }
 
-// fetch answers the requests of the workspace, and then runs the members again.
+// fetch reads from the shards' leaders the data that the workspace has found missing, and then runs the group's
+// requests again. It repeats until the workspace wants nothing more, since large values take several rounds, and it
+// renews the key reservations in between.
 func (l *Lane) fetch() {
 	l.renew(func() {
 		requests := l.workspace.Requests()
@@ -171,8 +182,9 @@ func (l *Lane) fetch() {
 	})
 }
 
-// joinOlderLane registers the keys that the members have really used. If an older lane is busy with one of them, the
-// two would conflict, so it moves the members there and returns true.
+// joinOlderLane is called before a commit, when the keys that the scripts really use are known. If an older lane is
+// busy with one of them, the two lanes would conflict, so it discards the attempt, requeues the requests and returns
+// true. A request causes such a move only once. Otherwise it registers the keys for this lane.
 func (l *Lane) joinOlderLane() (joined bool) {
 	x := l.executor
 	x.locked(func() {

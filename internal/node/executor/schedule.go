@@ -37,8 +37,10 @@ func (l *Lane) time() int64 {
 	return latest + l.schedule.lead
 }
 
-// applySchedule records the times of a sealed group, and makes the shards wait for that of a scheduled one. It returns
-// false if no shard would wait because the group has read no key. The group must then run again at the present time.
+// applySchedule records the timing of a group that is about to commit, for reschedule. A scheduled group, whose keys
+// kept expiring during its attempts, has run at a future time. For such a group it makes the shards delay validation
+// until that time. It returns false if no shard would wait because the group has read no key. The group must then run
+// again at the present time.
 func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	s := &l.schedule
 	_, s.sealedAt = l.shardTimes()
@@ -54,8 +56,10 @@ func (l *Lane) applySchedule(o *workspace.Outcome) bool {
 	return len(o.Watched) > 0
 }
 
-// reschedule plans the next attempt after a conflict, if a key that the group has read has expired since. It allows
-// twice the time that this attempt has taken.
+// reschedule handles a conflict during which a key that the group had read has expired. Reservations cannot prevent
+// expiry. So after expiriesBeforeSchedule such conflicts, a request runs at a future time, and the shards validate it
+// at exactly that time. The lead is twice the duration of this attempt. It is at least minLead, and is capped so that
+// the commit is not sent more than maxCommitLead ahead.
 func (l *Lane) reschedule() {
 	s := &l.schedule
 	earliest, now := l.shardTimes()

@@ -36,7 +36,8 @@ type databaseCopy struct {
 	bytes             int
 }
 
-// swapDatabases lists the keys of both databases, copies them, and commits if neither database has changed.
+// swapDatabases executes SWAPDB by copying: it reserves both databases, lists their keys, reads all values, and commits
+// the exchange if neither database has changed meanwhile.
 func (l *Lane) swapDatabases(m *member) {
 	m.result = workspace.Result{Replies: []command.Reply{command.OKReply()}}
 	s := m.swap
@@ -44,6 +45,7 @@ func (l *Lane) swapDatabases(m *member) {
 	for i := range s {
 		s[i] = databaseCopy{database: s[i].database}
 		home := slot.In(s[i].database, nil)
+		// All keys of such a database are in one slot. Listing one key more than the limit reveals an excess.
 		listings[i] = inDatabase(s[i].database,
 			keyspace.ListRange(slot.Range{First: home, Last: home}, []byte("*"), maxSwappedBytes, maxSwappedKeys+1))
 	}
@@ -52,6 +54,8 @@ func (l *Lane) swapDatabases(m *member) {
 	})
 }
 
+// takeListings stores the key lists of the two databases of a SWAPDB, from the replies to the listings. It returns
+// errSwapLarge if they have too many keys together, or if a listing was itself too large.
 func (s *swap) takeListings(calls []router.Call) *katakv.Error {
 	if err := firstError(calls); err != nil && err.Code != katakv.CodeTooLarge {
 		return err
@@ -67,7 +71,9 @@ func (s *swap) takeListings(calls []router.Call) *katakv.Error {
 	return nil
 }
 
-// copyDatabases reads the next keys, or commits if there are none. err is the result of the previous step.
+// copyDatabases is the loop of SWAPDB: each call reads the values of the next keys, and is called again with the result
+// of that step in err. When all keys are read, it commits one transaction that deletes them and writes each to the
+// other database.
 func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 	from, to := &s[0], &s[1]
 	if len(from.unread) == 0 {
@@ -81,6 +87,7 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 	case !l.executor.account(l, from.bytes+to.bytes):
 		l.failed(errNoMemory)
 	case len(from.unread) == 0:
+		// All deletions come first, because both databases may have a key of the same name.
 		writes := slices.Concat(from.deletions, to.deletions, from.copies, to.copies)
 		if len(writes) == 0 { // a read-only cluster must still refuse the command
 			writes = append(writes, rewrite(from.database, []byte("absent"), nil, 0))
@@ -97,7 +104,9 @@ func (l *Lane) copyDatabases(s *swap, err *katakv.Error) {
 	}
 }
 
-// take takes the replies to the reads of the next keys.
+// take processes the values that SWAPDB has read from one database. For each key that still exists, it adds a deletion
+// here and a copy in the target database, and updates the digest by which the commit detects changes. Keys whose reads
+// the shard has postponed stay unread, for the next round. If even the first is postponed, that is an error.
 func (c *databaseCopy) take(calls []router.Call, target uint8) *katakv.Error {
 	for i := 0; i < len(calls) && (i == 0 || !calls[i].Postponed()); i++ {
 		key := c.unread[0]

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// feedPause is how long a stream waits for new changes once it has all.
+	// feedPause is how long a stream waits for new changes once it has caught up.
 	feedPause = 100 * time.Millisecond
 	// feedRetry is the pause after a failure.
 	feedRetry = time.Second
@@ -46,7 +46,8 @@ func settingsOf(m *placement.Map) feedSettings {
 	return feedSettings{m.Settings.FeedStreams, m.Settings.PlainDatabase0, m.KeptHistoryBytes() > 0}
 }
 
-// Run fills the cluster's streams of changes, until ctx ends.
+// Run appends change events (CDC) to the Redis streams that the cluster's settings name, with one goroutine for each
+// stream, until ctx ends. It restarts all of them when the relevant settings change.
 func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger) {
 	for ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(ctx)
@@ -66,7 +67,9 @@ func Run(ctx context.Context, host Host, gate *doze.Gate, log *slog.Logger) {
 	}
 }
 
-// fill fills a stream whenever this node leads its shard. While the leader changes, two nodes may do so.
+// fill appends change events (CDC) to one Redis stream whenever this node leads the stream's shard, until ctx ends.
+// During a leader change two nodes may do so. That is safe, because an append takes effect only at the position that
+// the stream itself stores. Errors are retried, and logged once if they persist.
 func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.FeedStream, all []cdc.FeedStream) {
 	log = log.With("stream", string(definition.Key))
 	s := feed.NewStream(definition, all)
@@ -75,6 +78,7 @@ func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.Feed
 	for ctx.Err() == nil {
 		t, pause := host.Topology(), feedPause
 		if _, leader := t.ShardAt(slot.In(definition.Database, definition.Key)); leader != t.Self {
+			// Another node is advancing the stream, so the position known here becomes stale.
 			s, failing, warned = feed.NewStream(definition, all), 0, false
 		} else if more, err := s.Step(asking{host, ctx}, t.Map, clock.Monotonic()); err != nil {
 			pause = feedRetry
@@ -99,7 +103,7 @@ func fill(ctx context.Context, host Host, log *slog.Logger, definition *cdc.Feed
 	}
 }
 
-// asking executes the operations of a stream of changes.
+// asking implements [feed.Cluster]: it executes a feed's operations through the local node.
 type asking struct {
 	host Host
 	ctx  context.Context
@@ -115,7 +119,8 @@ func (a asking) Ask(operations []command.Operation, level katakv.Consistency) []
 	return answers
 }
 
-// Check refuses streams that are described wrongly, or whose keys are in use.
+// Check validates a new value of the setting feed-streams before it is committed. It refuses invalid definitions,
+// options that need a higher feature level, and stream keys that hold other data.
 func Check(ctx context.Context, host Host, text string) error {
 	m := host.Topology().Map
 	streams, err := cdc.ParseFeedStreams(text, kv.FeedDatabase(m))
@@ -123,7 +128,7 @@ func Check(ctx context.Context, host Host, text string) error {
 		return katakv.Errorf(katakv.CodeInvalid, "%v", err)
 	}
 	if m.FeatureLevel < feature.ChangeLog {
-		return nil // it will be refused
+		return nil // the change of the cluster map refuses the setting
 	}
 	for i := range streams {
 		if streams[i].Query.Applied && m.FeatureLevel < feature.Annotations {
@@ -132,6 +137,7 @@ func Check(ctx context.Context, host Host, text string) error {
 		if d := streams[i].Query.Type.DataType(); d != nil && d.FeatureLevel() > m.FeatureLevel {
 			return command.FeatureLevelError("type="+d.Name, d.FeatureLevel(), m.FeatureLevel)
 		}
+		// An append without a position writes nothing, but fails if the key holds other data.
 		where := cdc.FeedAppend{Database: streams[i].Database, Key: streams[i].Key}
 		calls := host.AskWith(ctx, katakv.Consistency{}, []command.Operation{where.Operation()})
 		if err := calls[0].Reply.Err; err != nil {

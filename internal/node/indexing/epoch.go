@@ -25,8 +25,9 @@ type epochs struct {
 // Epoch implements [indexer.Files].
 func (e *epochs) Epoch() *block.Epoch { return &e.current }
 
-// RenewEpoch implements [indexer.Files]. It ends the epoch if that is old, or if the process has read mapped pages
-// from the disk.
+// RenewEpoch implements [indexer.Files]. An epoch is the period for which a verified block of a mapped index file is
+// trusted. The kernel can drop a page and read it from the disk again without notice. So RenewEpoch starts a new epoch,
+// which forces new checksum checks, after any major page fault of the process and after epochLength.
 func (e *epochs) RenewEpoch() {
 	if !claim(&e.nextCheck, pollInterval) {
 		return

@@ -59,7 +59,9 @@ func (f *files) path(number uint64) string {
 	return filepath.Join(f.cfg.Dir, fmt.Sprintf("%06d%s", number, segmentSuffix))
 }
 
-// Load implements [indexer.Files]. An unreadable file is returned empty, so that the indexer rebuilds its contents.
+// Load implements [indexer.Files]: at startup it returns the manifest of the search indexes, and maps all segment
+// files, by number. A missing manifest is nil. An unreadable file is returned empty, so that the indexer rebuilds its
+// contents.
 func (f *files) Load() ([]byte, map[uint64][]byte, error) {
 	entries, err := os.ReadDir(f.cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -79,6 +81,8 @@ func (f *files) Load() ([]byte, map[uint64][]byte, error) {
 	return manifest, all, nil
 }
 
+// mapFile memory-maps a segment file of a search index for reading, and registers the mapping. Up to maxOpenFiles files
+// also stay open, so that Stamp can check them for modification without resolving a path.
 func (f *files) mapFile(number uint64) ([]byte, error) {
 	file, err := os.Open(f.path(number))
 	if err != nil {
@@ -118,7 +122,9 @@ func (f *files) makeDir() error {
 	return errors.Join(err, disk.SyncDir(filepath.Dir(f.cfg.Dir)))
 }
 
-// Create implements [indexer.Files].
+// Create implements [indexer.Files]: it writes a new segment file of a search index through write, syncs it, and
+// returns its memory mapping. After an error it deletes the partial file. It refuses to write while the disk is nearly
+// full.
 func (f *files) Create(number uint64, write func(io.Writer) error) (data []byte, err error) {
 	if f.cfg.DiskNearlyFull() {
 		return nil, errDiskFull
@@ -152,7 +158,9 @@ type output struct {
 	unsynced int
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer] for a segment file. It fails once the disk is nearly full, and syncs after every
+// syncBytes, so that a sync of the Raft log never waits for many dirty pages. It also polls the memory limit, because a
+// merge reads mapped files while it writes.
 func (o *output) Write(data []byte) (int, error) {
 	if o.files.Poll(); o.files.cfg.DiskNearlyFull() {
 		return 0, errDiskFull
@@ -183,7 +191,8 @@ func (f *files) unmap(number uint64) {
 	_ = unix.Munmap(data) // fails only if the file was not mapped
 }
 
-// Stamp implements [indexer.Files]. Unlike the modification time, the change time cannot be set back.
+// Stamp implements [indexer.Files]: it returns the change time of a segment file, by which queries detect that the
+// mapped file was modified. Unlike the modification time, the change time cannot be set back.
 func (f *files) Stamp(number uint64) int64 {
 	f.mu.Lock()
 	file := f.open[number] // it stays open while the caller uses its mapping
@@ -211,8 +220,9 @@ func (f *files) SetManifest(data []byte) error {
 	return errors.Join(disk.Replace(filepath.Join(f.cfg.Dir, manifestName), data, 0o600), disk.SyncDir(f.cfg.Dir))
 }
 
-// Poll implements [indexer.Files]. Mapped pages may use whatever memory the rest of the process leaves free. Released
-// ones stay in the kernel's page cache while memory allows, so reading them again is cheap.
+// Poll implements [indexer.Files]: it releases the resident pages of all mapped index files when the process nears its
+// memory limit. Until then they may use whatever memory the rest of the process leaves free. Released pages stay in the
+// kernel's page cache while memory allows, so reading them again is cheap.
 func (f *files) Poll() {
 	if clock.Monotonic() < time.Duration(f.nextPoll.Load()) {
 		return
@@ -222,6 +232,8 @@ func (f *files) Poll() {
 	defer f.mu.Unlock()
 	limit := f.cfg.MemoryBytes
 	reserve := max(limit/reserveShare, minReserveBytes)
+	// Some file-backed pages, such as those of the program, stay resident. Without the second condition, a large heap
+	// would cause a futile release at every poll.
 	if total, shared := f.resident(); total > limit-reserve && shared > f.unreleased+limit/releaseShare {
 		for _, data := range f.mapped {
 			_ = unix.Madvise(data, unix.MADV_DONTNEED) // only advice

@@ -47,7 +47,8 @@ type request struct {
 // Sources implements [indexer.Peers].
 func (p *peers) Sources(shard katakv.ShardID) []katakv.NodeID { return p.IndexSources(shard) }
 
-// Ask implements [indexer.Peers].
+// Ask implements [indexer.Peers]: it sends a request for search index data to another node, and waits for the response.
+// It returns nil if the message is dropped, the node's connection breaks, the request times out, or the service stops.
 func (p *peers) Ask(node katakv.NodeID, body []byte) []byte {
 	response := make(chan []byte, 1)
 	p.mu.Lock()
@@ -55,6 +56,7 @@ func (p *peers) Ask(node katakv.NodeID, body []byte) []byte {
 	id := p.lastID
 	p.waiting[id] = request{node, response}
 	p.mu.Unlock()
+	// This unregisters the request if no response arrives.
 	defer p.complete(node, id, nil)
 	if !p.Send(node, &wire.IndexTransfer{ID: id, Body: body}) {
 		return nil
@@ -77,7 +79,8 @@ func (p *peers) complete(from katakv.NodeID, id uint64, body []byte) {
 	}
 }
 
-// PeerDown ends the requests to a node whose connection has broken.
+// PeerDown fails the pending index transfer requests to a node whose connection has broken, so that they do not wait
+// for their timeout.
 func (s *Service) PeerDown(node katakv.NodeID) {
 	p := s.peers
 	p.mu.Lock()
@@ -90,7 +93,9 @@ func (s *Service) PeerDown(node katakv.NodeID) {
 	}
 }
 
-// Receive handles a message of an index transfer. It blocks only for a request, until ctx ends at the latest.
+// Receive handles a message by which nodes copy search indexes instead of rebuilding them. A response goes to the
+// request that waits for it. A request is served from the local index, and answered within the bandwidth limit. Only a
+// request blocks, until ctx ends at the latest.
 func (s *Service) Receive(ctx context.Context, from katakv.NodeID, m *wire.IndexTransfer) {
 	if m.Response {
 		s.peers.complete(from, m.ID, m.Body)

@@ -23,7 +23,7 @@ import (
 const (
 	// Indexing may use 1/heapShare of the node's memory.
 	heapShare = 8
-	// yieldInterval is how long a job runs before it lets requests use its processor.
+	// yieldInterval is how long a job runs before it lets requests use its CPU.
 	yieldInterval = 500 * time.Microsecond
 	// warnInterval limits the log output while a disk is full and every index fails.
 	warnInterval = 10 * time.Second
@@ -56,7 +56,8 @@ type Service struct {
 	nextWarning atomic.Int64
 }
 
-// Open loads the indexes. It starts nothing yet.
+// Open loads the node's search indexes from cfg.Dir, and connects the indexer to files, peers and the log. Background
+// work begins only with Run.
 func Open(cfg Config) (_ *Service, err error) {
 	s := &Service{files: &files{cfg: cfg, mapped: make(map[uint64][]byte), open: make(map[uint64]*os.File)}}
 	s.peers = &peers{Cluster: cfg.Cluster, stopped: make(chan struct{}), waiting: make(map[uint64]request)}
@@ -82,7 +83,8 @@ func Open(cfg Config) (_ *Service, err error) {
 	return s, nil
 }
 
-// Run executes background jobs until ctx ends, and then writes a last checkpoint.
+// Run executes the indexer's background jobs and scrubs its segments until ctx ends, and then writes a last checkpoint.
+// Each kind of job (lane) has its own workers, so that slow jobs do not delay urgent ones.
 func (s *Service) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	for lane := range indexer.Lanes {
@@ -95,6 +97,7 @@ func (s *Service) Run(ctx context.Context) {
 		}
 	}
 	s.scrub(ctx)
+	// scrub returns when ctx ends. Workers that wait for a peer's response must be woken before they can end.
 	close(s.peers.stopped)
 	workers.Wait()
 	run(ctx, func(func() bool) { s.Flush() })
@@ -113,6 +116,8 @@ func (s *Service) notify(lane indexer.Lane) {
 	}
 }
 
+// work is the loop of one indexing worker: it runs the jobs of one kind (lane) until ctx ends. Without a job it sleeps
+// until the indexer wakes it, or until the next job is due.
 func (s *Service) work(ctx context.Context, lane indexer.Lane) {
 	timer := clock.NewTimer(indexer.Never)
 	defer timer.Stop()
@@ -132,6 +137,8 @@ func (s *Service) work(ctx context.Context, lane indexer.Lane) {
 	}
 }
 
+// run executes a background indexing job, and recovers from its panics, including faults on mapped files. The job calls
+// back often: the callback yields the CPU to client requests every yieldInterval, and stops the job when ctx ends.
 func run(ctx context.Context, job indexer.Job) {
 	defer panics.Recover("search indexing", nil)
 	debug.SetPanicOnFault(true) // a mapped file can be truncated or unreadable

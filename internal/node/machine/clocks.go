@@ -12,8 +12,8 @@ import (
 )
 
 // Keys expire by the wall clock, and any node's may be wrong. So nodes report theirs in the answers to probes. If the
-// clocks of a majority agree, they are taken to be right, and the shards that this node leads may set their clocks to
-// them at once, whatever this node's own clock shows. What a node reports and compares is its [steadyClock].
+// clocks of a majority agree, they count as correct, and the shards that this node leads may set their clocks to them
+// at once, whatever this node's own clock shows. What a node reports and compares is its [steadyClock].
 
 // clockTolerance is how far apart two wall clocks may be that count as equal: more than a probe takes, and too little
 // to matter for the expiry of keys.
@@ -55,7 +55,8 @@ func (m *Machine) ClusterTime() (now int64, agreed bool) {
 	return t.Wall, t.Agreement == replica.ClocksAgree
 }
 
-// ClockOffset returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
+// ClockOffset returns how far another node's wall clock is ahead of this node's; zero if that is unknown. It compares
+// the raw system clocks, so it includes a step that the other node does not follow yet.
 func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
@@ -80,7 +81,9 @@ func (s recentStep) at(now time.Duration) time.Duration {
 	return s.distance
 }
 
-// recordShardStep records a step of the time of a local replica.
+// recordShardStep records that a local replica has stepped its shard's clock. The step is reported to operators for
+// stepNotice. A step back is also remembered for returnWindow, so that this node follows a wall clock that undoes it
+// without a long probation.
 func (m *Machine) recordShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
@@ -105,8 +108,9 @@ func (m *Machine) ownClockSteps() wire.ClockSteps {
 	return wire.ClockSteps{Held: m.clocks.own.held, Recent: m.clockStep.at(m.host.Boot())}
 }
 
-// observeWall reads this node's wall clock into its steady clock, and returns the reading. The probation of a step
-// protects the time on which the nodes agree. So there is none if they agree on the new time, or on none.
+// observeWall feeds a reading of this node's wall clock into its steady clock, which follows a jump only after a
+// probation, and returns the raw reading. The probation protects the time on which the nodes agree. So it is skipped if
+// they agree on the new time, or on none. The caller holds the lock of the watch.
 func (m *Machine) observeWall() replica.Time {
 	w, now := &m.clocks, m.host.Time()
 	confirmed := w.state == replica.ClocksDiffer || w.state == replica.ClocksAgree && near(now.WallAhead(), w.ahead)
@@ -125,7 +129,8 @@ func (m *Machine) reportWall(answer *wire.ProbeAnswer) {
 	answer.Wall, answer.ClockSteps = (now.Monotonic + m.clocks.own.ahead).Milliseconds(), m.ownClockSteps()
 }
 
-// logClockChanges passes the changes of this node's clock to the host, outside the lock.
+// logClockChanges passes the queued steps of this node's wall clock to the host, which logs them. They are detected
+// under the lock of the watch (the failure detector), and are passed on outside it.
 func (m *Machine) logClockChanges() {
 	m.locks.Watch.Lock()
 	changes := m.clocks.changes
@@ -136,8 +141,8 @@ func (m *Machine) logClockChanges() {
 	}
 }
 
-// recordWall records the wall clock that another node has reported in its answer to a probe. It ignores the report if
-// the probe took too long to compare clocks.
+// recordWall records the wall clock that another node has reported in its answer to a liveness probe, so that the nodes
+// can agree on the time by which keys expire. It ignores the report if the round trip took too long to compare clocks.
 func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	took := m.host.Boot() - answer.Sent
 	if took < 0 || took > clockTolerance {
@@ -150,16 +155,20 @@ func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	if m.clocks.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
 		delete(m.clocks.steps, from)
 	}
+	// The peer read its clock about half a round trip ago. As an offset from the monotonic clock, the report stays
+	// valid while time passes.
 	shown := time.Duration(answer.Wall)*time.Millisecond + took/2 - m.host.Time().Monotonic
 	before, known := m.clocks.shown[from]
 	if known && (shown-before).Abs() <= replica.WallStep/2 {
-		return // each Pulse compares the clocks again
+		return // only jitter; each Pulse compares the clocks again anyway
 	}
 	m.clocks.shown[from] = shown
 	m.compareClocks()
 }
 
-// compareClocks chooses the wall clock to use, and passes it to the cores if it has changed.
+// compareClocks chooses the wall clock by which keys expire, from this node's clock and those that its peers have
+// reported, and passes any change to the cores. It also tells the cores whether some node is holding back a forward
+// leap of its clock. All clocks are offsets from the monotonic clock.
 func (m *Machine) compareClocks() {
 	t := m.host.Topology()
 	if t.Map == nil || len(m.host.Cores()) == 0 {
@@ -191,9 +200,10 @@ func (m *Machine) compareClocks() {
 	}
 }
 
-// isOutdated reports whether the clock that the only other node has reported must not count. With two nodes no third
-// clock can decide, and shards with one replica keep running without the other node. Its last report would dispute a
-// step of this node's clock for as long as it is away, or until it has followed the same step.
+// isOutdated reports whether, in a cluster of two nodes, the peer's last clock report must be ignored. That is so if it
+// disagrees with this node's clock, and the peer is silent or is about to follow the same step. No third clock can
+// break the tie, and shards with one replica keep running without the peer. Its report would otherwise dispute a step
+// of this node's clock for as long as the peer is away.
 func (m *Machine) isOutdated(peer katakv.NodeID) bool {
 	w := &m.clocks
 	shown, heard := w.shown[peer]
@@ -203,8 +213,9 @@ func (m *Machine) isOutdated(peer katakv.NodeID) bool {
 	return m.host.Boot()-w.reportedAt >= stepProbation || near(shown+w.steps[peer].Held, w.own.ahead)
 }
 
-// chooseWall returns the wall clock to use: this node's own, unless a majority agrees on another time; the latest one,
-// if they differ. known has the clocks that are known, and n is the number of nodes.
+// chooseWall returns whether the nodes' wall clocks agree, and the clock by which keys expire. That is this node's own
+// clock, unless a majority agrees on another time. If no majority agrees, it is the clock that is furthest ahead. known
+// has the reported clocks including own, as offsets from the monotonic clock, and n is the number of nodes.
 func (m *Machine) chooseWall(own time.Duration, known []time.Duration, n int) (replica.ClockAgreement, time.Duration) {
 	slices.Sort(known)
 	middle := known[len(known)/2] // if a majority agrees, this is one of its clocks
@@ -219,6 +230,8 @@ func (m *Machine) chooseWall(own time.Duration, known []time.Duration, n int) (r
 	case m.clocks.state != replica.ClocksUnknown && m.clocks.state != replica.ClocksAlone ||
 		m.host.Boot()-m.clocks.since <= majorityClocksTimeout:
 		return m.clocks.state, m.clocks.ahead // the last result stays while other nodes are away
+	// From here on, no majority has reported since the start, and the wait for one is over. A shard may have a quorum
+	// nevertheless, so the known clocks must decide.
 	case len(known) == 1:
 		return replica.ClocksAlone, own
 	case agree == len(known): // nothing speaks against this node's clock

@@ -19,8 +19,8 @@ type Task struct {
 	Batch router.Batch
 	// Changes are the map changes that the calls propose, if they do.
 	Changes []placement.Change
-	// Done is called when the batch has its replies; nil: nobody needs them. For a controller's task it must be called
-	// by the goroutine that has the controller.
+	// Done, unless nil, is called when the batch has its replies. For a controller's task it must be called by the
+	// goroutine that runs the controller.
 	Done func()
 }
 
@@ -60,11 +60,13 @@ type Controller struct {
 	surveyed time.Duration
 }
 
-// Look lets the controller examine the cluster, and runs the tasks that it asks for. Call it again after each Done.
+// Look runs one iteration of the cluster controller, if this node leads the meta shard. It gives the controller the
+// current map, shard usage and node liveness, and starts the tasks that result. Call it again after each [Task.Done].
 func (c *Controller) Look() {
 	host := c.Machine.host
 	t, now := host.Topology(), host.Time()
 	if t.Leaders[0] != t.Self {
+		// Another node runs the controller meanwhile, so this state would be stale when the leadership returns.
 		c.state = nil
 		return
 	}
@@ -86,7 +88,8 @@ func (c *Controller) Look() {
 	c.carry(c.state)
 }
 
-// carry runs the tasks that the controller asks for: questions to leaders, audits and changes of the map.
+// carry starts the tasks that the controller has requested: status queries to shard leaders, audits, and changes of the
+// cluster map. The callbacks use state instead of c.state, which a loss of leadership may have reset by then.
 func (c *Controller) carry(state *controller.Controller) {
 	fx := state.Effects()
 	for _, q := range fx.Ask {

@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Cuts finds moments at which all shards can be restored together, while this node leads the meta shard. One goroutine
-// at a time may use it, the same as the [Controller].
+// Cuts finds consistent cuts (restore points) across all shards, while this node leads the meta shard. One goroutine at
+// a time may use it, the same as the [Controller].
 type Cuts struct {
 	Machine *Machine
 	// Wanted reports whether a cluster with this map wants cuts.
@@ -21,7 +21,9 @@ type Cuts struct {
 	coordinator cuts.Coordinator
 }
 
-// Look begins an attempt if one is due. Call it about each [ControlInterval].
+// Look starts an attempt to find a consistent cut (restore point) across all shards, if one is due and this node leads
+// the meta shard. A first round makes every leader pause its writes and report its log index, and a second round
+// resumes them. If no index has changed in between, Found gets the cut. Call it about each [ControlInterval].
 func (c *Cuts) Look() {
 	host := c.Machine.host
 	t := host.Topology()
@@ -42,7 +44,8 @@ func (c *Cuts) Look() {
 	})
 }
 
-// ask sends operations to the leaders of their shards, all at once, and passes on the answers when it has all.
+// ask sends one round of a consistent cut to the shards' leaders in parallel. It does not block: answered is called
+// with each leader's reply and log index once all have arrived.
 func (c *Cuts) ask(ops []command.Operation, answered func([]cuts.Answer)) {
 	e := Task{Batch: router.Batch{Mode: router.Forward, Calls: make([]router.Call, len(ops))}}
 	for i := range ops {

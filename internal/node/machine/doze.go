@@ -36,7 +36,9 @@ func (m *Machine) rouseLocked() {
 	}
 }
 
-// considerDozing lets a single node doze once it has been idle for long enough.
+// considerDozing puts the only node of a cluster into dozing mode once it has had no work for dozeAfter. Its periodic
+// timers then fire only every DozeInterval, which saves CPU time. A node with peers never dozes. The caller holds the
+// lock of the router.
 func (m *Machine) considerDozing(r *router.Router, now time.Duration) {
 	d := &m.dozing
 	if clusterMap := r.Topology().Map; d.worked || clusterMap == nil || len(clusterMap.Nodes) > 1 {
@@ -47,6 +49,7 @@ func (m *Machine) considerDozing(r *router.Router, now time.Duration) {
 		m.host.SetDozing(true)
 	}
 	if d.on {
+		// The router would otherwise treat the late tick as a pause of the process.
 		r.ExcuseDelay(DozeInterval)
 	}
 }

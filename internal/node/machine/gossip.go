@@ -24,7 +24,7 @@ import (
 //	other changes of its latency                   its partners, which compare themselves with it
 //	a node next to this one by id is silent        all nodes: they ask that node
 //	a newer cluster map                            all nodes, if this one has a replica of it, or if the map says that
-//	                                               clients may write no more, or may again: somebody waits for all
+//	                                               clients may write no more, or may again: a caller waits for all
 //	a map that was passed to AnnounceEpoch         all nodes: one of them waits for all
 //	the rest                                       the nodes that may lead the meta shard, and those next to this one;
 //	                                               the others within spreadPause for each node
@@ -73,8 +73,9 @@ func (m *Machine) GossipSoon() {
 	m.gossip.due = true
 }
 
-// checkIndexGossip makes gossip due if the search indexes differ from what was last sent. Comparing two samples instead
-// would miss a brief state that other gossip has carried, and peers would then keep it.
+// checkIndexGossip schedules gossip if the state of this node's search indexes, in own, differs from what was last
+// sent. Comparing with the previous sample instead would miss a brief state that gossip has carried in between, and
+// peers would then keep that state.
 func (m *Machine) checkIndexGossip(own *wire.Gossip) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
@@ -94,13 +95,17 @@ func GossipDelay(clusterMap *placement.Map) time.Duration {
 	return spreadPause * time.Duration(len(clusterMap.Nodes))
 }
 
-// Gossip sends this node's gossip to the nodes that need it, and again to each until it has confirmed it.
+// Gossip builds a new version of this node's status message: its map epoch, the shards that it leads, its load and its
+// suspicions. The failure detector then sends it to each recipient until that node acknowledges it. An urgent change
+// goes to all nodes at once. Any other goes first to the few nodes that need it, and to all within GossipDelay, which
+// limits the traffic in a large cluster.
 func (m *Machine) Gossip() {
 	t := m.host.Topology()
 	if t.Map == nil {
 		return
 	}
 	next := m.host.Own()
+	// The host reports an older epoch while it does not enforce the newest map yet.
 	if next.Epoch == 0 || next.Epoch > t.Map.Epoch {
 		next.Epoch = t.Map.Epoch
 	}
@@ -110,10 +115,12 @@ func (m *Machine) Gossip() {
 	next.Leading, next.Usages = m.router.Leading(), slices.Clone(m.usages.own)
 	next.Lagging, next.Locked = m.troublesOf(next.Leading)
 	g := &m.gossip
+	// The boot count in the high bits keeps versions rising across restarts.
 	next.GossipVersion = max(g.latest.GossipVersion, uint64(m.boot)<<gossipVersionBits) + 1
 	if g.measuredSince == 0 || !reflect.DeepEqual(g.latest.Measured, next.Measured) {
 		g.measuredSince = next.GossipVersion
 	}
+	// Fields that older nodes do not know stay empty until the feature level allows them.
 	next.Latency, next.Busy = g.latency, g.busy && t.Map.FeatureLevel >= feature.BusyGossip
 	next.Clients.Postponed = next.Clients.Postponed && t.Map.FeatureLevel >= feature.PostponedShutdown
 	if t.Map.FeatureLevel < feature.DiskReserve {
@@ -137,7 +144,8 @@ func (m *Machine) Gossip() {
 	m.Watch(func(w *liveness.Watch) { w.SetGossipVersion(m.host.Boot(), next.GossipVersion, only) })
 }
 
-// Announce is Gossip for an urgent change. It returns a version that has the change and is sent to all nodes.
+// Announce is Gossip for an urgent change, such as the start of a shutdown. It returns a gossip version that has the
+// change and is sent to all nodes. Pass it to Unconfirmed to learn which peers have not acknowledged it.
 func (m *Machine) Announce() (version uint64) {
 	m.Gossip()
 	m.locks.Router.Lock()
@@ -146,7 +154,8 @@ func (m *Machine) Announce() (version uint64) {
 	return m.gossip.spread.GossipVersion
 }
 
-// Unconfirmed returns the peers that answer, but have not confirmed a version of this node's gossip.
+// Unconfirmed returns the reachable peers that have not yet acknowledged a version of this node's gossip. A node that
+// shuts down uses it to learn whether its peers know of that.
 func (m *Machine) Unconfirmed(version uint64) (nodes []katakv.NodeID) {
 	_, heard := m.PeerStates()
 	m.locks.Watch.Lock()
@@ -164,7 +173,9 @@ func metaNodes(clusterMap *placement.Map) (nodes []katakv.NodeID) {
 	return nodes
 }
 
-// urgent reports whether all nodes must know at once how a node's gossip has changed.
+// urgent reports whether a change of this node's gossip, from before to next, must go to all nodes at once instead of
+// being rate-limited. That holds for the first gossip, and for changes that affect routing, health reports or
+// shutdowns.
 func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Gossip) bool {
 	if before.GossipVersion == 0 || !slices.Equal(before.Leading, next.Leading) ||
 		!slices.Equal(before.Lagging, next.Lagging) || before.Stopping != next.Stopping || before.Peer != next.Peer ||
@@ -174,17 +185,20 @@ func urgent(clusterMap *placement.Map, self katakv.NodeID, before, next *wire.Go
 		!slices.Equal(before.Reindexing, next.Reindexing) {
 		return true
 	}
+	// The replicas of the meta shard get a new map first, and the other nodes learn of it from their gossip.
 	if before.Epoch != next.Epoch && slices.Contains(metaNodes(clusterMap), self) {
 		return true
 	}
+	// Only a failed node's neighbors in the ring of node ids broadcast their suspicion, not every node.
 	neighbours := clusterMap.RingNeighbours(self)
 	return slices.ContainsFunc(next.Suspects, func(id katakv.NodeID) bool {
 		return !slices.Contains(before.Suspects, id) && slices.Contains(neighbours, id)
 	})
 }
 
-// sendGossip sends this node's gossip to some nodes. The watch repeats that for nodes that do not confirm it. The
-// measurements are most of it; nodes that have them get the rest alone. The caller holds the lock of the watch.
+// sendGossip sends this node's latest gossip to some nodes. The watch (the failure detector) repeats that for nodes
+// that do not acknowledge it. The measurements are most of the message, so they are left out for nodes that have
+// acknowledged a version with the same ones. The caller holds the lock of the watch.
 func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 	m.locks.Router.Lock()
 	whole, measuredSince := m.gossip.latest, m.gossip.measuredSince
@@ -201,8 +215,8 @@ func (m *Machine) sendGossip(nodes []katakv.NodeID) {
 	}
 }
 
-// receiveGossip passes on what another node says of itself. If that node has a newer map, this one asks for it. If it
-// suspects others, this one asks them, too.
+// receiveGossip stores a peer's status message, and passes what has changed to the router and the cores. If the peer
+// has a newer cluster map, this node requests it. If the peer newly suspects other nodes, this node probes them too.
 func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 	stopped, slow := false, false
 	var disk space.Status
@@ -213,6 +227,7 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		if before != nil {
 			stopped, disk, slow = before.Stopping, before.Disk(), before.Latency.Slow()
 			reindexing = before.Reindexing
+			// The peer has left out its measurements because they are unchanged.
 			if g.SameMeasured && !before.SameMeasured {
 				g.Measured, g.SameMeasured = before.Measured, false
 			}
@@ -242,13 +257,13 @@ func (m *Machine) receiveGossip(from katakv.NodeID, g *wire.Gossip) {
 		m.onEveryCore(func(c *core.Core) { c.SetDisk(from, g.Disk()) })
 	}
 	epoch := m.host.Topology().Map.Epoch
-	if g.Epoch > epoch { // unconfirmed gossip is repeated, and so this request
+	if g.Epoch > epoch { // the peer resends unacknowledged gossip, which retries this request
 		m.host.Send(from, &wire.MapRequest{Epoch: epoch, Differences: true})
 	}
 	m.Watch(func(w *liveness.Watch) {
 		w.Ask(m.host.Boot(), suspected)
-		// A node that has just started may get gossip without the measurements that only its earlier process had. It
-		// does not confirm that, and so gets all of it.
+		// Gossip is not acknowledged while this node lacks its map or its measurements. After a restart, the peer may
+		// leave out measurements that only the earlier process had. Without an acknowledgement, it sends them again.
 		if g.Epoch <= epoch && !g.SameMeasured {
 			w.GossipReceived(from, g.GossipVersion)
 		}

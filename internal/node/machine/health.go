@@ -54,9 +54,9 @@ var ErrDrained = errors.New("this node is drained: remove it, or run katakv undr
 // maxNamedShards is how many shards a message names.
 const maxNamedShards = 5
 
-// Health returns the current state of the cluster. A shard takes writes if a node that answers reports that it leads
-// the shard, and the disks of a majority of its voters have space. A leader without a majority steps down, and reports
-// that.
+// Health computes this node's view of the cluster's health from its own state and the latest gossip of the peers that
+// it does not suspect. A shard accepts writes if one of those nodes reports that it leads the shard, and the disks of a
+// majority of its voters have space. A leader without a majority steps down, and reports that.
 func (m *Machine) Health() Health {
 	t := m.host.Topology()
 	if t.Map == nil {
@@ -85,7 +85,7 @@ func (m *Machine) Health() Health {
 		h.Lagging, h.Locked = append(h.Lagging, g.Lagging...), append(h.Locked, g.Locked...)
 	}
 	own := m.host.Own()
-	defer panics.Fatal() // the router would stay locked
+	defer panics.Fatal() // recovery from a panic would leave the router locked
 	m.locks.Router.Lock()
 	own.Leading, own.Latency = m.router.Leading(), m.gossip.latency
 	own.Lagging, own.Locked = m.troublesOf(own.Leading)
@@ -111,7 +111,7 @@ func (m *Machine) Health() Health {
 				full = true
 			}
 		}
-		// Changes of the cluster map are never refused.
+		// A full disk never refuses changes of the cluster map, so the meta shard is down only without a leader.
 		if !led || full && withSpace <= len(voters)/2 && s.ID != katakv.MetaShard {
 			h.Down = append(h.Down, s.ID)
 		}
@@ -144,8 +144,8 @@ func (h *Health) SlotsServed() int {
 	return served
 }
 
-// NodeProblem returns why a node is not ready to serve, or nil. Shards of which too many replicas are silent do not
-// count: the node cannot mend them, and its other shards need clients.
+// NodeProblem is the readiness check of a node: it returns why the node should get no clients, or nil. Shards that have
+// lost their quorum do not count, because the node cannot repair them, and its other shards must still serve clients.
 func (h *Health) NodeProblem(node katakv.NodeID) error {
 	if h.Map == nil {
 		return errNoCluster
@@ -194,7 +194,9 @@ func (h *Health) NodeProblem(node katakv.NodeID) error {
 	return nil
 }
 
-// predecessor returns a dead node that had the peer address of node and still votes in a shard with a leader, or zero.
+// predecessor returns the dead node that node replaces, or zero: an older node with the same peer address that is still
+// a voter of some shard. The replacement is not ready until those replicas are rebuilt. Shards without a leader do not
+// count, because they cannot replace a voter.
 func (h *Health) predecessor(node katakv.NodeID) katakv.NodeID {
 	self := h.Map.Node(node)
 	for i := range h.Map.Nodes {
@@ -213,7 +215,8 @@ func (h *Health) predecessor(node katakv.NodeID) katakv.NodeID {
 	return 0
 }
 
-// lost reports whether so many nodes with voters of a shard are silent that it cannot have a leader.
+// lost reports whether a shard has lost its quorum: at least half of its voters are on suspected nodes, so it cannot
+// elect a leader.
 func (h *Health) lost(s *placement.Shard) bool {
 	voters, silent := s.Voters(), 0
 	for _, r := range voters {
@@ -235,7 +238,9 @@ func nameShards(shards []katakv.ShardID) string {
 	return strings.Join(names, ", ")
 }
 
-// recordTroubles records the troubles of the shards that a core leads.
+// recordTroubles stores what a core reports about the shards that it leads: lagging voters, and keys that a transaction
+// has locked for long. An empty report clears the shard's entry. It schedules gossip, from which all nodes compute the
+// cluster's health.
 func (m *Machine) recordTroubles(troubles []core.Trouble) {
 	if len(troubles) == 0 {
 		return
@@ -251,7 +256,9 @@ func (m *Machine) recordTroubles(troubles []core.Trouble) {
 	m.gossip.due = true
 }
 
-// troublesOf returns the troubles of shards that this node leads. The caller holds the lock of the router.
+// troublesOf returns the lagging voters and the long-held transaction locks of the shards that this node leads, for
+// gossip and health reports. It ignores the entries of other shards, which may be stale. The caller holds the lock of
+// the router.
 func (m *Machine) troublesOf(leading []wire.Leading) (lagging []wire.Lagging, locked []wire.Locked) {
 	for _, l := range leading {
 		t := m.troubles[l.Shard]

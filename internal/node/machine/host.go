@@ -39,7 +39,7 @@ type Host interface {
 
 	// Run carries out a task concurrently, and then calls its Done.
 	Run(e *Task)
-	// Answer tells the caller of a batch that it has all its replies.
+	// Answer notifies the caller of a batch that all replies have arrived.
 	Answer(batch *router.Batch)
 	// Publish stores a new view of the cluster, and Topology returns the newest.
 	Publish(t *router.Topology)

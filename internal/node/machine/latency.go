@@ -19,7 +19,10 @@ type LatencyMonitor struct {
 	detector slowness.Detector
 }
 
-// Step must be called every [slowness.Interval]. Its results are those of [slowness.Detector.Step].
+// Step compares this node's recent disk and network latencies with those that its peers have gossiped, to detect that
+// this node is slow. The result goes into gossip, and a changed verdict to the cores, which then hand over their
+// leaderships. It must be called every [slowness.Interval]. probeDisk asks the caller to make a log write for the next
+// sample.
 func (l *LatencyMonitor) Step(writes slowness.Writes, schedulingDelay time.Duration) (_ wire.Latency, probeDisk bool) {
 	m, t := l.Machine, l.Machine.host.Topology()
 	var trips []liveness.RoundTrip

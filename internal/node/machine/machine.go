@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// RouterInterval is how often the router checks its deadlines, and restInterval how often it does while clients ask
-	// nothing of the node: each check wakes a thread.
+	// RouterInterval is how often the router checks its deadlines, and restInterval how often it does while the node
+	// gets no requests: each check wakes a thread.
 	RouterInterval = 25 * time.Millisecond
 	restInterval   = 4 * RouterInterval
 )
 
 // StallLimit is how long the log's disk may make no progress before the node hands over the shards that it leads. It is
 // far more than a busy disk takes for a sync, and so short that clients notice a pause but no outage. Large batches
-// have more time. So has everything while the node is delayed: then it may be the log writer that waits for a
-// processor, and another leader would be no faster.
+// have more time. So does every write while the process suffers scheduling delays: then the log writer may be waiting
+// for a CPU, and another leader would be no faster.
 const StallLimit = time.Second
 
 // Machine is the state machine. See the package comment.
@@ -69,10 +69,12 @@ func New(host Host, r *router.Router, locks Locks) *Machine {
 	}
 }
 
-// Route calls f with the router, and carries out the effects.
+// Route calls f with the router under the router's lock. After unlocking, it carries out the router's effects, such as
+// requests for cores, messages for peers and replies for clients. A panic ends the process.
 func (m *Machine) Route(f func(*router.Router)) {
 	defer panics.Fatal() // the router and its effects hold the requests of all clients
 	m.locks.Router.Lock()
+	// Only cross-shard transactions need this clock, so other requests save the cost of reading it.
 	if m.router.Coordinates() {
 		m.router.SetBootTime(m.host.Boot())
 	}
@@ -85,7 +87,9 @@ func (m *Machine) Route(f func(*router.Router)) {
 	m.carryRoutes(&fx)
 }
 
-// carryRoutes carries out the router's effects. Frames that the transport refuses go back to the router.
+// carryRoutes carries out the router's effects, outside its lock: it publishes a new topology, submits requests to the
+// cores, sends messages to peers, and answers finished batches. Messages that the transport refuses go back to the
+// router, which retries them.
 func (m *Machine) carryRoutes(fx *router.Effects) {
 	if fx.Topology != nil {
 		m.host.Publish(fx.Topology)
@@ -102,6 +106,8 @@ func (m *Machine) carryRoutes(fx *router.Effects) {
 	for _, b := range fx.Done {
 		m.host.Answer(b)
 	}
+	// A commit decision waits briefly to share a log entry with the next transaction. The machine has no timers, so it
+	// uses that of the first core.
 	if delayed := fx.Delayed; delayed != nil {
 		m.host.Cores()[0].PutLater(router.MaxDecisionDelay, Event{Do: func(*core.Core) error {
 			m.Route(func(r *router.Router) { r.SendDelayed(delayed) })
@@ -117,8 +123,8 @@ func (m *Machine) carryRoutes(fx *router.Effects) {
 	}
 }
 
-// submit gives requests to the cores that own their shards, in order. Journeys get the time by the core's clock, which
-// differs from the router's but runs at the same speed.
+// submit gives requests to the cores that own their shards, in order. A traced request first gets its start time by the
+// cores' clock, which differs from the router's but runs at the same speed.
 func (m *Machine) submit(requests []*replica.Request) {
 	for _, r := range requests {
 		if r.Leg != nil {
@@ -139,7 +145,9 @@ func (m *Machine) submit(requests []*replica.Request) {
 // data directories of earlier releases have several logs.
 func CoreOf(shard katakv.ShardID, cores int) int { return int(uint64(shard) % uint64(cores)) }
 
-// Answered passes what a core has answered, and the leaders that its replicas know, to the router.
+// Answered passes the results of a core's pass to the router: the leader changes that its replicas have seen, and the
+// completed requests. Leader changes come first, so that a refused request is retried at the new leader. They also make
+// gossip due.
 func (m *Machine) Answered(leaderships []replica.Leadership, completions []replica.Completion) {
 	if len(leaderships) == 0 && len(completions) == 0 {
 		return
@@ -160,11 +168,13 @@ func (m *Machine) onEveryCore(update func(*core.Core)) {
 	}
 }
 
-// Tick advances Raft's time in all cores by one tick. One goroutine calls it each interval. While the node is delayed,
-// ticks are longer and some calls do nothing: a leader that does not hear from a majority steps down after an election
-// timeout, and that must not be shorter than signs of life may take.
+// Tick queues one Raft tick for every core, together with the current state of this node's disk and search indexes. One
+// goroutine calls it each interval. While the process suffers scheduling delays, ticks are stretched by skipping some
+// calls. A leader that does not hear from a majority steps down after an election timeout, and that timeout must not be
+// shorter than a delayed heartbeat takes.
 func (m *Machine) Tick(interval time.Duration) {
 	now, length := m.host.Monotonic(), m.ExtendIfDelayed(core.DefaultElectionTicks*interval)/core.DefaultElectionTicks
+	// Half an interval of tolerance keeps timer jitter from skipping a tick.
 	if now-m.ticked <= length-interval/2 {
 		return
 	}
@@ -189,8 +199,8 @@ func (m *Machine) Tick(interval time.Duration) {
 	}
 }
 
-// CheckDeadlines lets the router check its deadlines, and sends gossip if there is news. It returns after what time it
-// must be called again.
+// CheckDeadlines runs the node's periodic routing work: it lets the router retry and time out requests, and sends
+// gossip if that is due. It returns the delay until the next call, which is longer while the node gets no requests.
 func (m *Machine) CheckDeadlines() (next time.Duration) {
 	soon := false
 	next = RouterInterval
@@ -235,7 +245,7 @@ func (m *Machine) Transactions() coordinator.Stats {
 	return m.router.Transactions()
 }
 
-// Awaited reports whether anybody still waits for the answer to a request that a core has.
+// Awaited reports whether a client or peer still waits for the answer to a request that a core has.
 func (m *Machine) Awaited(r *replica.Request) bool {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
@@ -257,12 +267,13 @@ func (m *Machine) Evacuate() {
 	m.onEveryCore((*core.Core).Evacuate)
 }
 
-// SetMap gives the cores a new cluster map, which must be durable. Call Follow next.
+// SetMap gives the cores a new cluster map, which must be durable. Call [Machine.Follow] next.
 func (m *Machine) SetMap(clusterMap *placement.Map) {
 	m.onEveryCore(func(c *core.Core) { c.SetMap(clusterMap) })
 }
 
-// Follow gives a new cluster map to everything but the cores.
+// Follow passes a new cluster map to the router and the failure detector, after SetMap has passed it to the cores. It
+// drops the gossip of removed nodes, and keeps the difference from the previous map for peers that request it.
 func (m *Machine) Follow(self katakv.NodeID, clusterMap *placement.Map) {
 	before := m.host.Topology().Map
 	m.Route(func(r *router.Router) {

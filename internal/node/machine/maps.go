@@ -23,7 +23,8 @@ type pastDifference struct {
 	encoded  []byte
 }
 
-// recordChange keeps the difference between two maps.
+// recordChange adds the difference between two successive cluster maps to a bounded history, and evicts the oldest
+// entries. A peer that is a few epochs behind can then fetch those differences instead of the whole map.
 func (m *Machine) recordChange(before, after *placement.Map) {
 	if before == nil || before.Epoch >= after.Epoch {
 		return
@@ -40,7 +41,8 @@ func (m *Machine) recordChange(before, after *placement.Map) {
 	}
 }
 
-// since returns the differences that lead from the map at an epoch to that at another one; nil: they are not known.
+// since returns the encoded differences that update a peer's cluster map from one epoch to another. It returns nil if
+// the history does not reach back to the first epoch or does not end at the second. The peer then needs the whole map.
 func (h *mapHistory) since(from, to katakv.Epoch) (encoded [][]byte) {
 	if n := len(h.differences); n == 0 || h.differences[0].from > from || h.differences[n-1].to != to {
 		return nil
@@ -53,8 +55,9 @@ func (h *mapHistory) since(from, to katakv.Epoch) (encoded [][]byte) {
 	return encoded
 }
 
-// answerMapRequest sends a node what it lacks of the cluster map. If the answer is lost, the next gossip makes the node
-// ask again.
+// answerMapRequest sends a peer this node's newer cluster map: as differences from the peer's epoch if the peer accepts
+// those and they are still known, and otherwise whole. If the answer is lost, the next gossip makes the peer request it
+// again.
 func (m *Machine) answerMapRequest(from katakv.NodeID, request *wire.MapRequest) {
 	t := m.host.Topology()
 	if t.Map.Epoch <= request.Epoch {
@@ -72,7 +75,8 @@ func (m *Machine) answerMapRequest(from katakv.NodeID, request *wire.MapRequest)
 	m.host.Send(from, answer)
 }
 
-// receiveMap adopts a map that this node has asked for.
+// receiveMap adopts the cluster map that a peer has sent on request, whole or as differences. If the differences do not
+// apply to this node's map, it requests the whole map instead.
 func (m *Machine) receiveMap(from katakv.NodeID, reply *wire.MapReply) {
 	if len(reply.Differences) == 0 {
 		m.host.Adopt(reply.Map)

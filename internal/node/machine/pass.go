@@ -45,7 +45,9 @@ func (e *Event) deliver(c *core.Core) error {
 // With all of them, its leaders would step down before any follower could answer.
 const maxQueuedTicks = core.DefaultHeartbeatTicks
 
-// deliverAll passes events to the core, except for older ticks than maxQueuedTicks allows.
+// deliverAll passes queued events to a core in order, but drops all Raft ticks except the newest maxQueuedTicks. Ticks
+// pile up while a core is busy and sends no heartbeats. With all of them at once, its leaders would step down before
+// any follower could answer.
 func deliverAll(state *core.Core, events []Event) error {
 	surplus := -maxQueuedTicks
 	for i := range events {
@@ -88,7 +90,8 @@ func (m *Machine) RunPass(c Core, state *core.Core, events []Event) error {
 	return nil
 }
 
-// carry carries out the effects of a pass. The log batch goes first, since answers wait for it.
+// carry carries out the effects of a core's pass: it hands the log batch to the log writer, sends Raft messages, starts
+// background work, and finally releases the replies. The log batch goes first, since replies wait for its sync.
 func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	c.Passed(*fx)
 	if fx.Log != nil {
@@ -120,6 +123,7 @@ func (m *Machine) carry(c Core, state *core.Core, fx *core.Effects) {
 	for _, measure := range fx.Measures {
 		c.Measure(measure)
 	}
+	// These shards have paused their writes for a consistent cut. The timer resumes them if no request does.
 	for _, shard := range fx.Held {
 		c.PutLater(replica.MaxHold, Event{Do: func(state *core.Core) error { state.ResumeWrites(shard); return nil }})
 	}
@@ -153,7 +157,9 @@ type Work struct {
 	Divided   []katakv.ShardID
 }
 
-// Run carries out the work. It blocks. After an error the node must stop.
+// Run installs a received snapshot, or else flushes the engine, for example to make the creation or deletion of
+// replicas durable. The engine has no log of its own, so a crash would otherwise undo those changes. Run blocks, and is
+// called outside the core. After an error the node must stop.
 func (w *Work) Run(e engine.Engine) error {
 	if w.Install != nil {
 		if _, err := w.Install.Installation.Commit(); err != nil {
@@ -167,8 +173,9 @@ func (w *Work) Run(e engine.Engine) error {
 	return nil
 }
 
-// Finished tells the cores that the work for c is done: the log may forget destroyed replicas, and the replicas of new
-// shards may start. Another core may own those shards.
+// Finished notifies the cores that the [Work] of core c is durable. After a snapshot, its replica continues. After a
+// flush, the log may drop the entries of destroyed replicas, and the replicas of new shards may start. All cores are
+// notified of those shards, because another core may own them.
 func (m *Machine) Finished(c Core, w *Work) {
 	if w.Install != nil {
 		c.Put(Event{Do: func(state *core.Core) error { return state.SnapshotInstalled(w.Install.Shard) }})

@@ -9,8 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Receive handles a message from a peer. The node must have a cluster map. Raft messages may wait until their core's
-// queue has capacity, which holds up the messages behind them on the same connection.
+// Receive dispatches a message from a peer to the cores, the router, the failure detector or the host. The node must
+// have a cluster map. Raft messages may block until their core's queue has capacity, which delays the later messages of
+// the same connection.
 func (m *Machine) Receive(from katakv.NodeID, message wire.Message) {
 	switch msg := message.(type) {
 	case *wire.RaftBatch:
@@ -95,8 +96,10 @@ func (m *Machine) LastGossip(id katakv.NodeID) *wire.Gossip {
 	return m.lastGossip[id]
 }
 
-// PeerDown handles the loss of a connection. The host handles the snapshots that were on it. The node may be cut off
-// from this one alone, so that no other one reports it as silent.
+// PeerDown handles the loss of one class of connection to a peer. Forwarded requests use the bulk connection, so its
+// loss goes to the router. The loss of the log connection goes to the cores. The host handles the snapshots that were
+// in transfer. The peer is also probed, because it may be partitioned from this node alone, and then no other node
+// reports it.
 func (m *Machine) PeerDown(node katakv.NodeID, class wire.Class) {
 	m.Watch(func(w *liveness.Watch) { w.Ask(m.host.Boot(), []katakv.NodeID{node}) })
 	switch class {

@@ -8,7 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// reports describes every node of a map, in its order, for the choice of the master and the preferred node.
+// reports describes the state and the clients of every node, in the map's order, from its latest gossip and the
+// liveness in l. The controller chooses the Sentinel master and the preferred node for leaders from these reports. This
+// node gets no gossip from itself, so its report is built from local state.
 func (m *Machine) reports(clusterMap *placement.Map, l *controller.Liveness) []affinity.Report {
 	self, own := m.host.Topology().Self, m.host.Own()
 	reports := make([]affinity.Report, len(clusterMap.Nodes))

@@ -34,7 +34,9 @@ func (u *usages) takeDue(now time.Duration) bool {
 	return true
 }
 
-// recordUsages records what the leaders on this node report.
+// recordUsages stores the sizes that the leaders on this node report for their shards, to enforce a memory limit that
+// all shards share. An empty report removes the shard. Any change invalidates the cached list of all shards, and
+// schedules gossip if there are other nodes.
 func (m *Machine) recordUsages(reports []replica.DatabaseSizes) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
@@ -56,8 +58,9 @@ func (m *Machine) recordUsages(reports []replica.DatabaseSizes) {
 	}
 }
 
-// allUsages returns the sizes of all shards that are known. A slot never counts twice, which would evict too much: the
-// reports of a former leader, and those from before a split, are left out.
+// allUsages returns the known sizes of all shards, from local leaders and from gossip, so that cores can evict keys for
+// a shared memory limit. The result is cached and must not be modified. A slot never counts twice, which would evict
+// too much: the reports of a former leader, and those from before a split, are left out.
 func (m *Machine) allUsages() []quota.Usage {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()

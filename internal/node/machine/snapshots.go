@@ -29,7 +29,8 @@ func NewOutgoing(stream uint64, send *core.SnapshotSend) (*Outgoing, error) {
 	return &Outgoing{Reader: reader, stream: stream, send: send}, err
 }
 
-// Next returns the next chunk, with at most maxBytes of data.
+// Next returns the next chunk of a Raft snapshot for a follower, with at most maxBytes of data. Only the first chunk
+// carries the Raft message with the snapshot's metadata.
 func (o *Outgoing) Next(maxBytes int) (*wire.SnapshotChunk, error) {
 	data, final, err := o.Reader.Next(maxBytes)
 	if err != nil {
@@ -55,7 +56,8 @@ func Sent(c Core, send *core.SnapshotSend, ok bool) {
 	}})
 }
 
-// Incoming collects the chunks of a stream beside the engine's data. The zero value is ready for the first chunk.
+// Incoming stages the chunks of a Raft snapshot separately from the engine's data. The zero value is ready for the
+// first chunk.
 type Incoming struct {
 	Next   uint32 // the number of the next chunk
 	first  *wire.SnapshotChunk
@@ -71,7 +73,8 @@ func (in *Incoming) Add(t *router.Topology, e engine.Engine, c *wire.SnapshotChu
 	return err
 }
 
-// add takes the next chunk. Chunks must come in order.
+// add stages the next chunk of an incoming Raft snapshot. The first chunk opens the staging area, and the final one
+// completes it. Chunks must come in order: a gap means that one was lost.
 func (in *Incoming) add(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (err error) {
 	if c.Sequence != in.Next {
 		return fmt.Errorf("received chunk %d instead of %d", c.Sequence, in.Next)
@@ -89,7 +92,9 @@ func (in *Incoming) add(t *router.Topology, e engine.Engine, c *wire.SnapshotChu
 	return in.staged.Complete()
 }
 
-// openSnapshot prepares to collect a snapshot, if the map has the snapshot's target on this node.
+// openSnapshot checks the first chunk of an incoming Raft snapshot, and returns an installer that stages its data. It
+// refuses the snapshot unless the cluster map places the target replica on this node. The slot range comes from the
+// snapshot if possible, because the shard may have been split since.
 func openSnapshot(t *router.Topology, e engine.Engine, c *wire.SnapshotChunk) (*snapshot.Installer, error) {
 	if c.Message == nil {
 		return nil, errors.New("the first chunk has no message")
@@ -123,7 +128,8 @@ func (in *Incoming) Abort() {
 	}
 }
 
-// Received gives a complete snapshot to the core that owns its shard; false: the core has ended.
+// Received hands a completely staged Raft snapshot to the core that owns its shard. If that core has stopped, it
+// deletes the staged data and returns false.
 func (m *Machine) Received(from katakv.NodeID, in *Incoming) bool {
 	cores := m.host.Cores()
 	ok := cores[CoreOf(in.first.Shard, len(cores))].Put(Event{Do: func(c *core.Core) error {

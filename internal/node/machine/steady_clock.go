@@ -34,8 +34,8 @@ const (
 	ClockFollowed                         // the node uses the new time
 )
 
-// steadyClock is a node's wall clock without its brief excursions. Clocks are given by how far they are ahead of the
-// monotonic clock, which only changes when somebody sets them.
+// steadyClock is a node's wall clock with brief jumps filtered out. Each clock is represented by its offset from the
+// monotonic clock, which changes only when the wall clock is set.
 type steadyClock struct {
 	started bool
 	// ahead is the time that the node uses.
@@ -49,9 +49,10 @@ type steadyClock struct {
 // near reports whether two clocks are closer than a step.
 func near(a, b time.Duration) bool { return (a - b).Abs() <= replica.StepTolerance }
 
-// observe takes a reading of the clocks. confirmed says that the wall clock needs no probation. undoable is how far
-// shards have stepped back, as after a start with a clock that was behind. The outcome is zero if there is nothing to
-// report.
+// observe updates the steady clock with a reading of the system clocks, and returns any change to log; the outcome is
+// zero if there is none. A jump of the wall clock is held back until it has lasted for a probation period, because
+// following a wrong leap forward would expire keys. confirmed skips the probation. undoable is how far the shards have
+// stepped back, as after a start with a clock that was behind.
 func (c *steadyClock) observe(now replica.Time, confirmed bool, undoable time.Duration) (change ClockChange) {
 	wall := now.WallAhead()
 	if !c.started || near(wall, c.ahead) {
@@ -67,6 +68,7 @@ func (c *steadyClock) observe(now replica.Time, confirmed bool, undoable time.Du
 	}
 	c.held = distance
 	probation := LeapProbation
+	// A step back, or one that only undoes an earlier step, deletes no keys, so a short probation is enough.
 	if distance < 0 || near(distance, undoable) || now.Monotonic < c.previousUntil && near(wall, c.previous) {
 		probation = stepProbation
 	}

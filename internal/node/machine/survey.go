@@ -12,7 +12,8 @@ import (
 )
 
 // Living collects the controller's view of the nodes: which are alive, whose disks are nearly full, and what they
-// report.
+// report. It includes the suspicions in the peers' gossip, so that a node counts as silent only if a majority cannot
+// reach it.
 func (m *Machine) Living(clusterMap *placement.Map) controller.Liveness {
 	suspects, heard := m.PeerStates()
 	l := controller.NewLiveness(clusterMap, suspects, heard, func(id katakv.NodeID) []katakv.NodeID {
@@ -26,7 +27,8 @@ func (m *Machine) Living(clusterMap *placement.Map) controller.Liveness {
 	return l
 }
 
-// Survey combines the measurements of all nodes from which this one has gossip.
+// Survey returns the size and load of all shards and nodes, for automatic splits and status reports. It combines this
+// node's measurements with those in the peers' gossip. Suspected nodes are left out, because their metrics are stale.
 func (m *Machine) Survey() usage.Survey {
 	t := m.host.Topology()
 	if t.Map == nil {
@@ -46,7 +48,8 @@ func (m *Machine) Survey() usage.Survey {
 	return s
 }
 
-// unarchived returns the nodes of which the archive lacks changes, by the gossip of those that are heard.
+// unarchived returns the nodes whose gossip reports changes that are not in the archive yet, each with the time up to
+// which its changes are archived. Suspected nodes are left out, because their gossip is stale.
 func (m *Machine) unarchived(clusterMap *placement.Map, suspects []katakv.NodeID) (found []usage.Unarchived) {
 	self := m.host.Topology().Self
 	for i := range clusterMap.Nodes {

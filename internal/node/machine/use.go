@@ -2,8 +2,8 @@ package machine
 
 import "time"
 
-// restAfter is for how long clients must have asked nothing of a node until it rests. A resting node probes the others
-// and checks its deadlines less often. A client that reads now and then still finds valid leases.
+// restAfter is how long a node must get no requests before it counts as idle (resting). It then probes its peers and
+// checks its deadlines less often. A client that reads now and then still finds valid leases.
 const restAfter = 10 * time.Second
 
 // use records whether clients use the node.

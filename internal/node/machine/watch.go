@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// TakePart starts to watch the other nodes and to answer their probes.
+// TakePart starts the watch (the failure detector), which probes the other nodes and answers their probes. It also
+// schedules this node's first gossip.
 func (m *Machine) TakePart(cfg liveness.Config) {
 	m.locks.Watch.Lock()
 	m.watch = liveness.New(cfg)
@@ -38,16 +39,18 @@ func (m *Machine) StopProbing() {
 	m.watch = nil
 }
 
-// Watch calls change, which tells the watch over the other nodes some news, such as a probe, gossip or a lost
-// connection. Then it carries out the effects. Order matters: a new lease grant must be in the queues of the cores
-// before the answer that gives it is in the queue of the connection.
+// Watch calls change with the watch (the failure detector) under its lock, to pass on an event such as a probe, gossip
+// or a lost connection. Then it carries out the effects. Order matters: a new lease grant must be in the queues of the
+// cores before the answer that gives it is in the queue of the connection.
 func (m *Machine) Watch(change func(*liveness.Watch)) {
 	for _, v := range m.changeWatch(change) {
 		m.host.Judged(v)
 	}
 }
 
-// changeWatch is the part of Watch that holds the lock. It returns the verdicts, which the host logs.
+// changeWatch calls change with the watch (the failure detector) under its lock, and carries out the effects: it passes
+// lease grants and verdicts to the cores and the router, and sends probes, answers and gossip. It returns the verdicts,
+// which the host logs outside the lock. It does nothing while probing is stopped.
 func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
@@ -57,6 +60,8 @@ func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 	change(m.watch)
 	m.host.SetGrants(m.watch.Grants())
 	fx := m.watch.Effects()
+	// The cores must get a lease grant before the answer that gives it is sent. Otherwise a replica here could vote
+	// against a leader that already relies on the grant.
 	for _, h := range fx.GrantChanges {
 		m.applyGrantChange(h)
 	}
@@ -77,11 +82,13 @@ func (m *Machine) changeWatch(change func(*liveness.Watch)) []liveness.Verdict {
 	return fx.Verdicts
 }
 
-// progressLimit is how long an event may wait for a core before this node stops to probe others, so that they elect
-// other leaders; longer while the node is delayed. An idle core has no events, so the check costs it nothing.
+// progressLimit is how long an event may wait for a core before this node stops probing its peers, so that they elect
+// other leaders. Scheduling delays extend it. An idle core has no events, so the check costs it nothing.
 const progressLimit = 500 * time.Millisecond
 
-// Pulse probes the other nodes, and ends expired lease grants. It returns when, by Boot, it must be called again.
+// Pulse runs the failure detector's timer: it probes the other nodes, ends expired lease grants, and compares the wall
+// clocks. It skips all that while a core hangs, so that the other nodes elect new leaders. It returns the time of the
+// next call, by [Host.Boot].
 func (m *Machine) Pulse() (next time.Duration) {
 	next = m.host.Boot() + liveness.ProbeInterval
 	m.locks.Router.Lock()
@@ -90,6 +97,8 @@ func (m *Machine) Pulse() (next time.Duration) {
 	m.locks.Router.Unlock()
 	m.Watch(func(w *liveness.Watch) {
 		if m.progresses(w.ExtendIfDelayed(progressLimit)) {
+			// An idle node probes less often. After dozing, this call is late on purpose, which must not count as a
+			// scheduling delay.
 			if w.SetResting(resting); dozed {
 				w.ExcuseDelay(m.host.Boot(), DozeInterval)
 			}
@@ -102,8 +111,8 @@ func (m *Machine) Pulse() (next time.Duration) {
 	return next
 }
 
-// progresses reports whether there are cores, and none has let an event wait for longer than limit. A core
-// with large work does not count as hung.
+// progresses reports whether the node has cores and none of them hangs. A core hangs if an event has waited for it for
+// longer than limit, unless it has reported large work, such as a command on a huge collection.
 func (m *Machine) progresses(limit time.Duration) bool {
 	cores := m.host.Cores()
 	now := m.host.Boot()
@@ -115,7 +124,8 @@ func (m *Machine) progresses(limit time.Duration) bool {
 	return len(cores) > 0
 }
 
-// applyGrantChange tells the cores that a lease grant to another node has begun or ended.
+// applyGrantChange notifies the cores that a lease grant to another node has begun or ended. During a grant, this
+// node's replicas do not vote against that node's leaders. An empty session marks the end.
 func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 	m.onEveryCore(func(c *core.Core) {
 		if h.Session == (wire.Session{}) {
@@ -126,11 +136,12 @@ func (m *Machine) applyGrantChange(h liveness.GrantChange) {
 	})
 }
 
-// applyVerdict tells the router and the cores that a node is suspected, or answers again. If a node is cut off, so may
-// be the nodes that it shares shards with. This node may not watch those: it asks them.
+// applyVerdict notifies the router and the cores that the failure detector suspects a node, or that the node answers
+// again. A network partition may also affect the nodes that share shards with a suspect. This node may not probe those
+// regularly, so it probes them now.
 func (m *Machine) applyVerdict(v liveness.Verdict) {
 	if v.Suspect {
-		delete(m.clocks.steps, v.Node) // it may never report their end
+		delete(m.clocks.steps, v.Node) // the node may never report the end of its clock steps
 		m.watch.Ask(m.host.Boot(), m.host.Topology().Map.Partners(v.Node))
 	}
 	m.Route(func(r *router.Router) {
@@ -160,7 +171,8 @@ func (m *Machine) PeerStates() (suspects, heard []katakv.NodeID) {
 	return m.watch.PeerStates()
 }
 
-// ExtendIfDelayed returns limit, or a longer time while the node is delayed: when it often has to wait for a processor.
+// ExtendIfDelayed returns the timeout limit, or a longer one while this process often has to wait for a CPU. That keeps
+// local overload from being mistaken for a failure.
 func (m *Machine) ExtendIfDelayed(limit time.Duration) time.Duration {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()

@@ -43,7 +43,8 @@ func (x *Changer) Change(ctx context.Context, c placement.Change) error {
 	return x.awaitChange(ctx, &result)
 }
 
-// Commit is Change without the wait.
+// Commit checks an operator's change against the current cluster map and commits it. Unlike Change, it does not wait
+// until the nodes enforce it. It logs the change, unless every node does so when it adopts the new map.
 func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error) {
 	result, err := Commit(ctx, x.cfg.Node, func(*placement.Map) (placement.Change, error) {
 		return c, x.cfg.Admit(ctx, &c)
@@ -54,7 +55,8 @@ func (x *Changer) Commit(ctx context.Context, c placement.Change) (Result, error
 	return result, err
 }
 
-// awaitChange waits until a committed change is in force.
+// awaitChange waits until a committed change of the cluster map is in force, so that it can be acknowledged to the
+// operator. By default, every reachable node must confirm the new map. Some kinds of change need more, and some less.
 func (x *Changer) awaitChange(ctx context.Context, r *Result) error {
 	switch c := &r.Change; {
 	case c.SetReadOnly != nil && c.SetReadOnly.ReadOnly:
@@ -74,6 +76,7 @@ func (x *Changer) awaitChange(ctx context.Context, r *Result) error {
 		return x.awaitEpochExcept(ctx, r.Epoch, c.SetNodeState.ID)
 	case c.SetMaster != nil:
 		x.AwaitBriefly(ctx, r.Epoch)
+		// A hung Sentinel master must not block the failover that replaces it.
 		return x.awaitEpochExcept(ctx, r.Epoch, r.Before.Master().ID)
 	case c.RemoveNode != nil && c.RemoveNode.ID == x.cfg.Node.Topology().Self, // peers no longer talk to this node
 		// These only start background work. Nodes confirm them slowly in a large cluster: see ClientAwaits.

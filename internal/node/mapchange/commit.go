@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// maxAttempts is how often a change is planned because others came first. One change wins each round, so this many
-// clients can change the same user at once.
+// maxAttempts limits how often a change is planned again after losing to concurrent ones. One change wins each round,
+// so this many clients can change the same user at once.
 const maxAttempts = 256
 
 // ErrNotReceived is the error for a committed change that has not reached the local node.
@@ -55,7 +55,7 @@ func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
 		if attempt == maxAttempts || failure.Code != katakv.CodeOvertaken && failure.Code != katakv.CodeInvalid {
 			return Result{}, failure
 		}
-		// The leader refused what fits the map here. Unless its map is newer, it would do so again.
+		// The leader has refused a change that is valid on this node's map. A retry helps only if there is a newer map.
 		if m, err = Current(ctx, n); err == nil && m.Epoch == result.Before.Epoch {
 			err = failure
 		}
@@ -63,7 +63,9 @@ func Commit(ctx context.Context, n Node, plan Plan) (Result, error) {
 	return Result{}, err
 }
 
-// proposeAll commits steps in order, and returns an epoch that includes them.
+// proposeAll commits the steps of a cluster map change in order, and returns an epoch that includes them. planned is
+// the epoch of the map on which they were planned. If a step after the first fails, the change is partly applied, so
+// the error reports an unknown outcome.
 func proposeAll(
 	ctx context.Context, n Node, steps []placement.Change, planned katakv.Epoch,
 ) (katakv.Epoch, *katakv.Error) {
@@ -92,8 +94,9 @@ func proposeAll(
 	return m.Epoch, nil
 }
 
-// propose sends a change that was planned at an epoch. If the leader is lost meanwhile, it repeats a conditional
-// change. An unconditional one could be applied twice, and undo a change in between.
+// propose sends a change of the cluster map, planned at an epoch, to the meta shard. If the outcome is unknown because
+// the leader was lost, it retries once, but only a conditional change. An unconditional one could be applied twice, and
+// undo another change in between.
 func propose(ctx context.Context, n Node, change placement.Change, planned katakv.Epoch) command.Reply {
 	first := send(ctx, n, change)
 	if !unknown(first) || change.Epoch == 0 && change.ChangeUsers == nil {

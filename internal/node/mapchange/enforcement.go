@@ -22,8 +22,9 @@ type enforcement struct {
 // they have returned. Calls may overlap. Call EnforceUsersWith before the node starts.
 func (e *enforcement) EnforceUsersWith(ports ...func()) { e.ports = ports }
 
-// BeginEnforcing must be called before a map is published, and the function that it returns afterwards. That one
-// blocks until the map is enforced.
+// BeginEnforcing keeps this node from confirming a cluster map that changes users until its blocked clients have been
+// checked against the new permissions. Call it before the map is published, and call enforce afterwards. enforce blocks
+// until every port has made that check, and then lets the node confirm the map's epoch.
 func (e *enforcement) BeginEnforcing(before, now *placement.Map) (enforce func()) {
 	if sameUsers(before, now) {
 		return func() {}
@@ -43,7 +44,8 @@ func (e *enforcement) BeginEnforcing(before, now *placement.Map) (enforce func()
 	}
 }
 
-// Confirmed returns the newest epoch that is enforced, given the published map; zero if there is none.
+// Confirmed returns the cluster map epoch that this node may report to its peers; zero if it has no map. That is the
+// epoch of the published map, or an earlier one while a change of users is still being applied to blocked clients.
 func (e *enforcement) Confirmed(published *placement.Map) katakv.Epoch {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -29,6 +29,9 @@ func (x *Changer) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error {
 	return x.awaitEpochExcept(ctx, epoch)
 }
 
+// awaitEpochExcept polls the gossip until every node that is neither suspected nor ignored has confirmed the cluster
+// map of an epoch. After a timeout or cancellation it returns [katakv.CodeUnknown]: the change is committed, but may
+// not be in force everywhere.
 func (x *Changer) awaitEpochExcept(ctx context.Context, epoch katakv.Epoch, ignored ...katakv.NodeID) error {
 	deadline := clock.Monotonic() + adoptTimeout + machine.GossipDelay(x.cfg.Node.Topology().Map)
 	var detection time.Duration // extends the deadline, so that a failed node is suspected first
@@ -55,7 +58,8 @@ func (x *Changer) AwaitBriefly(ctx context.Context, epoch katakv.Epoch) {
 	x.AwaitKnown(ctx, epoch, x.Silent)
 }
 
-// AwaitKnown waits until all nodes but some have the map of an epoch, and reports whether they do.
+// AwaitKnown waits until all nodes have the map of an epoch, and returns false if ctx ends first. The function but
+// returns the nodes to ignore.
 func (x *Changer) AwaitKnown(ctx context.Context, epoch katakv.Epoch, but func() []katakv.NodeID) bool {
 	return clock.Poll(ctx, ConfirmInterval, func() bool { return x.AllKnow(epoch, but()) })
 }
@@ -65,13 +69,14 @@ func (x *Changer) AllKnow(epoch katakv.Epoch, but []katakv.NodeID) bool {
 	return len(x.NodesBehind(epoch, but)) == 0
 }
 
-// Silent returns the nodes that this one does not hear.
+// Silent returns the nodes that this node's failure detector suspects.
 func (x *Changer) Silent() []katakv.NodeID {
 	silent, _ := x.cfg.Machine.PeerStates()
 	return silent
 }
 
-// NodesBehind returns the nodes, including this one, that are not known to have the map of an epoch or a newer one.
+// NodesBehind returns the nodes that have not confirmed the cluster map of an epoch or a newer one, except for the
+// ignored peers. Peers confirm a map in their gossip. This node is included until it enforces the map.
 func (x *Changer) NodesBehind(epoch katakv.Epoch, ignored []katakv.NodeID) []katakv.NodeID {
 	t := x.cfg.Node.Topology()
 	behind := slices.DeleteFunc(t.Map.Others(t.Self), func(id katakv.NodeID) bool {
@@ -84,8 +89,9 @@ func (x *Changer) NodesBehind(epoch katakv.Epoch, ignored []katakv.NodeID) []kat
 	return behind
 }
 
-// ClientAwaits reports whether two maps differ by a change whose client waits in [Changer.AwaitEpoch]. This affects
-// only latency: other epochs are reported within [machine.GossipDelay], which saves messages during a rebalance.
+// ClientAwaits reports whether two cluster maps differ by a change whose client waits in [Changer.AwaitEpoch] for all
+// nodes to confirm it. The node then gossips its new epoch at once. This affects only latency: other epochs are
+// reported within [machine.GossipDelay], which saves messages during a rebalance.
 func ClientAwaits(before, now *placement.Map) bool {
 	stateChanged := func(was placement.Node) bool {
 		node := now.Node(was.ID)

@@ -6,9 +6,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// Log logs how the nodes and slots of the cluster differ between two maps. Every node does that, so that each
-// log can be read alone. Moves of replicas are not logged, since operators need not act on them: 'katakv status' shows
-// them.
+// Log logs the differences between two cluster maps that concern operators: nodes, the feature level and shard splits.
+// Every node does that, so that each log can be read alone. Moves of replicas are not logged, since operators need not
+// act on them: 'katakv status' shows them.
 func Log(log *slog.Logger, before, now *placement.Map) {
 	for i := range before.Nodes {
 		if id := before.Nodes[i].ID; now.Node(id) == nil {

@@ -30,8 +30,8 @@ type Node interface {
 	Run(ctx context.Context, batch router.Batch)
 }
 
-// Current returns the node's map once it has every change that was committed before the call. An error is a
-// [*katakv.Error].
+// Current is a linearizable read of the cluster map. It learns the current epoch by sending a no-op change to the meta
+// shard's leader, and waits until this node's copy has reached that epoch. An error is a [*katakv.Error].
 func Current(ctx context.Context, n Node) (*placement.Map, error) {
 	if n.Topology().Map == nil {
 		return nil, router.ErrNoCluster
@@ -56,13 +56,14 @@ func Current(ctx context.Context, n Node) (*placement.Map, error) {
 	})
 }
 
-// Latest is [Current] for reads that must stay available. If the meta shard has no leader or does not answer promptly,
-// it returns the node's own copy, which is nil outside a cluster.
+// Latest is a best-effort [Current] for reads that must stay available. It gives this node's cluster map up to
+// readTimeout to catch up with the meta shard, and does not wait if that shard has no leader. Then it returns the
+// node's copy, which may be stale, and is nil outside a cluster.
 func Latest(ctx context.Context, n Node, health machine.Health) *placement.Map {
 	if !slices.Contains(health.Leaderless, katakv.MetaShard) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
-		go func() { // a request that was sent outlasts its context
+		go func() { // Current may block beyond the timeout once it has sent its request
 			defer cancel()
 			_, _ = Current(ctx, n)
 		}()
@@ -76,6 +77,8 @@ func Await(ctx context.Context, n Node, epoch katakv.Epoch) (*placement.Map, err
 	return poll(ctx, n, func(m *placement.Map) bool { return m.Epoch >= epoch })
 }
 
+// poll waits until this node's copy of the cluster map satisfies wanted, and returns it. The node receives new maps in
+// the background. After receiveTimeout, or when ctx ends, it returns a retryable error.
 func poll(ctx context.Context, n Node, wanted func(*placement.Map) bool) (*placement.Map, error) {
 	for deadline := clock.Monotonic() + receiveTimeout; ; <-clock.After(pollInterval) {
 		if m := n.Topology().Map; wanted(m) {

@@ -13,11 +13,12 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-// awaitClosed returns once no write of a client can take effect any more, after the map of an epoch has made the
-// cluster read-only.
+// awaitClosed waits until the cluster is really read-only, after the map of an epoch has enabled that mode: every
+// reachable node has the map, and no client write in flight can still take effect.
 func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 	for {
-		// Nodes that nobody hears cannot commit a write alone, and get the map as soon as they are heard again.
+		// Nodes that no other node can reach cannot commit a write alone, and get the map as soon as they are reachable
+		// again.
 		if !x.AwaitKnown(ctx, epoch, x.silentToAll) {
 			return katakv.Errorf(katakv.CodeUnknown, "read-only mode is committed, but nodes %v have not confirmed "+
 				"it and may still accept writes: retry, and stop them if their disks hang",
@@ -28,14 +29,16 @@ func (x *Changer) awaitClosed(ctx context.Context, epoch katakv.Epoch) error {
 		if err := x.awaitLogged(ctx); err != nil {
 			return err
 		}
-		// A node that was heard again meanwhile may have been one of those leaders: it must have the map, too.
+		// A node that has become reachable meanwhile may have been one of those leaders: it must have the map, too.
 		if x.AllKnow(epoch, x.silentToAll()) {
 			return nil
 		}
 	}
 }
 
-// silentToAll returns the nodes that neither this node hears nor any that it hears.
+// silentToAll returns the nodes for which a switch to read-only mode need not wait: those that this node suspects, and
+// that every peer it can reach suspects too. A node that some peer still reaches could commit writes with that peer.
+// For a dead or removed node, this node's suspicion is enough.
 func (x *Changer) silentToAll() []katakv.NodeID {
 	silent := x.Silent()
 	clusterMap := x.cfg.Node.Topology().Map
@@ -51,7 +54,9 @@ func (x *Changer) silentToAll() []katakv.NodeID {
 	})
 }
 
-// awaitLogged returns once leaders have applied all writes that they had accepted before.
+// awaitLogged is a write barrier across all data shards: it returns once every leader has applied the writes that it
+// had accepted before, and its prepared transactions are decided. Its own operations are marked as internal or only
+// read, so a read-only cluster accepts them.
 func (x *Changer) awaitLogged(ctx context.Context) error {
 	keys := keyInEach(x.cfg.Node.Topology())
 	writes, reads := make([]router.Call, len(keys)), make([]router.Call, len(keys))
@@ -74,7 +79,8 @@ func (x *Changer) awaitLogged(ctx context.Context) error {
 	return nil
 }
 
-// keyInEach returns a key for each shard that holds keys. Nobody uses these keys.
+// keyInEach returns one unused key for each data shard, so that a barrier can be routed to every shard. It tries
+// numbered names until one has hashed to each shard.
 func keyInEach(t *router.Topology) (keys [][]byte) {
 	left := map[katakv.ShardID]bool{}
 	for _, id := range t.Map.DataShards() {

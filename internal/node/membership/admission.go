@@ -15,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/store/datadir"
 )
 
-// A node whose data directory is an old copy has forgotten votes and writes on which others rely. It must not take
-// part. Three checks find that out:
+// A node whose data directory is an old copy has forgotten votes and writes on which others rely. It must not take part
+// in Raft. Three checks detect that:
 //
 //	at the start     the node asks every other one whether that has seen a start of it that is not in its data directory
 //	at connections   a node stores the current start of another one on disk before it handles messages of that one; it
@@ -59,8 +59,10 @@ func (a *Admission) lastStart(id katakv.NodeID) datadir.Start {
 	return a.mu.last[id]
 }
 
-// checkStart returns why a node that connects is refused, or "". outdated says that its data directory is an old copy.
-// If speaks is set, the node is about to send messages, and its start is stored first.
+// checkStart detects a connecting peer that runs on an old copy of its data directory, and so has forgotten votes and
+// writes. The peer's start history in hello must include the last start that this node has seen of it. checkStart
+// returns the reason for a refusal, or "", and outdated says that the directory is such a copy. If speaks is set, the
+// peer is about to send messages, and its current start is made durable first.
 func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, outdated bool) {
 	next := datadir.LastStart(hello.Boot, hello.Marks)
 	if a.lastStart(hello.From) == next {
@@ -70,6 +72,7 @@ func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, o
 		a.writing.Lock()
 		defer a.writing.Unlock()
 	}
+	// Another connection of the peer may have stored a start while this one waited for the lock.
 	last := a.lastStart(hello.From)
 	if !last.KnownTo(hello.Boot, hello.Marks) {
 		where, _ := a.directory.Resolve(hello.From)
@@ -85,8 +88,9 @@ func (a *Admission) checkStart(hello *wire.Hello, speaks bool) (reason string, o
 	return "", false
 }
 
-// remember stores the start of a node on disk, and removes nodes that are no longer in the cluster. The caller holds
-// writing.
+// remember durably records the latest start of a peer, by which an old copy of its data directory is recognized later.
+// It also drops the entries of removed nodes. The map in memory changes only after the file, so that no peer is
+// admitted on a start that a crash could lose. The caller holds writing.
 func (a *Admission) remember(id katakv.NodeID, start datadir.Start) error {
 	last := map[katakv.NodeID]datadir.Start{id: start}
 	a.mu.Lock()
@@ -105,7 +109,10 @@ func (a *Admission) remember(id katakv.NodeID, start datadir.Start) error {
 	return nil
 }
 
-// Admit decides whether a node may connect to this one. transport calls it.
+// Admit decides in the transport's handshake whether to accept a peer, and returns the reason for a refusal, or "". It
+// refuses removed nodes, programs that lack the cluster's feature level, and old copies of data directories; outdated
+// marks the last case. speaks says that the peer wants to send messages. If such a peer has a newer cluster map, this
+// node fetches it in the background.
 func (a *Admission) Admit(hello *wire.Hello, speaks bool) (reason string, outdated bool) {
 	// A node that is not in the map yet is admitted, because the map here may be old.
 	if a.directory.Removed(hello.From) {
@@ -140,8 +147,9 @@ func (a *Admission) locate(reason string) string {
 	return reason
 }
 
-// AddressesToAsk returns the addresses of nodes that may know a later start of this node, or that may run as this node.
-// At the first start there are none.
+// AddressesToAsk returns the addresses that CheckNotOldCopy queries at startup: those of all peers that are not dead,
+// which may have seen a later start of this node. If the map has another address for this node, that is included,
+// because the original may still run there. At the first start there are none.
 func (a *Admission) AddressesToAsk() []string {
 	if a.cfg.Transport.Identity().Boot <= 1 {
 		return nil
@@ -157,8 +165,9 @@ func (a *Admission) AddressesToAsk() []string {
 	return addresses
 }
 
-// CheckNotOldCopy asks other nodes whether this data directory is an old copy, and returns an error if it is. Nodes
-// that do not answer in time check that when they connect.
+// CheckNotOldCopy queries other nodes in parallel at startup, and returns an error if this data directory is an old
+// copy. Such a copy has forgotten votes and writes, and must not take part in Raft. Nodes that do not answer within
+// vouchTimeout are skipped: they make the check when they connect.
 func (a *Admission) CheckNotOldCopy(ctx context.Context, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, vouchTimeout)
 	defer cancel()
@@ -177,6 +186,9 @@ func (a *Admission) CheckNotOldCopy(ctx context.Context, addresses []string) err
 	return nil
 }
 
+// askForLaterStart checks with the node at an address whether this node may start. It returns an error if that node has
+// seen a later start of this one, runs under the same node id, or reports a feature level that this program lacks. An
+// old or duplicate data directory is usually also marked as unusable. An unreachable node is no error.
 func (a *Admission) askForLaterStart(ctx context.Context, address string, me transport.Identity) error {
 	other, err := a.cfg.Dial.CheckAdmission(ctx, address, me)
 	if outdated, ok := errors.AsType[*transport.OutdatedError](err); ok {
@@ -201,8 +213,9 @@ func (a *Admission) askForLaterStart(ctx context.Context, address string, me tra
 	return nil
 }
 
-// bothAlone reports whether this copy and its original, which runs at address, are each the only member of their
-// cluster. Then no other node relies on the original's votes and writes, and the copy remains usable as a backup.
+// bothAlone reports whether this copy of a data directory and its original, which runs at address, are each the only
+// member of their cluster. Then no other node relies on the original's votes and writes, so the copy is not marked as
+// outdated, and remains usable as a backup.
 //
 // If the original does not send its cluster map, this copy's decides: a mark could not be undone, and without one the
 // copy is as safe as if it had never been started.
@@ -222,8 +235,8 @@ func (a *Admission) bothAlone(ctx context.Context, address string) bool {
 // A node whose program does not support the feature level of its cluster must not take part. It learns that from its
 // own disk or from another node, and stops. Its data stays as it was.
 
-// admitLevel returns why this node and another one cannot communicate, or "": the program of one of them does not
-// support the feature level.
+// admitLevel returns why a connection with a peer must be refused, or "": the program of one of the two nodes does not
+// support the cluster's feature level. The higher of the levels in their maps counts, because either map may be stale.
 func (a *Admission) admitLevel(hello *wire.Hello) string {
 	level, _ := a.directory.MapVersion()
 	level = max(level, hello.FeatureLevel)

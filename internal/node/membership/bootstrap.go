@@ -25,7 +25,8 @@ import (
 // Each step can be repeated. If any node is active, every node had prepared. An empty node among them has lost its
 // disk, and the program that creates clusters must refuse to prepare it again (internal/ops/bootstrap does).
 
-// Admin answers an administrator's request. transport calls it.
+// Admin answers the requests on the peer port that do not need cluster membership: a status query, a step of cluster
+// creation, or a request to join. The transport calls it.
 func (j *Joiner) Admin(request wire.Message) wire.Message {
 	switch req := request.(type) {
 	case *wire.NodeStatusRequest:
@@ -43,6 +44,8 @@ func (j *Joiner) Admin(request wire.Message) wire.Message {
 	}
 }
 
+// status describes this node for cluster creation and peer discovery: its identity, addresses, version, and the cluster
+// map on its disk, if there is one.
 func (j *Joiner) status() *wire.NodeStatus {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
@@ -58,6 +61,9 @@ func (j *Joiner) status() *wire.NodeStatus {
 	return s
 }
 
+// bootstrap executes one step of cluster creation on this node. Prepare writes the node's identity and initial state to
+// its empty data directory. Activate, which follows once all nodes have prepared, starts it. A repeated step succeeds
+// without effect. A request without a node id only checks the map.
 func (j *Joiner) bootstrap(req *wire.BootstrapRequest) error {
 	clusterMap, err := placement.Decode(req.Map)
 	if err != nil {
@@ -77,6 +83,7 @@ func (j *Joiner) bootstrap(req *wire.BootstrapRequest) error {
 		return fmt.Errorf(
 			"this node is %v of cluster %v already: give the new cluster a node with an empty data directory",
 			id.Node, id.Cluster)
+	// The node may have lost its disk since it prepared. It must not return under its old id and vote again.
 	case req.Activate && id.Empty():
 		return errors.New("this node has not prepared: its data directory is empty")
 	case req.Activate && id.Active(), !req.Activate && !id.Empty():
@@ -104,8 +111,9 @@ func (j *Joiner) prepare(self katakv.NodeID, m *placement.Map) error {
 	return j.found(self, m, func(e *pebble.Engine) error { return inventory.WriteInitialState(e, self, m) })
 }
 
-// found turns the empty data directory into that of a member; fill writes the first contents of the new state engine.
-// The identity is written last: until then the directory counts as empty, also after a crash.
+// found initializes the empty data directory as that of member self of the cluster with map m, in the stage Prepared.
+// fill writes the first contents of the new state engine. The identity is written last: until then the directory counts
+// as empty, also after a crash.
 func (j *Joiner) found(self katakv.NodeID, m *placement.Map, fill func(*pebble.Engine) error) error {
 	id := datadir.Identity{
 		Cluster: m.Cluster, Node: self, Cores: 1, Stage: datadir.Prepared, Sized: true, Single: j.single.Load(),
@@ -160,7 +168,9 @@ func (j *Joiner) FormAlone(options bootstrap.Options) error {
 // formLogInterval is how often a node logs why it has no cluster yet.
 const formLogInterval = 10 * time.Second
 
-// form makes this node a member of the cluster of cfg.Formation.Peers, as [bootstrap.Former] decides.
+// form creates or joins the cluster of the configured peer list, without an operator. In each round [bootstrap.Former]
+// queries the peers and decides what this node does next. form returns once the node is a member or stops, and
+// meanwhile logs every formLogInterval what it waits for.
 func (j *Joiner) form() {
 	former, err := bootstrap.NewFormer(j.cfg.Advertised.Peer, *j.cfg.Formation)
 	if err != nil {

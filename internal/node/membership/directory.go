@@ -80,7 +80,9 @@ func (d *Directory) StopIfOutdated(err error) bool {
 	return ok
 }
 
-// FindMissing searches for members that do not answer, until the node stops.
+// FindMissing searches for the new addresses of members that do not answer, until the node stops. The cluster map
+// cannot provide them if so many nodes have moved that the meta shard has no quorum. Searches back off, since most
+// nodes that do not answer are simply down.
 func (d *Directory) FindMissing(gate *doze.Gate) {
 	wait := seekBackoff.First
 	for attempt := 0; gate.Sleep(d.ctx.Done(), wait); attempt++ {
@@ -94,7 +96,8 @@ func (d *Directory) FindMissing(gate *doze.Gate) {
 	}
 }
 
-// Unheard returns the members that should answer this node and do not, and those that do.
+// Unheard returns the peers that do not answer this node's probes although they are not declared dead, and the peers
+// that do answer.
 func (d *Directory) Unheard() (missing, heard []katakv.NodeID) {
 	t := d.cfg.Host.Topology()
 	if t.Map == nil {
@@ -109,7 +112,8 @@ func (d *Directory) Unheard() (missing, heard []katakv.NodeID) {
 	return missing, heard
 }
 
-// askEverywhere asks at every address where a missing member may be or may be known.
+// askEverywhere runs one search for the new addresses of unreachable members. It queries the addresses of --join, one
+// reachable peer, which rotates with attempt, and the map's address of each member that was last found elsewhere.
 func (d *Directory) askEverywhere(missing, heard []katakv.NodeID, attempt int) {
 	addresses := slices.Clone(d.cfg.Join)
 	if len(heard) > 0 { // one each time is enough: nodes that answer share what they know
@@ -120,7 +124,7 @@ func (d *Directory) askEverywhere(missing, heard []katakv.NodeID, attempt int) {
 	m := d.cfg.Host.Topology().Map
 	for _, id := range missing {
 		if _, moved := d.moved.Load(id); moved && m.Node(id) != nil {
-			addresses = append(addresses, m.Node(id).Addresses.Peer) // it may be back, or the map know better
+			addresses = append(addresses, m.Node(id).Addresses.Peer) // it may have returned, or the map is newer
 		}
 	}
 	d.askAll(addresses, func(ctx context.Context, address string) { d.askForMembers(ctx, address, missing) })
@@ -139,11 +143,14 @@ func (d *Directory) askAll(addresses []string, ask func(ctx context.Context, add
 	asked.Wait()
 }
 
-// askForMembers asks the node at an address who it is, and where the missing members are.
+// askForMembers queries the node at an address for the current addresses of unreachable members, if that node belongs
+// to this cluster. Its answers may be stale, so each new address is recorded only after the node there has identified
+// itself as that member.
 func (d *Directory) askForMembers(ctx context.Context, address string, missing []katakv.NodeID) {
 	if status, err := d.identify(ctx, address); err != nil || status.Cluster != d.cfg.Host.Topology().Map.Cluster {
 		return
 	}
+	// A join request without a token adds no node. It returns the map with the addresses that the peer uses.
 	answer, err := d.cfg.Dial.Ask(ctx, address, &wire.JoinRequest{Zone: d.cfg.Zone, Addresses: d.cfg.Advertised})
 	if err != nil {
 		return
@@ -168,8 +175,9 @@ func (d *Directory) askForMembers(ctx context.Context, address string, missing [
 	})
 }
 
-// identify asks the node at an address who it is. It records the address of a missing member, and adopts a newer
-// cluster map.
+// identify requests the status of the node at an address. If that node is a member that this one could not reach, its
+// address is recorded. A newer cluster map in the response is adopted. If the cluster's feature level is too high for
+// this program, this node stops.
 func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeStatus, error) {
 	answer, err := d.cfg.Dial.Ask(ctx, address, &wire.NodeStatusRequest{})
 	if err != nil {
@@ -190,7 +198,8 @@ func (d *Directory) identify(ctx context.Context, address string) (*wire.NodeSta
 	return status, nil
 }
 
-// RecordAddress records the peer address that a member reports for itself.
+// RecordAddress records the peer address that a member reports for itself, and makes the transport reconnect if it has
+// changed. The address overrides that in the cluster map, which cannot be updated without a quorum.
 func (d *Directory) RecordAddress(id katakv.NodeID, peer string) {
 	here, ok := d.Resolve(id)
 	if !ok || here == peer || peer == "" {
@@ -219,7 +228,8 @@ func (d *Directory) mapWithKnownAddresses(m *placement.Map) *placement.Map {
 	return &now
 }
 
-// Responds reports whether a node answers a request now. The failure detector needs about a second to notice a hang.
+// Responds reports whether a node answers a status request right now. A manual Sentinel failover checks its candidate
+// with it, because the failure detector needs about a second to notice a hang.
 func (d *Directory) Responds(ctx context.Context, id katakv.NodeID) bool {
 	if id == d.cfg.Host.Topology().Self {
 		return true
@@ -232,12 +242,13 @@ func (d *Directory) Responds(ctx context.Context, id katakv.NodeID) bool {
 	return err == nil && status.Node == id
 }
 
-// PeerDenied is called by transport when the node at a peer's address has refused this one. That node may have a newer
-// map, without this node or the peer, which nobody sends to a refused node: so this one asks for it. Or another member
-// has the peer's old address.
+// PeerDenied is called by the transport when the node at a peer's address has refused this one. That node may have a
+// newer map that lacks this node or the peer. No gossip reaches a refused node, so this one requests the map. The
+// request also reveals if another member now has the peer's old address.
 func (d *Directory) PeerDenied(_ katakv.NodeID, address string) { d.pullMap(address) }
 
-// pullMap asks the node at an address for its cluster map, unless another such request is under way.
+// pullMap fetches the cluster map from the node at an address in the background, and adopts it if it is newer. Only one
+// such request runs at a time. Errors are ignored, because the next handshake that needs the map calls pullMap again.
 func (d *Directory) pullMap(address string) {
 	if d.asking.Swap(true) {
 		return
@@ -250,7 +261,8 @@ func (d *Directory) pullMap(address string) {
 	})
 }
 
-// RefreshConnections closes connections to nodes that were removed or have another address.
+// RefreshConnections closes the connections to nodes that a new cluster map has removed or given another address. It
+// also drops a discovered address once the node is removed, or the map has that same address.
 func (d *Directory) RefreshConnections(before, now *placement.Map) {
 	for i := range before.Nodes {
 		old := &before.Nodes[i]

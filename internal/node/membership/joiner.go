@@ -60,13 +60,14 @@ func (j *Joiner) Run(member bool) {
 	}
 }
 
-// join asks the addresses of cfg.Join in turn until a member has added this node, or refuses for good.
+// join sends join requests to the addresses of cfg.Join in turn, until a member has added this node to its cluster. A
+// permanent refusal stops the node. Other errors are retried without limit, and each distinct one is logged once.
 func (j *Joiner) join() {
 	told := map[string]bool{}
 	for attempt := 0; ; attempt++ {
 		address := j.cfg.Join[attempt%len(j.cfg.Join)]
 		if j.cfg.Formation != nil && address == j.cfg.Advertised.Peer && len(j.cfg.Join) > 1 {
-			continue // a peer list has this node, exactly once
+			continue // a peer list includes this node's own address, exactly once
 		}
 		again, err := j.tryToJoin(j.ctx, address)
 		switch {
@@ -85,7 +86,9 @@ func (j *Joiner) join() {
 	}
 }
 
-// tryToJoin asks one member once. With an error, again says whether another attempt may succeed.
+// tryToJoin sends one join request to the member at an address, and on success initializes and starts this node with
+// the assigned id. The request carries a random token that is stored on disk, so a retry gets the same id, even after a
+// crash. With an error, again says whether another attempt may succeed.
 func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err error) {
 	token, err := j.joinToken()
 	if err != nil {
@@ -116,6 +119,8 @@ func (j *Joiner) tryToJoin(ctx context.Context, address string) (again bool, err
 	return false, j.becomeMember(reply.Node, clusterMap)
 }
 
+// joinToken returns the durable token that identifies this node's join requests. It fails with errOutdated if the node
+// has become a member meanwhile.
 func (j *Joiner) joinToken() (string, error) {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
@@ -125,8 +130,9 @@ func (j *Joiner) joinToken() (string, error) {
 	return j.cfg.Dir.JoinToken()
 }
 
-// becomeMember makes this node a member without replicas. If the map has replicas here already, they are learners,
-// which begin empty too.
+// becomeMember initializes the data directory of a node that a cluster has admitted, and starts the node. Its engine
+// starts empty: if the map has replicas here already, they are learners, which begin empty too. It returns errOutdated
+// if the node has become a member by another way meanwhile.
 func (j *Joiner) becomeMember(self katakv.NodeID, m *placement.Map) error {
 	j.cfg.DirLock.Lock()
 	defer j.cfg.DirLock.Unlock()
@@ -139,8 +145,10 @@ func (j *Joiner) becomeMember(self katakv.NodeID, m *placement.Map) error {
 	return j.activate()
 }
 
-// FinishJoin marks a node as active that stopped while becomeMember ran. Its token in the map says that it joined. A
-// node that was prepared for a new cluster has none, and must wait until it is activated: others may not have prepared.
+// FinishJoin completes, at startup, a join that a crash has interrupted between preparing the data directory and
+// marking it active. A join token in the node's map entry shows that it joined an existing cluster. A node that was
+// prepared for a new cluster has no token, and must wait until it is activated, because other nodes may not have
+// prepared.
 func (j *Joiner) FinishJoin() error {
 	id := j.cfg.Dir.Identity()
 	if id.Stage != datadir.Prepared {
@@ -175,8 +183,10 @@ func (j *Joiner) checkJoined() {
 	}
 }
 
-// acceptJoin adds a node to the cluster, and returns its id and the map. A request without a token is from a member
-// that cannot find the others: it only gets their addresses.
+// acceptJoin handles another node's request to join: it adds the node to the cluster map, and returns its id and the
+// map. A retry with the same token gets the same id. The request is refused while a member that is not dead has the
+// same peer address. A request without a token is from a member that cannot find the others: it only gets their
+// addresses.
 func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	m := j.cfg.Host.Topology().Map
 	if m == nil {
@@ -216,7 +226,9 @@ func (j *Joiner) acceptJoin(req *wire.JoinRequest) *wire.JoinReply {
 	return &wire.JoinReply{Node: added.ID, Map: m.Encode()}
 }
 
-// Announce has this node's addresses, zone and supported feature level changed in the map, until the map is right.
+// Announce updates this node's entry in the cluster map with its current addresses, zone and supported feature level,
+// which may have changed with a restart. It retries until the entry matches, the node is removed, or it stops. A
+// Sentinel address can be stored only from a certain feature level on, so Announce also waits for that level.
 func (j *Joiner) Announce() {
 	refused := false
 	for {

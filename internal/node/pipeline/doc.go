@@ -1,5 +1,5 @@
 // Package pipeline decides how the commands of a batch are executed, so that they take effect in the order in which the
-// client sent them: whoever sees the effect of a command also sees the effects of the commands before it.
+// client sent them: a reader that sees the effect of a command also sees those of the commands before it.
 //
 // A [Sequence] divides a batch into stages. The host executes one stage at a time:
 //

@@ -8,8 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// MultiCall returns the commands between MULTI and EXEC as one call, which can share a stage with other calls. It
-// returns false unless they write, and use only the keys that they name. All must be in one database.
+// MultiCall packs the commands between MULTI and EXEC into one call, so that the transaction can be executed together
+// with other commands of a pipeline instead of costing its own consensus round. It returns false unless at least one
+// command writes, and all use only the keys that they name. All must be in one database.
 func MultiCall(commands []command.Operation) (call router.Call, ok bool) {
 	for i := range commands {
 		op := &commands[i]
@@ -38,7 +39,8 @@ type flattened struct {
 	counts []int
 }
 
-// flatten returns nil if no call is a [MultiCall].
+// flatten expands each packed MULTI ... EXEC among the calls into its commands, because the calls are about to become
+// one cross-shard transaction, and transactions do not nest. It returns nil if no call is a [MultiCall].
 func flatten(calls []router.Call) *flattened {
 	if leading(calls, func(call *router.Call) bool { return !isMulti(call) }) == len(calls) {
 		return nil
@@ -59,7 +61,8 @@ func flatten(calls []router.Call) *flattened {
 	return f
 }
 
-// fold gives the original calls their replies.
+// fold is the inverse of flatten: after the cross-shard transaction, it copies the replies back to the original calls.
+// The replies of a MULTI ... EXEC become one array, as EXEC returns it.
 func (f *flattened) fold(calls []router.Call, atomic *router.Atomic) {
 	rest := f.calls
 	for i, n := range f.counts {

@@ -65,7 +65,9 @@ func MayUseOtherKeys(op *command.Operation) bool {
 	return op.MayHaveScripts() || op.Spec.Name == "sort" || op.Spec.Name == "sort_ro"
 }
 
-// plan returns the stage that executes the first calls.
+// plan chooses how to execute the next commands of a client's pipeline in order: it returns the kind and length of the
+// next stage. It prefers a stage without a transaction. If the commands would need many such stages, each waiting for
+// the previous one, it joins them into one cross-shard transaction instead.
 func (p *planner) plan(calls []router.Call) step {
 	first := p.firstStep(calls)
 	if first.length == len(calls) || p.order == router.Unordered || !p.order.AcrossShards() && first.kind != joined {
@@ -75,13 +77,16 @@ func (p *planner) plan(calls []router.Call) step {
 	if tail := trailingReads(calls[:length]); tail >= minBulk { // validation is cheaper than locks
 		length -= tail
 	}
+	// A transaction gains little if the plain stage already covers many commands, and at least half of these.
 	if length <= first.length || first.length >= max(minBulk, length/2) || !p.worthJoining(calls[:length]) {
 		return first
 	}
 	return step{joined, length}
 }
 
-// firstStep returns the longest stage that needs no transaction, or a transaction of only the first call.
+// firstStep returns the longest prefix of a pipeline that can be sent at once without a transaction, and still keeps
+// the order that the client needs: commands on one shard, reads that are validated, or a bulk write. If the first call
+// itself spans shards, it returns a transaction of only that call.
 func (p *planner) firstStep(calls []router.Call) step {
 	switch {
 	case p.isCrossShard(&calls[0]):
@@ -106,7 +111,9 @@ func (p *planner) firstStep(calls []router.Call) step {
 	return best
 }
 
-// isCrossShard reports whether a call needs a transaction even if it is alone.
+// isCrossShard reports whether a call needs a cross-shard transaction even if it is alone. Such calls are a script that
+// has failed on its shard for lack of other slots, a MULTI or atomic command over several slots, and a keyless script
+// with a request id that older nodes cannot decode.
 func (p *planner) isCrossShard(call *router.Call) bool {
 	op := &call.Operation
 	return call.Reply.LacksSlots() || call.Multi == router.MultiInSeveralSlots ||
@@ -125,7 +132,9 @@ func (p *planner) usesAnySlot(op *command.Operation) bool {
 	return p.anySlot && (p.order != router.Unordered && NeedsTransaction(op) || MayUseOtherKeys(op) && op.OneSlot())
 }
 
-// worthJoining reports whether one transaction executes calls faster than a series of stages.
+// worthJoining reports whether one cross-shard transaction executes calls faster than a series of stages. It simulates
+// that series: each stage with writes costs a consensus round, and each other one a round trip. If the series needs a
+// transaction anyway, joining always pays.
 func (p *planner) worthJoining(calls []router.Call) bool {
 	for stages, writing := 1, 0; len(calls) > 0; stages++ {
 		next := p.firstStep(calls)
@@ -140,7 +149,8 @@ func (p *planner) worthJoining(calls []router.Call) bool {
 	return false
 }
 
-// joinable returns how many of the first calls can share a transaction.
+// joinable returns how many leading calls of a pipeline can be combined into one cross-shard transaction. It stops at
+// the limits on count and size, and at a call that cannot be part of one, such as a call with its own request id.
 func (p *planner) joinable(calls []router.Call) int {
 	size := 0
 	return leading(calls[:min(len(calls), p.maxJoined)], func(call *router.Call) bool {
@@ -157,7 +167,8 @@ func (p *planner) joinable(calls []router.Call) int {
 	})
 }
 
-// shardRun returns how many of the first calls go to the same shard.
+// shardRun returns how many leading calls of a pipeline can be executed entirely by the shard of the first. Its leader
+// executes them in order, so they can be sent together.
 func (p *planner) shardRun(calls []router.Call) int {
 	first, _ := p.topology.ShardAt(calls[0].Operation.Slot())
 	return leading(calls, func(call *router.Call) bool {
@@ -167,7 +178,8 @@ func (p *planner) shardRun(calls []router.Call) int {
 	})
 }
 
-// readRun returns how many of the first calls are reads that can be validated.
+// readRun returns how many leading calls of a pipeline are reads that can be sent to their shards in parallel, and
+// checked for order afterwards by the versions of their keys.
 func (p *planner) readRun(calls []router.Call) int {
 	return leading(calls, func(call *router.Call) bool {
 		op := &call.Operation
@@ -175,9 +187,10 @@ func (p *planner) readRun(calls []router.Call) int {
 	})
 }
 
-// bulkRun returns how many of the first calls may run on their shards in parallel: a long run of one write command,
-// commands that the client lets each shard execute independently, or writes with request ids, which a client retries in
-// any order.
+// bulkRun returns how many leading calls of a pipeline may run on their shards in parallel, without keeping their
+// order. Those are a run of at least minBulk calls of one write command, or of writes with request ids, which a client
+// retries in any order. Commands that the client lets each shard execute independently (KATA EACH) need no minimum.
+// With strict order it returns zero.
 func (p *planner) bulkRun(calls []router.Call) int {
 	first := &calls[0].Operation
 	if p.order == router.OrderStrict || !first.Writes() && !first.PerShard {

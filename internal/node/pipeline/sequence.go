@@ -7,8 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// maxTorn is how often reads are sent without locks. The first attempt may only bring the router's versions up to date.
-// Each further one fails only if a key changes within about a round trip.
+// maxTorn is how often reads of several shards are tried without locks, before they lock their keys. The first attempt
+// may only bring the router's versions up to date. Each further one fails only if a key changes within about a round
+// trip.
 const maxTorn = 3
 
 // ErrSkipped is the reply to a command that was not executed because it would have overtaken a failed write.
@@ -39,7 +40,8 @@ func New(batch router.Batch) Sequence {
 	return Sequence{batch: batch, maxJoined: len(batch.Calls)}
 }
 
-// Next returns the next stage, or false once the batch has its replies. The previous stage must have its replies.
+// Next returns the next stage of a client's pipeline: the calls that the router may execute at once without breaking
+// their order. It returns false once all calls have their replies. The previous stage must have its replies.
 //
 // If the replies exceed [katakv.MaxReplyBytes], the remaining calls are [router.Call.Postponed]: the caller delivers
 // the replies before them, and then sends them again.
@@ -64,9 +66,9 @@ func (s *Sequence) Next(topology *router.Topology) (stage router.Batch, more boo
 	return s.beginStage(&p), true
 }
 
-// SingleStage replaces the first call of Next for a batch with writes. It returns false, and leaves the calls
-// unchanged, unless one stage without a transaction has them all. Next may still return more stages, for calls that a
-// shard has not executed.
+// SingleStage replaces the first call of Next for writes that are submitted without waiting. It returns the whole batch
+// as one stage if that needs no transaction. Otherwise it returns false, and leaves the calls unchanged. Next may still
+// return more stages, for calls that a shard has not executed.
 func (s *Sequence) SingleStage(topology *router.Topology) (stage router.Batch, ok bool) {
 	if s.needsNoPlan(topology) || topology.Map.Settings.Closed() {
 		return stage, false
@@ -91,9 +93,12 @@ func (s *Sequence) planner(topology *router.Topology) planner {
 	}
 }
 
-// plan chooses the next stage. Reads whose keys change all the time lock them.
+// plan chooses the next stage of a pipeline, usually by asking the planner. The exception are reads of several shards
+// that have failed maxTorn times to see a consistent snapshot, or whose client's recent reads have. They run as a
+// transaction, which locks their keys.
 func (s *Sequence) plan(p *planner) step {
 	calls := s.batch.Calls
+	// A call after these has its final reply already, and must not be executed again.
 	if n := leading(calls[:s.sent], s.unfinished); n < s.sent {
 		calls = calls[:n]
 	}
@@ -109,6 +114,9 @@ func (s *Sequence) plan(p *planner) step {
 	return p.plan(calls)
 }
 
+// beginStage builds the router batch for the planned stage of a pipeline. It clears the results of calls that are being
+// repeated, and sets the flags by which the router keeps this kind of stage in order. The batch shares its calls with
+// the sequence, except if MULTI ... EXEC blocks must be expanded.
 func (s *Sequence) beginStage(p *planner) router.Batch {
 	stage := s.batch
 	stage.Calls = stage.Calls[:s.stage.length]
@@ -130,6 +138,7 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 		stage.Dated = stage.Read.Level == katakv.LevelStrong
 	case joined:
 		first := &stage.Calls[0].Operation
+		// A request id belongs to the whole transaction. A call that has one is always alone in its stage.
 		s.atomic = &router.Atomic{Idempotent: first.Idempotent}
 		stage.Atomic, first.Idempotent = s.atomic, nil
 		if s.flattened = flatten(stage.Calls); s.flattened != nil {
@@ -139,7 +148,8 @@ func (s *Sequence) beginStage(p *planner) router.Batch {
 	return stage
 }
 
-// finishStage decides which replies of the stage stand, and moves on to the first call without one.
+// finishStage processes the replies of a pipeline's last stage: it keeps those that are final, and advances to the
+// first call that must still be executed. After a failed write, it refuses the later writes, which would overtake it.
 func (s *Sequence) finishStage() {
 	calls := s.batch.Calls[:s.stage.length]
 	if s.flattened != nil {
@@ -152,7 +162,8 @@ func (s *Sequence) finishStage() {
 	if s.atomic == nil {
 		s.validate(calls)
 	} else if err := s.atomic.Err; err != nil && len(calls) > 1 && !Interrupts(err) {
-		// The reason, such as a full database, may not hold for every command.
+		// The reason, such as a full database, may not hold for every command. So the transaction is retried with half
+		// of the calls, until each command has its own reply.
 		s.maxJoined = len(calls) / 2
 		postpone(calls)
 		return
@@ -174,7 +185,9 @@ func (s *Sequence) finishStage() {
 	}
 }
 
-// validate postpones the reads of a stage that may be out of order, or that follow a call which must be repeated.
+// validate checks the replies of a pipeline stage whose reads ran on several shards in parallel. It marks reads for
+// repetition (postpones them) if they may have taken effect out of order, or follow a call that must be repeated. A
+// read is Torn if its keys may have changed since the stage was sent.
 //
 // Keys that did not change since the stage was sent had their values at that time. A read that finds a newer value
 // takes effect when its shard executed it, so only reads that the shard executed with it or later may follow.
@@ -197,6 +210,7 @@ func (s *Sequence) validate(calls []router.Call) {
 			postpone(calls[valid : valid+1])
 		}
 	}
+	// The loop stops at the last executed write: a read before it would see that write if it were repeated.
 	for i := len(calls) - 1; i > valid && (s.unfinished(&calls[i]) || !calls[i].Operation.Writes()); i-- {
 		if !calls[i].Reply.LacksSlots() && (s.torn > 0 || s.batch.Order.AcrossShards()) {
 			postpone(calls[i : i+1])
@@ -207,8 +221,8 @@ func (s *Sequence) validate(calls []router.Call) {
 	}
 }
 
-// halt refuses the calls that are still to be executed, up to the last write: they would overtake a write that has
-// failed, or that may yet take effect.
+// halt fails the unexecuted calls of a pipeline with ErrSkipped, up to its last write, after an earlier write has
+// failed or has an unknown outcome. They would otherwise overtake that write. Reads after the last write still run.
 func (s *Sequence) halt() {
 	end := lastWrite(s.batch.Calls) + 1
 	for i := range s.batch.Calls[:end] {
@@ -219,7 +233,9 @@ func (s *Sequence) halt() {
 	s.sent = max(s.sent, end)
 }
 
-// limitReplies counts the replies of a stage, and ends the sequence if they take too much memory.
+// limitReplies bounds the memory of a pipeline's replies: it adds the size of a stage's replies to the total, and ends
+// the sequence once that exceeds [katakv.MaxReplyBytes]. The remaining calls are marked as postponed, so the caller
+// delivers the replies so far and then sends those calls again.
 func (s *Sequence) limitReplies(stage []router.Call) {
 	for i := range stage {
 		s.replyBytes += stage[i].Reply.Bytes()
@@ -258,8 +274,9 @@ func Interrupts(err *katakv.Error) bool {
 	return false
 }
 
-// Interrupted reports whether one of the calls is a write whose error [Interrupts] its pipeline. So does a full
-// disk: Redis would then refuse all writes, but here other shards still accept theirs.
+// Interrupted reports whether one of the calls is a failed write after which the later writes of its pipeline must be
+// skipped; see [Interrupts]. A full disk (CodeReadOnly) counts too: Redis would then refuse all later writes, but here
+// other shards would still accept theirs.
 func Interrupted(calls []router.Call) bool {
 	for i := range calls {
 		call := &calls[i]

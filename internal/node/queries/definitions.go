@@ -39,7 +39,8 @@ func (s *Service) Aliases(ctx context.Context, ix *schema.Index) ([]string, *kat
 	return c.Aliases(ix), nil
 }
 
-// Create defines an index in the database that it names. [definitions.ErrExists] costs no more than a Lookup.
+// Create defines a search index in the database that it names. It looks the name up first, so that
+// [definitions.ErrExists] costs only one strong read.
 func (s *Service) Create(ctx context.Context, ix *schema.Index) *katakv.Error {
 	switch existing, err := s.Lookup(ctx, uint8(ix.Database), ix.Name); {
 	case err != nil:
@@ -56,7 +57,8 @@ func (s *Service) Alter(ctx context.Context, old, next *schema.Index) *katakv.Er
 	return s.store(ctx, next, func(e *definitions.Edit) *katakv.Error { return e.Replace(old, next) })
 }
 
-// store makes a change that writes a definition, if all nodes can read that.
+// store applies a change that writes the definition of a search index. It refuses a definition with an option above the
+// cluster's feature level, which older nodes could not read.
 func (s *Service) store(
 	ctx context.Context, ix *schema.Index, change func(*definitions.Edit) *katakv.Error,
 ) *katakv.Error {
@@ -108,8 +110,8 @@ func (s *Service) asker(ctx context.Context) definitions.Ask {
 	}
 }
 
-// Catalog returns the definitions of all databases, with every change that was acknowledged before the call. It costs
-// one strong read.
+// Catalog returns the search index definitions of all databases, with every change that was acknowledged before the
+// call. It checks the cached copy with one strong read, and reloads it only if it is outdated or has never been loaded.
 func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
 	if err := s.checkLevel(); err != nil {
 		return nil, err
@@ -121,6 +123,8 @@ func (s *Service) Catalog(ctx context.Context) (*definitions.Catalog, *katakv.Er
 	return s.load(ctx)
 }
 
+// load refreshes this node's cached search index definitions from the shard that stores them. The lock keeps a slow
+// refresh from overwriting the result of a later one.
 func (s *Service) load(ctx context.Context) (*definitions.Catalog, *katakv.Error) {
 	s.loading.Lock()
 	defer s.loading.Unlock()
@@ -132,11 +136,12 @@ func (s *Service) load(ctx context.Context) (*definitions.Catalog, *katakv.Error
 	return c, err
 }
 
-// define gives the indexer the loaded definitions. Its cost grows with their number, so it waits for a search or for
-// Maintain instead of following each change.
+// define passes the cached search index definitions to the indexer if they have changed. Its cost grows with their
+// number, so it is called by a search or by Maintain, not after each change.
 func (s *Service) define() {
 	s.defining.Lock()
 	defer s.defining.Unlock()
+	// The catalog is empty before the first load, and would make the indexer drop the indexes on disk.
 	if !s.loaded.Load() {
 		return
 	}
@@ -146,8 +151,11 @@ func (s *Service) define() {
 	}
 }
 
+// update applies a change to the cluster's search index definitions by compare-and-swap, and then refreshes the cached
+// copy. This node's changes run one at a time, because they would make each other's compare-and-swap fail.
 func (s *Service) update(ctx context.Context, change func(*definitions.Edit) *katakv.Error) *katakv.Error {
-	// Without the lock, so that callers time out together while the shard is down.
+	// This read runs before the lock is taken. While the shard is down, callers then time out together instead of one
+	// after the other.
 	if _, err := s.Catalog(ctx); err != nil {
 		return err
 	}

@@ -19,10 +19,12 @@ import (
 // place of keys with a TTL, which internal databases cannot have.
 var flushesKey = []byte("flushes")
 
-// DropAll removes the indexes of one database, or of all, after a flush. id is the flush's request id, or nil.
+// DropAll removes the search indexes of one database, or of all, after FLUSHDB or FLUSHALL. id is the flush's request
+// id, or nil.
 //
-// A retry of the request gets the stored reply and deletes no keys. It must finish an interrupted drop, but must not
-// drop the indexes that were created after the first attempt had ended. So flushesKey records that end.
+// A retry of the flush gets the stored reply and deletes no keys. It must finish an interrupted drop, but must not drop
+// the indexes that were created after the first attempt had ended. So the sorted set flushesKey records each finished
+// drop for as long as request ids are retained.
 func (s *Service) DropAll(ctx context.Context, database uint8, all bool, id *command.Idempotent) *katakv.Error {
 	if s.checkLevel() != nil {
 		return nil
@@ -50,7 +52,7 @@ func (s *Service) DropAll(ctx context.Context, database uint8, all bool, id *com
 	if err := ask("zadd", score(now), flush).Err; err != nil {
 		return errIndexesRemain(err)
 	}
-	ask("zremrangebyscore", []byte("-inf"), score(forgotten)) // or the next flush does
+	ask("zremrangebyscore", []byte("-inf"), score(forgotten)) // on an error, the next flush trims the set
 	return nil
 }
 
@@ -59,7 +61,9 @@ func (s *Service) definitionsHaveLeader() bool {
 	return leader != 0
 }
 
-// dropAll does not depend on the shard with the definitions being available, if this node knows of no index.
+// dropAll removes the search indexes of one database, or of all, after a flush. If this node knows of no index, it
+// succeeds even while the shard with the definitions is unavailable, so that flushes do not depend on that shard in a
+// cluster without search.
 func (s *Service) dropAll(ctx context.Context, database uint8, all bool) *katakv.Error {
 	if s.catalog.Load().Len() == 0 && !s.suspect.Load() {
 		if !s.definitionsHaveLeader() {

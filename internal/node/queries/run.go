@@ -48,7 +48,7 @@ func (c *caller) canceled() bool {
 	return c.ctx.Err() != nil || c.Client != nil && c.elapsed() > disconnectGrace && c.Client.Gone()
 }
 
-// Gone reports whether nobody waits for the search any more.
+// Gone reports whether the search has timed out or was canceled.
 func (c *caller) Gone() bool { return c.elapsed() >= c.Timeout || c.canceled() }
 
 // Shards returns how many shards a search of a database probably asks. Call it after Lookup has succeeded.
@@ -56,8 +56,9 @@ func (s *Service) Shards(database uint8) int {
 	return len(gather.Ranges(s.cfg.Topology().Map, database))
 }
 
-// Run executes all rounds of a request on an index from Lookup. Each round sees every write that was acknowledged
-// before. The error is a [katakv.Error], such as [definitions.ErrChanged], or a [gather.Building].
+// Run executes a search request on an index from Lookup, by scatter-gather over the shards, and leaves the result in
+// request. It takes as many rounds as [gather.Gather] asks for, including retries. Each round sees every write that was
+// acknowledged before. The error is a [katakv.Error], such as [definitions.ErrChanged], or a [gather.Building].
 func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Request, o Options) error {
 	o.Timeout = cmp.Or(o.Timeout, search.DefaultTimeout)
 	c := &caller{o, ctx, clock.Monotonic()}
@@ -82,8 +83,9 @@ func (s *Service) Run(ctx context.Context, ix *schema.Index, request *search.Req
 	}
 }
 
-// execute returns the replies to one step. For the shards that this node leads it sends only the barrier, which
-// usually needs neither the router nor a core, and then executes the tasks itself.
+// execute sends one round of a search to the shards, and returns their replies in the order of the operations. Remote
+// shards are queried through the router, concurrently. For a shard that this node leads, it sends only a read barrier,
+// which usually needs neither the router nor a core, and then searches the local index itself.
 func (s *Service) execute(c *caller, request *search.Request, operations []command.Operation) []command.Reply {
 	t, replies := s.cfg.Topology(), make([]command.Reply, len(operations))
 	var local, remote []int
@@ -116,6 +118,7 @@ func (s *Service) execute(c *caller, request *search.Request, operations []comma
 		defer forwarding.Wait()
 	}
 	barriers := run(local, func(op command.Operation) command.Operation { return internode.SearchBarrier(op.Slot()) })
+	// Extra goroutines use only the CPUs that concurrent searches leave idle.
 	inParallel(len(local), s.cpu.processors-int(s.running.Load()), func(i int) {
 		switch b, at := &barriers[i], local[i]; {
 		case b.Reply.Err != nil:
@@ -129,8 +132,8 @@ func (s *Service) execute(c *caller, request *search.Request, operations []comma
 	return replies
 }
 
-// inParallel calls work for 0 to n-1, on this goroutine and up to so many others. It does not wait for one that
-// starts too late to find work.
+// inParallel calls work for 0 to n-1, on this goroutine and up to helpers others, and returns when all calls have
+// ended. It waits for the calls, not for the goroutines, so a helper that starts too late to find work delays nothing.
 func inParallel(n, helpers int, work func(int)) {
 	var next atomic.Int64
 	var unfinished sync.WaitGroup
@@ -154,6 +157,9 @@ func (s *Service) Answer(op *command.Operation, shard katakv.ShardID, latest int
 	return s.answer(op, gather.Task{Shard: shard, Latest: latest}, gone)
 }
 
+// answer searches this node's index of one shard, after the shard's read barrier, under the scheduler's CPU limits. If
+// the indexer does not know the index yet, the definitions are reloaded first. If that fails, or the search stops while
+// it waits for admission, the reply makes the client's node retry.
 func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bool) (r command.Reply) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // segments are mapped files
 	defer panics.Recover("search", func() { r = command.ErrorReply(kv.ErrPanicked) })
@@ -166,7 +172,7 @@ func (s *Service) answer(op *command.Operation, task gather.Task, gone func() bo
 		c, err := s.Catalog(s.ctx)
 		if err != nil {
 			s.cfg.Indexer().SetOutdated(true)
-			s.suspect.Store(true) // afterwards, so that the read which Maintain then repeats ends that state
+			s.suspect.Store(true) // after SetOutdated, so that Maintain's next successful read clears that
 			return gather.Unavailable()
 		}
 		s.define()

@@ -35,6 +35,8 @@ type scheduler struct {
 	long, longRunning           chan struct{}
 }
 
+// newScheduler returns the CPU scheduler for this node's searches. Tasks in their first time slice may use all CPUs.
+// Slower tasks get three quarters of them, and at least one.
 func newScheduler() *scheduler {
 	n := runtime.GOMAXPROCS(0)
 	slow := max(n*3/4, 1)
@@ -81,7 +83,8 @@ func (t *task) end() {
 	}
 }
 
-// Run implements [gather.Scheduler]. If the task stops while it waits, work ends at its first call of GoOn.
+// Run implements [gather.Scheduler]: it calls work once a CPU is free for the search's first time slice. If the task
+// stops while it waits, work still runs, and ends at its first call of GoOn.
 func (t *task) Run(work func()) {
 	if t.acquire(t.quick) {
 		t.running = t.quick
@@ -90,13 +93,16 @@ func (t *task) Run(work func()) {
 	work()
 }
 
-// GoOn implements [gather.Scheduler].
+// GoOn implements [gather.Scheduler]. A running search calls it often, and stops when it returns false: after its
+// deadline or a cancellation. It is also the preemption point: it yields to other goroutines every yieldInterval, and
+// at the end of a time slice it gives up the CPU and waits for another slice.
 func (t *task) GoOn() bool {
 	switch now := clock.Monotonic(); {
 	case t.stopped || now < t.yieldAt:
 	case now < min(t.sliceEnd, t.deadline):
 		runtime.Gosched()
 		resumed := clock.Monotonic()
+		// The time for which other goroutines ran does not count against the slice.
 		t.yieldAt, t.sliceEnd = resumed+yieldInterval, t.sliceEnd+resumed-now
 	case t.wanted() && t.running != nil:
 		t.releaseCPU()
@@ -107,7 +113,9 @@ func (t *task) GoOn() bool {
 	return !t.stopped
 }
 
-// awaitSlice waits for another time slice, unless the task stops.
+// awaitSlice blocks a search that has used up its time slice until it gets another one, or is stopped. The search first
+// needs a place in its class: slicing, or long after longSlices slices. The classes limit how many searches hold
+// intermediate results. A long search also needs a longRunning token, so that long ones cannot crowd out the others.
 func (t *task) awaitSlice() {
 	class := t.slicing
 	if t.slices++; t.slices >= longSlices {
@@ -142,6 +150,8 @@ func (t *task) beginSlice() {
 	t.yieldAt, t.sliceEnd = now+yieldInterval, now+timeSlice
 }
 
+// releaseCPU returns the semaphore tokens of the search's current time slice, so that another search can run. The task
+// keeps its place in its class, because it still holds intermediate results.
 func (t *task) releaseCPU() {
 	if t.running != nil {
 		<-t.running

@@ -68,8 +68,10 @@ func New(ctx context.Context, cfg Config) *Service {
 	return s
 }
 
-// Maintain keeps the indexer's definitions current until the node stops. It sends nothing while they are: nodes with a
-// replica of the definitions watch their own engine, and the others learn of a change from their gossip.
+// Maintain is the background loop that keeps the local indexer's search index definitions current, and prepares the
+// build progress for gossip, until the node stops. It reads from the cluster only after a sign of change: nodes with a
+// replica of the definitions watch that record's revision in their own engine, and the others learn of a change from
+// gossip.
 func (s *Service) Maintain(gate *doze.Gate) {
 	defer s.cpu.close()
 	key := layout.AppendRecordKey(nil, slot.Indexes, internode.DefinitionsKey)
@@ -101,7 +103,8 @@ func (s *Service) Maintain(gate *doze.Gate) {
 // Gossip returns what this node reports about its indexes.
 func (s *Service) Gossip() wire.Indexes { return *s.gossip.Load() }
 
-// Hear takes another node's gossip.
+// Hear compares the search index definitions in a peer's gossip with this node's. If they differ, Maintain reloads
+// them.
 func (s *Service) Hear(other wire.Indexes) {
 	if other.Stamp != s.catalog.Load().Stamp() {
 		s.suspect.Store(true)
@@ -117,7 +120,8 @@ type Metrics struct {
 	percent uint64 // of the indexes that are being built
 }
 
-// Metrics returns the current metrics.
+// Metrics sums up the search indexes of this node's replicas, for monitoring and gossip. The build percentage is the
+// average over all local replicas of the indexes that are still being built, including the replicas that have finished.
 func (s *Service) Metrics() (m Metrics) {
 	if s.cfg.Topology().Map == nil {
 		return m

@@ -34,8 +34,10 @@ type availability struct {
 	lateUntil time.Duration
 }
 
-// recordAnswer records that a shard has answered a request of the coordinator, and sets when the remaining prepares of
-// a group count as late. None is late before the primary participant has answered, because only it can abort the group.
+// recordAnswer records that a shard has answered a request of the transaction coordinator, sent at the given time. If
+// that shard was late before, group commit may resume. For the prepares of a group commit, it also sets when the
+// unanswered ones count as late and are abandoned. None is late before the primary participant, which has the first
+// call, has answered, because only it can abort the group.
 func (a *availability) recordAnswer(g *group, sent time.Duration) {
 	if g.request.Shard == a.late {
 		a.lateUntil = 0
@@ -48,7 +50,9 @@ func (a *availability) recordAnswer(g *group, sent time.Duration) {
 
 func (a *availability) recordOutage() { a.outageUntil = *a.now + outageLinger }
 
-// Available implements [coordinator.Placement].
+// Available implements [coordinator.Placement]: it reports whether transactions may commit in groups. They may not
+// while a shard has no live leader, is splitting or has just been late, because one such shard would delay all members
+// of a group. The scan of all shards runs at most once per leaderCheckInterval.
 func (a *availability) Available() bool {
 	if *a.now >= a.checkAt {
 		a.checkAt = *a.now + leaderCheckInterval
@@ -61,7 +65,8 @@ func (a *availability) Available() bool {
 	return *a.now >= max(a.outageUntil, a.lateUntil)
 }
 
-// SameNodes implements [coordinator.Placement].
+// SameNodes implements [coordinator.Placement]: it reports whether the shards of two slots have their replicas on the
+// same nodes. Such shards lose their quorum together, so committing their transactions in one group adds no risk.
 func (a *availability) SameNodes(first, second katakv.Slot) bool {
 	x, _ := a.cluster.topology.ShardAt(first)
 	y, _ := a.cluster.topology.ShardAt(second)
@@ -96,7 +101,9 @@ func (g *group) isSharedPrepare() bool {
 	return t != nil && len(t.Members)+len(t.Merged) > 0
 }
 
-// abandonSharedPrepares stops waiting for shared prepares that are late, or whose shard has lost its leader.
+// abandonSharedPrepares times out those prepares of grouped or merged transactions that are late, or whose shard has
+// lost its leader. The coordinator then aborts the attempt, so that the transactions which do not need that shard can
+// continue. A late shard also suspends group commit for a while.
 func (r *Router) abandonSharedPrepares() {
 	a := &r.transactions.availability
 	for _, g := range r.deadlines.active {
@@ -104,6 +111,8 @@ func (r *Router) abandonSharedPrepares() {
 		case g.state == answered || !g.isSharedPrepare():
 		case r.cluster.liveLeader(g.request.Shard) == 0:
 			r.timeOut(g)
+		// After maxLateAfter, the abort could race with another node's takeover, which would commit the transactions
+		// without their replies.
 		case g.batch.lateAt != 0 && g.batch.lateAt <= r.now && r.now-r.deadlines.startOf(g) <= maxLateAfter:
 			a.late, a.lateUntil = g.request.Shard, r.now+lateLinger
 			r.timeOut(g)

@@ -36,9 +36,9 @@ func (c *clusterView) recordLeader(shard katakv.ShardID, node katakv.NodeID, ter
 	return true
 }
 
-// forgetReplica handles that a replica of this node has left a shard. If the replica knew no leader or led itself, its
-// term is forgotten: the shard may go on in an earlier term, whose leader would otherwise be ignored. It reports
-// whether the known leader has changed.
+// forgetReplica updates the leader table after this node's replica has left a shard, and reports whether the known
+// leader has changed. If the replica knew no leader or was the leader, its Raft term is forgotten. The other members
+// may never have seen that term, and reports of their leader in an earlier term would otherwise be ignored.
 func (c *clusterView) forgetReplica(shard katakv.ShardID) bool {
 	l := c.leaders[shard]
 	if l.node != 0 && l.node != c.self {
@@ -56,6 +56,7 @@ func (c *clusterView) liveLeader(shard katakv.ShardID) katakv.NodeID {
 	return 0
 }
 
+// nodeOf returns the node that has a replica of a shard according to the cluster map, or zero if that is unknown.
 func (c *clusterView) nodeOf(shard katakv.ShardID, id katakv.ReplicaID) katakv.NodeID {
 	if c.topology.Map == nil || id == 0 {
 		return 0
@@ -68,7 +69,9 @@ func (c *clusterView) nodeOf(shard katakv.ShardID, id katakv.ReplicaID) katakv.N
 	return member.Node
 }
 
-// rebuildTopology replaces the topology by one with this map and the known leaders, and returns it.
+// rebuildTopology creates the next immutable routing view from a cluster map and the last known leaders, stores it and
+// returns it. Leaders that are no longer in the map are ignored. If the map is unchanged, only the changed leaders are
+// updated, which saves rebuilding the slot table.
 func (c *clusterView) rebuildTopology(m *placement.Map) *Topology {
 	last := func(s katakv.ShardID) katakv.NodeID {
 		if l := c.leaders[s]; m.Node(l.last) != nil {
@@ -86,8 +89,8 @@ func (c *clusterView) rebuildTopology(m *placement.Map) *Topology {
 	return c.topology
 }
 
-// hosts reports whether a node has a replica of the shard that may lead. Others, such as learners, may lag without
-// bound.
+// hosts reports whether a node has a replica of the shard that may serve reads: a voter that is not quarantined.
+// Others, such as learners, may lag without bound.
 func (c *clusterView) hosts(shard katakv.ShardID, node katakv.NodeID) bool {
 	s := c.topology.Map.Shard(shard)
 	if s == nil {
@@ -97,7 +100,8 @@ func (c *clusterView) hosts(shard katakv.ShardID, node katakv.NodeID) bool {
 	return ok && member.MayLead()
 }
 
-// anyHost returns a node with a replica of the shard that may lead, or zero.
+// anyHost returns a node with a replica of the shard that may serve reads, or zero. It is the target of a read that
+// needs no leader, when no leader is known and this node has no such replica.
 func (c *clusterView) anyHost(shard katakv.ShardID) katakv.NodeID {
 	if s := c.topology.Map.Shard(shard); s != nil {
 		for _, member := range s.Replicas {
@@ -123,7 +127,8 @@ func (c *clusterView) notLeader(shard katakv.ShardID) *katakv.Error {
 	return err
 }
 
-// unanswered returns the error for a group without an answer of which nothing has taken effect.
+// unanswered returns the timeout error for a request to a shard that has surely changed nothing. It distinguishes a
+// request that found no leader from one whose leader was too busy to answer.
 func (c *clusterView) unanswered(g *group) *katakv.Error {
 	if g.state == waiting && !g.leaderBusy {
 		return c.noLeader(g)
@@ -133,7 +138,8 @@ func (c *clusterView) unanswered(g *group) *katakv.Error {
 		g.tried, g.request.Shard)
 }
 
-// noLeader returns the error for a group that has waited for a leader in vain.
+// noLeader returns the error for a request that no leader of its shard has accepted in time. The message names the
+// leader if one is known and not suspected.
 func (c *clusterView) noLeader(g *group) *katakv.Error {
 	if node := c.liveLeader(g.request.Shard); node != 0 {
 		return katakv.Errorf(katakv.CodeClusterDown, "node %v, which leads %v, did not accept the request in time: "+

@@ -6,9 +6,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// RunCrossSlot executes a batch whose only call is a [txn.Transaction] with keys in several slots. No shard can execute
-// that as it is, so run gets an atomic batch with the commands as calls. Then the transaction gets the reply that a
-// shard gives to one. RunCrossSlot returns false for any other batch, and does nothing.
+// RunCrossSlot executes a batch whose only call is a packed [txn.Transaction] with keys in several slots, which no
+// single shard can execute. It unpacks the commands into an atomic batch, has run execute that, and packs the replies
+// into the one reply that a shard would give. For any other batch it returns false and does nothing.
 func (b *Batch) RunCrossSlot(run func(Batch)) bool {
 	if len(b.Calls) != 1 {
 		return false

@@ -43,8 +43,9 @@ type deadlines struct {
 // minCompact is the length of deadlines.active below which answered groups are not worth removing.
 const minCompact = 1024
 
-// add adds a group to those that wait for an answer. It removes answered groups from the list when they are most
-// of it: else one slow group would keep thousands of them in memory.
+// add starts to track the deadline of a request to a shard (a group). Answered requests normally leave the list of
+// deadlines only at its front, so one slow request would keep thousands in memory. The list is therefore compacted when
+// most of it is answered.
 func (d *deadlines) add(g *group) {
 	if len(d.active) >= minCompact && len(d.active) > 4*d.live {
 		d.active = slices.DeleteFunc(d.active, func(g *group) bool { return g.state == answered })
@@ -75,7 +76,8 @@ func (d *deadlines) replace(g *group, groups []*group) {
 	d.active = slices.Concat(d.active[:at], groups, d.active[at+1:])
 }
 
-// expire calls overdue for each group whose deadline has passed and cannot be extended. overdue must answer it.
+// expire handles the requests to shards (groups) whose deadline has passed. A blocking command, a long read, or a
+// request delayed by a node's large work gets more time. For each other one it calls overdue, which must answer it.
 func (d *deadlines) expire(overdue func(*group)) {
 	n := 0
 	for ; n < len(d.active) && (d.active[n].state == answered || d.active[n].deadline <= *d.now); n++ {
@@ -92,7 +94,9 @@ func (d *deadlines) expire(overdue func(*group)) {
 	d.dropFirst(n)
 }
 
-// set sets until when a group of a batch is answered, and until when its writes may be proposed.
+// set sets the two deadlines of a new request to a shard: by when it must be answered, and by when a leader must accept
+// it. The second is shorter for a write without a request id, which must not take effect after its client has timed out
+// and retried.
 func (d *deadlines) set(g *group, b *Batch) {
 	g.deadline = *d.now + d.timeout
 	g.sendBy = g.deadline
@@ -109,8 +113,8 @@ func (d *deadlines) set(g *group, b *Batch) {
 	}
 }
 
-// renew gives a write as much time as a new one, because it has only waited for a reserved key. The router
-// checks that its client is still connected before it sends it again. A write that may have other attempts keeps its
+// renew restarts the deadlines of a write that has only waited for a key reserved by a cross-shard command. The router
+// checks that its client is still connected before it resends the write. A write that may have other attempts keeps its
 // deadlines, since shards remember request ids for a limited time.
 func (d *deadlines) renew(g *group) {
 	if g.doubtful || g.waits || !g.unrepeatable {
@@ -135,9 +139,10 @@ func (d *deadlines) healthy() bool {
 	return len(d.cluster.suspects) == 0 && d.admission.clients <= fewClients
 }
 
-// grantGrace extends the time in which an overdue write may be proposed, and reports whether it did. In a healthy
-// cluster the write has waited for a locked key, a busy leader or a leader transfer, and most applications do not retry
-// an error. All extensions end before the group's deadline, which would leave the outcome unknown.
+// grantGrace gives a write that has missed its deadline for being proposed another graceTime, and reports whether it
+// did. It does so only in a healthy cluster: there the write has waited for a locked key, a busy leader or a leader
+// transfer, and most applications do not retry an error. The write must have a client connection that can be checked
+// before it is resent. All extensions end before the final deadline, at which the outcome would be unknown.
 func (d *deadlines) grantGrace(g *group) bool {
 	extra := max(*d.now-g.sendBy, 0) + graceTime
 	if !d.healthy() || g.doubtful || g.waits || g.batch.Client == nil || !d.cover(g, g.sendBy+extra) {
@@ -157,19 +162,21 @@ func (g *group) postponeDeadlines(by time.Duration) {
 }
 
 const (
-	// leadLoss is the inverse of how fast the known lead of another node's clock shrinks: faster than clocks drift.
+	// leadLoss makes the known lead of another node's clock decay by 1/leadLoss of the elapsed time, which is faster
+	// than clocks drift.
 	leadLoss = 40
 	// longestWay is longer than any probe travels. If the lead shrinks by more, the node has another clock, for example
 	// since a restart of its machine.
 	longestWay = 10 * time.Second
 )
 
-// Clock records what the clock of another node's cores showed when it sent a probe, there, and what this node's clock
-// shows at its arrival, here. With the difference, a forwarded write carries its deadline by the receiver's clock,
-// however long it travels. The probe that travelled fastest counts: the other clock is ahead by at least there - here,
-// and by more the longer the probe took.
+// Clock updates a lower bound on how far a peer's monotonic clock is ahead of this node's, from a probe. there is the
+// peer's time when it sent the probe, and here is this node's time at its arrival. With that bound, a forwarded write
+// carries its deadline by the receiver's clock, however long it travels.
 func (r *Router) Clock(node katakv.NodeID, there, here time.Duration) {
 	lead := there - here
+	// Transit time makes each sample too low, so the highest one counts. It decays to allow for clock drift. A drop by
+	// longestWay or more means that the peer has a new clock, as after a reboot.
 	if last, known := r.clockLeads[node]; known && last.lead-lead < longestWay {
 		lead = max(lead, last.lead-(here-last.recordedAt)/leadLoss)
 	}
@@ -179,13 +186,15 @@ func (r *Router) Clock(node katakv.NodeID, there, here time.Duration) {
 // clockLead is by how much the clock of another node is ahead at least, as known at a time of this node's clock.
 type clockLead struct{ lead, recordedAt time.Duration }
 
-// deadlineAt returns until when a node may propose a group's writes, by that node's clock. A forward carries it in the
-// field that has the index for reads. Zero: no limit.
+// deadlineAt converts the deadline of a write or blocking command to the clock of the node to which it is forwarded.
+// Zero means no limit. The result has the type Index, because a forward carries it in the field that holds the index
+// for reads.
 func (r *Router) deadlineAt(g *group, node katakv.NodeID) katakv.Index {
 	if g.request.Until == longOver {
 		return katakv.Index(longOver)
 	}
 	last, known := r.clockLeads[node]
+	// If a leader has twice ended a blocking command too early, the estimate of its clock is unreliable.
 	if !known || g.request.Until == 0 || g.early > 1 {
 		return 0
 	}
@@ -193,15 +202,15 @@ func (r *Router) deadlineAt(g *group, node katakv.NodeID) katakv.Index {
 }
 
 const (
-	// standstill is the time between two Ticks, of which there are at least ten a second, from which the process counts
-	// as having stood still. Commands have waited in its sockets meanwhile, and their clients may have timed out.
+	// standstill is the gap between two Ticks, of which there are at least ten a second, from which the process counts
+	// as having been paused. Commands have waited in its sockets meanwhile, and their clients may have timed out.
 	standstill = 500 * time.Millisecond
-	// carefulTime is for how long after a standstill the router checks that clients are still connected. By then all
-	// waiting commands have been read.
+	// carefulTime is for how long after a pause the router checks that clients are still connected. By then all waiting
+	// commands have been read.
 	carefulTime = 10 * time.Second
 )
 
-// ExcuseDelay says that the next Tick may be late by up to delay on purpose. That does not count as a standstill.
+// ExcuseDelay says that the next Tick may be late by up to delay on purpose. That does not count as a pause.
 func (r *Router) ExcuseDelay(delay time.Duration) { r.excused = delay }
 
 // detectPause checks whether the process was paused since the last Tick. If so, the router verifies for a while that
@@ -237,7 +246,8 @@ func (g *group) takesRestorePoint() bool {
 	return internode.HoldsWrites(first) || internode.ResumesWrites(first)
 }
 
-// mayReadMuch reports whether a leader may need long for the reads of a group, or has said so.
+// mayReadMuch reports whether the reads of a request may take long on the leader, judging by their commands or by a
+// leader's report that it is busy. Such reads get more time than the request timeout.
 func (g *group) mayReadMuch() bool {
 	if g.takesRestorePoint() {
 		return false
@@ -246,8 +256,8 @@ func (g *group) mayReadMuch() bool {
 	return g.leaderBusy || replica.Long(g.request.Operations) || slices.ContainsFunc(g.request.Operations, slow)
 }
 
-// extendRead gives a group more time if it only reads, may take long, and its client is still connected. It reports
-// whether it did.
+// extendRead gives a potentially long read another request timeout, and reports whether it did. Extensions end when the
+// client disconnects, or after maxReadTime in total. A request that only counts keys gets maxCountTime.
 func (d *deadlines) extendRead(g *group) bool {
 	if g.writes || !g.mayReadMuch() {
 		return false
@@ -269,14 +279,14 @@ func (d *deadlines) extendRead(g *group) bool {
 	return true
 }
 
-// Awaited reports whether anybody still waits for the answer to a request that a local core has.
+// Awaited reports whether a client or peer still waits for the answer to a request that a local core has.
 func (r *Router) Awaited(request *replica.Request) bool {
 	g := request.Caller.(*group)
 	return g.state == submitted && (g.batch == nil || g.batch.Client == nil || !g.batch.Client.Gone())
 }
 
-// extendWait extends the deadline of a group that waits for elements. It returns false some time after the wait should
-// have ended, which is up to the leader.
+// extendWait gives a blocking command, such as BLPOP, another request timeout, and reports whether it did. The leader
+// enforces the command's own timeout. The router gives up only if there is no answer a request timeout after that.
 func (d *deadlines) extendWait(g *group) bool {
 	if g.waitsUntil != forEver && *d.now >= g.waitsUntil+d.timeout {
 		return false

@@ -43,8 +43,9 @@ func (a *admission) answered() {
 	a.served = min(a.served+1, fewClients)
 }
 
-// hold keeps a batch for later if one of the nodes that it needs has as much under way as it may. It reports whether it
-// did.
+// hold is admission control: it queues a new batch instead of routing it, if a node that the batch needs has reached
+// its limit of requests in flight. It reports whether it did. Nothing is queued unless the cluster has been overloaded
+// for a while, and more than fewClients batches are unanswered.
 func (a *admission) hold(b *Batch, now time.Duration) bool {
 	if !a.loads.limited || a.clients <= fewClients {
 		return false
@@ -60,8 +61,9 @@ func (a *admission) hold(b *Batch, now time.Duration) bool {
 	return true
 }
 
-// fullLoad returns the load of a node that the batch needs and that may get no more; nil: there is none. Changes of the
-// cluster map and traced batches are never held.
+// fullLoad returns the load record of a node that the batch needs and that has reached its limit of requests in flight.
+// With nil, the batch may start. Changes of the cluster map, traced batches, and the cluster's own requests to a named
+// shard are never held back.
 func (a *admission) fullLoad(b *Batch) *load {
 	if b.Meta || b.Journey != nil {
 		return nil
@@ -85,20 +87,23 @@ func (a *admission) fullLoad(b *Batch) *load {
 	return nil
 }
 
-// fullAt returns the load of the node that will execute op for the slot, if that node may get no more; else nil.
+// fullAt returns the load record of the node that will execute op for the slot, if that node has reached its limit of
+// requests in flight, and otherwise nil. That node is the shard's leader, or this node for a read that any replica may
+// answer.
 func (a *admission) fullAt(b *Batch, op *command.Operation, slot katakv.Slot) *load {
 	_, node := a.cluster.topology.ShardAt(slot)
 	switch {
 	case node == a.cluster.self:
 	case b.Read.Anywhere() && !op.Writes():
 		node = a.cluster.self
-	case b.Mode == Redirect: // the client is sent there
+	case b.Mode == Redirect: // the client gets MOVED, which adds no load
 		return nil
 	}
 	return a.loads.full(node)
 }
 
-// releaseHeld starts held batches as far as their nodes may get more, and refuses those that were held for too long.
+// releaseHeld starts the batches that admission control has queued, oldest first, while their nodes are below their
+// limits. Batches that have waited for longestHold are rejected instead, at a limited rate.
 func (r *Router) releaseHeld() {
 	if r.admission.held == 0 {
 		return
@@ -109,6 +114,7 @@ func (r *Router) releaseHeld() {
 		}
 		for len(l.held) > 0 && !l.full() {
 			b := l.next()
+			// The batch also needs another node that is at its limit, so it moves to that node's queue.
 			if other := r.admission.fullLoad(b); other != nil {
 				other.hold(b)
 				break // the next answer, which comes soon, releases more
@@ -124,7 +130,9 @@ func (r *Router) releaseHeld() {
 	r.admission.refuseLate(r.now, &r.out)
 }
 
-// refuseLate refuses as many late batches as servedPerRefusal and latestRefusal allow now.
+// refuseLate rejects batches that admission control has queued for too long, with an overload error. A rejection costs
+// CPU time, and many clients retry at once. So there is only one for every servedPerRefusal answers, except for batches
+// that have waited for latestRefusal.
 func (a *admission) refuseLate(now time.Duration, out *Effects) {
 	n := 0
 	for n < len(a.late) && (a.served >= servedPerRefusal || now-a.late[n].held >= latestRefusal) {

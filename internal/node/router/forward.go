@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// send forwards a group to another node, whose answer comes to ForwardReply.
+// send forwards the operations for one shard (a group) to another node, whose answer comes to ForwardReply. Some writes
+// first get request ids, so that they can be retried if that node fails.
 func (r *Router) send(g *group, node katakv.NodeID) {
 	g.state, g.tried = forwarded, node
 	r.admission.loads.begin(g, node)
@@ -29,10 +30,10 @@ func (r *Router) send(g *group, node katakv.NodeID) {
 	}})
 }
 
-// Unsent handles a frame that did not fit into the transport's queue: a forward waits and is sent again, an answer or
-// the end of a wait is kept for the next Tick.
+// Unsent handles a message that did not fit into the transport's queue. A forwarded request is parked and routed again
+// later. An answer to a peer, or the cancellation of a blocking command, is kept and resent at the next Tick.
 func (r *Router) Unsent(f Frame) {
-	// A forward without operations is the end of a wait, and has the id of the forward whose wait it ends.
+	// A forward without operations cancels a blocking command, and has the id of that command's forward.
 	if m, ok := f.Message.(*wire.Forward); !ok || len(m.Operations) == 0 {
 		r.unsent.keep(f, r.now, r.deadlines.timeout)
 	} else if g := r.takeForward(m.ID); g != nil {
@@ -45,14 +46,16 @@ func (r *Router) Unsent(f Frame) {
 // always kept, whatever its size.
 const maxUnsentBytes = katakv.MaxValueBytes
 
-// unsentFrames holds the answers and ends of waits that did not fit into the transport's queue. Peers depend on them: a
-// leader that misses the end of a wait gives elements to a client that has gone.
+// unsentFrames holds the answers and cancellations that did not fit into the transport's queue. Peers depend on them: a
+// leader that misses the cancellation of a blocking command gives elements to a client that has disconnected.
 type unsentFrames struct {
 	frames    []Frame
 	readBytes int // size of the answers to reads
 }
 
-// keep adds a frame, which the next Tick offers to the transport again.
+// keep stores a message that the transport has refused, so that the next Tick offers it again, for timeout at most. To
+// bound memory, the answer to a read is replaced by a small retryable error if it has expired or exceeds
+// maxUnsentBytes. Other messages are dropped when they expire.
 func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 	f.until = cmp.Or(f.until, now+timeout)
 	over := now >= f.until
@@ -79,8 +82,9 @@ func (u *unsentFrames) keep(f Frame, now, timeout time.Duration) {
 // them yet.
 func (r *Router) Clogged() bool { return r.unsent.readBytes > katakv.MaxReplyBytes }
 
-// PeerDown handles the loss of the bulk connection to a node. Forwards to it may or may not have arrived. Its own long
-// reads and waits end here: if it lives, it asks again.
+// PeerDown handles the loss of the connection that carries forwarded requests to and from a node. Requests sent to it
+// may or may not have arrived, so they are retried where that is safe, and otherwise fail with an unknown outcome. The
+// blocking commands and long reads that the node has sent here are canceled: if it is alive, it resends them.
 func (r *Router) PeerDown(node katakv.NodeID) {
 	lost := katakv.Errorf(katakv.CodeUnknown,
 		"the connection to node %v was lost; the write may or may not take effect: read before you retry", node)
@@ -100,6 +104,8 @@ func (r *Router) PeerDown(node katakv.NodeID) {
 	}
 }
 
+// takeForward removes and returns the request that waits for the answer to a forward. It returns nil if the request has
+// been answered or resent meanwhile.
 func (r *Router) takeForward(id uint64) *group {
 	g := r.forwards[id]
 	delete(r.forwards, id)
@@ -109,8 +115,9 @@ func (r *Router) takeForward(id uint64) *group {
 	return g
 }
 
-// Forward handles a forward from a peer. The operations are executed here or refused, and never forwarded again, so
-// that they cannot circle between nodes.
+// Forward handles a request that a peer has forwarded to this node. The operations are executed here or refused, and
+// never forwarded again, so that they cannot circle between nodes. A message without operations cancels the earlier
+// blocking command or search with the same id.
 func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward) {
 	r.now = now
 	if len(m.Operations) == 0 {
@@ -121,7 +128,7 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 	g := &group{
 		request: replica.Request{Shard: m.Shard, Operations: m.Operations},
 		origin:  from, originID: m.ID, deadline: now + r.deadlines.timeout,
-		unrepeatable: true, // the peer sends it again, if anybody does
+		unrepeatable: true, // only the peer's router may retry it
 	}
 	g.request.Caller, g.writes = g, g.request.Writes()
 	if !g.writes && m.Read.Anywhere() {
@@ -133,13 +140,16 @@ func (r *Router) Forward(now time.Duration, from katakv.NodeID, m *wire.Forward)
 		r.waiting[origin{from, m.ID}] = g
 	}
 	if g.writes || g.waits {
+		// For writes and blocking commands, the field Index carries the deadline by this node's clock.
 		g.request.Until = time.Duration(m.Index)
 	}
 	r.deadlines.add(g)
 	r.route(g)
 }
 
-// ForwardReply handles a peer's answer to a forward of this node.
+// ForwardReply handles a peer's answer to a request that this node has forwarded. It passes the replies to the client's
+// batch, or treats an error as a refusal, which may lead to a retry. Either way the peer has one request less in
+// flight, so batches that admission control has queued may start.
 func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.ForwardReply) {
 	r.now = now
 	g := r.takeForward(m.ID)
@@ -147,7 +157,7 @@ func (r *Router) ForwardReply(now time.Duration, from katakv.NodeID, m *wire.For
 		r.trace.reply(g, m)
 	}
 	switch {
-	case g == nil: // it was answered meanwhile
+	case g == nil: // a late answer: the request has timed out or was resent
 	case m.Err != nil:
 		if m.Err.Leader != 0 {
 			r.useLeaderHint(g.request.Shard, m.Err.Leader)

@@ -38,29 +38,29 @@ type group struct {
 	anyReplica bool // any replica may answer; cleared when one has refused
 	served     katakv.Served
 	deadline   time.Duration // when the group is answered at the latest
-	sendBy     time.Duration // when it stops waiting for a leader
+	sendBy     time.Duration // when it fails if no leader has accepted it
 	extended   int           // how often the deadline was extended
 	overtime   time.Duration // how far the deadline was moved because of large work
 	retryAt    time.Duration // in state waiting: when it is sent again
 	tried      katakv.NodeID // the node to which it was last sent
-	hops       int           // how often it was sent on at once after a refusal
+	hops       int           // how often a leader has refused it; see maxHops
 	leaderBusy bool          // the leader has too much to do and wants these reads to be sent again
-	readsAnew  bool          // the node that has long read for the group was lost: the next one needs time, too
+	readsAnew  bool          // the node that ran its long read was lost: the next one needs extra time, too
 	state      groupState
 	forward    uint64 // the id of the forward, in state forwarded
 	load       *load  // that of the node that has the group; nil: none has
 	replyBytes int    // the size of the replies to operations that were sent before these: see restOf
 
-	// waits is set for an operation that waits for elements of a list or sorted set, until waitsUntil. named is set if
+	// waits is set for a blocking command, such as BLPOP, which waits for elements until waitsUntil. named is set if
 	// the client gave it a request id, and so may have sent it before.
 	waits, named bool
 	waitsUntil   time.Duration
 	// unblocked is set once the leader was asked to end the wait. Any answer after that is final.
 	unblocked bool
 	early     int // how often a leader has ended the wait too early
-	// asksFor is the operation of the client while the group asks for something on which it depends: see learnLastIDs.
+	// asksFor is the client's XREAD with the id $, while the group queries the streams' last ids: see learnLastIDs.
 	asksFor *command.Operation
-	// began is set once the group has learned that: from then on the client waits.
+	// began is set once those ids are known. From then on the client is blocked.
 	began bool
 	// reusable is set once only deadlines.active refers to the group.
 	reusable bool
@@ -79,6 +79,7 @@ type spareGroups []*group
 // maxSpareGroups is enough for the writes of a few log entries.
 const maxSpareGroups = 256
 
+// take returns a zeroed group from the free list, or allocates one if the list is empty.
 func (s *spareGroups) take() *group {
 	last := len(*s) - 1
 	if last < 0 {
@@ -110,11 +111,14 @@ const (
 type fragment struct {
 	call int
 	keys []int // nil: all of them
-	// settled is, for a dated read, the version that its shard had reached before the call was sent.
+	// settled is the version that the shard was known to have reached before the call was sent. It is set for reads
+	// that are validated: see views.go.
 	settled command.Version
 }
 
-// endGroup marks a group as answered, and releases what it holds. No answer to it counts from then on.
+// endGroup marks a request to a shard (a group) as answered, so that later answers to it are ignored, and updates the
+// counts of requests in flight. The group stays in the list of deadlines for a while, so it drops its references to the
+// batch.
 func (r *Router) endGroup(g *group) {
 	g.state = answered
 	if g.batch == nil && (g.waits || g.request.Searches()) {

@@ -40,8 +40,9 @@ func (g *group) unknownOutcome(err *katakv.Error) *katakv.Error {
 		"an attempt may or may not take effect, and no other one succeeded (%s): %s", err.Message, g.advice())
 }
 
-// hideRefusals applies unknownOutcome to the errors in replies, except those that every attempt with the same request
-// id gets: a shard remembers them, and never knows the script that it answers with CodeNoScript.
+// hideRefusals rewrites the errors in the replies to a retried write as "outcome unknown", because an earlier attempt
+// may still take effect. It keeps the errors that every attempt with the same request id gets: a shard stores those
+// with the id, and never knows the script that it answers with CodeNoScript.
 func (g *group) hideRefusals(replies []command.Reply) {
 	for i := range replies {
 		if replies[i].Kind != command.ReplyError {

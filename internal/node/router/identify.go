@@ -11,11 +11,11 @@ import (
 // Redis clients send no request ids, and many applications cannot handle the error -UNKNOWN: they lose a job, do it
 // twice, or exit. So the router gives request ids of its own to the commands of which queues are made, when it forwards
 // them to another node. If that node is lost, the router sends the command to the next leader, which has the stored
-// reply. Other commands get none: to remember a SET costs a tenth of its processor time and more, and its client may
+// reply. Other commands get none: to remember a SET costs a tenth of its CPU time and more, and its client may
 // repeat it.
 //
 // The client's connection is not closed instead, as it is when a Redis server dies. ioredis, go-redis and newer
-// versions of redis-py then send every write again by themselves, and an INCR counts twice without anybody being told.
+// versions of redis-py then send every write again by themselves, and an INCR counts twice without any error.
 // Nor would it help RQ, whose worker exits if the connection breaks anywhere but while it waits for a job.
 
 const (
@@ -27,7 +27,9 @@ const (
 	maxJobPipeline = 4
 )
 
-// addRequestIDs gives the operations of a group request ids before it is forwarded, if they may have some.
+// addRequestIDs gives request ids to a client's writes before they are forwarded to a shard's leader, so that the
+// router can retry them if that leader fails, instead of reporting an unknown outcome. Ids cost CPU time, so only
+// blocking commands and the operations that mayIdentify selects get them.
 func (r *Router) addRequestIDs(g *group) {
 	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
 	switch {
@@ -43,7 +45,7 @@ func (r *Router) addRequestIDs(g *group) {
 		for i := range ops {
 			ops[i].Idempotent = command.NodeIdempotent(r.cluster.self, r.nextForward)
 			r.nextForward++ // ids are unique, and the forward has a number of its own
-			// The shard must also remember what changes nothing: executed later, it might undo those behind it.
+			// The shard must also remember what changes nothing: executed later, it might undo the writes after it.
 			if len(ops) > 1 {
 				ops[i].Idempotent = ops[i].Idempotent.Repeated()
 			}
@@ -54,9 +56,10 @@ func (r *Router) addRequestIDs(g *group) {
 	}
 }
 
-// mayIdentify reports whether an operation of a group gets a request id. In a longer pipeline only scripts and
-// transactions do, whose own cost is higher, and no reads: a repeated one would see the writes behind it. With
-// [Batch.RetryWrites], all writes get ids.
+// mayIdentify reports whether the router gives a forwarded write a request id, which makes a retry safe but costs CPU
+// time. Scripts and transactions get one, because their own cost is higher. So do the commands of which job queues are
+// made, alone or in a short pipeline. With [Batch.RetryWrites], all writes get ids. Reads never do: a repeated one
+// would see the writes after it.
 func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
 	length := len(g.request.Operations)
 	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
@@ -71,9 +74,9 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 	return length <= maxJobPipeline && (makesQueues(op) || op.Spec.Group == command.GroupSet)
 }
 
-// markDoubtful records that a group is sent again although an earlier attempt may still take effect. That is safe only
-// while the shard remembers the request id. If no leader is found in that time, the client is told that the outcome is
-// unknown.
+// markDoubtful records that a write is resent although an earlier attempt may still take effect. That is safe only
+// while the shard remembers the request id, so the time for finding a leader is shortened accordingly. If none is found
+// in that time, the client is told that the outcome is unknown.
 func (d *deadlines) markDoubtful(g *group) {
 	g.doubtful = true
 	ops := g.request.Operations
@@ -82,6 +85,7 @@ func (d *deadlines) markDoubtful(g *group) {
 	} else {
 		g.sendBy = min(g.sendBy, d.startOf(g)+g.safeTime())
 	}
+	// The shard must now store the id even if the write changes nothing, since the earlier attempt may arrive later.
 	if g.identified {
 		for i := range ops {
 			ops[i].Idempotent = ops[i].Idempotent.Repeated()
@@ -89,8 +93,8 @@ func (d *deadlines) markDoubtful(g *group) {
 	}
 }
 
-// safeTime returns for how long a group may be sent again after a loss. The shard's clock may be twice as fast, and a
-// loss is noticed late.
+// safeTime returns for how long a write may be resent under its request id. It is less than half of the id's retention,
+// because the shard's clock may run twice as fast, and the loss of a leader is noticed late.
 func (g *group) safeTime() time.Duration { return g.request.Operations[0].Idempotent.Retention * 2 / 5 }
 
 // makesQueues reports whether applications build queues with such operations, as they do with scripts and

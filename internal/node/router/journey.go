@@ -43,7 +43,8 @@ func (t *tracer) routed(g *group) {
 	t.step(g, journey.Step{Kind: journey.Routed, Peer: t.cluster.leaders[g.request.Shard].node})
 }
 
-// forward begins the journey of a peer's forward, if the peer wants a report.
+// forward starts a trace (journey) for a request that a peer has forwarded, if the peer traces it. The recorded steps
+// return to the peer with the answer.
 func (t *tracer) forward(g *group, m *wire.Forward) {
 	if !m.Journey {
 		return
@@ -54,7 +55,8 @@ func (t *tracer) forward(g *group, m *wire.Forward) {
 	t.step(g, journey.Step{Kind: journey.Received, Peer: g.origin})
 }
 
-// beginLeg records that a group is sent to the core of this node or to another node, and begins the leg for it.
+// beginLeg records in a request's trace (journey) that it is sent to a local core or to another node. It starts a new
+// leg, which collects the steps taken there. An untraced request has no leg.
 func (t *tracer) beginLeg(g *group, k journey.Kind) {
 	if g.request.Leg == nil {
 		return
@@ -92,7 +94,8 @@ func (t *tracer) reply(g *group, m *wire.ForwardReply) {
 	}
 }
 
-// prepares adds each participant's answer to the journey of a transaction.
+// prepares adds each shard's answer to its prepare to the trace (journey) of a cross-shard transaction. Errors are
+// skipped, because they are no participant's answer.
 func (t *tracer) prepares(prepares *Batch) {
 	if prepares.Journey == nil {
 		return

@@ -8,7 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Leadership handles what local replicas report of the leaders of their shards.
+// Leadership updates the routing table with what local replicas report about the leaders of their shards. If a leader
+// has changed, it publishes a new topology and retries the requests that wait for that shard.
 func (r *Router) Leadership(reports []replica.Leadership) {
 	changed := false
 	for _, l := range reports {
@@ -34,8 +35,9 @@ func (r *Router) Gossip(from katakv.NodeID, leading []wire.Leading) {
 	r.leadersChanged(changed)
 }
 
-// Stopping handles the list of shards that a peer still leads while it stops. Requests for those that it has handed
-// over wait for the next leader: if the peer's connection closed under them, their outcome would be unknown.
+// Stopping handles the gossip of a peer that is shutting down, with the shards that it still leads. The shards that it
+// has handed over are marked as leaderless, so their requests wait for the next leader. If they went to the peer and
+// its connection closed, their outcome would be unknown.
 func (r *Router) Stopping(from katakv.NodeID, leading []wire.Leading) {
 	if r.cluster.topology.Map == nil {
 		return
@@ -60,6 +62,8 @@ func (r *Router) useLeaderHint(shard katakv.ShardID, node katakv.NodeID) {
 	}
 }
 
+// leadersChanged publishes a new topology if changed is set. It also retries at once the parked requests whose shard
+// now has another leader than the node that they last tried.
 func (r *Router) leadersChanged(changed bool) {
 	if !changed || r.cluster.topology.Map == nil {
 		return
@@ -71,9 +75,9 @@ func (r *Router) leadersChanged(changed bool) {
 	})
 }
 
-// Suspect says that a node may be dead or cut off. Forwards to it may or may not have arrived. New requests for shards
-// that it leads wait for another leader, or for the node to answer again: if they were sent there, their outcome could
-// become unknown.
+// Suspect says that a node may be dead or partitioned. Forwards to it may or may not have arrived. New requests for
+// shards that it leads wait for another leader, or for the node to answer again: if they were sent there, their outcome
+// could become unknown.
 func (r *Router) Suspect(node katakv.NodeID) {
 	r.cluster.suspects[node] = true
 	r.PeerDown(node)
@@ -93,7 +97,8 @@ func (r *Router) Leader(shard katakv.ShardID) (katakv.NodeID, katakv.Term) {
 	return l.node, l.term
 }
 
-// Leading returns the shards that this node leads, in the map's order.
+// Leading returns the shards that this node leads, with their Raft terms, for its gossip. They are in the map's order,
+// so that two lists can be compared.
 func (r *Router) Leading() []wire.Leading {
 	var rows []wire.Leading
 	if r.cluster.topology.Map == nil {

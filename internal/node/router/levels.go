@@ -2,9 +2,11 @@ package router
 
 import "github.com/katakv/katakv"
 
-// allowAnyReplica lets any replica answer the reads of a group if the batch's consistency allows that.
+// allowAnyReplica lets a follower answer the reads for a shard if the batch's consistency level allows that. For
+// session consistency, it sets the log index that the replica must have applied. If that index is unknown, the read
+// becomes a strong one.
 func (r *Router) allowAnyReplica(g *group, b *Batch) {
-	if g.writes || g.waits || b.Meta || !b.Read.Anywhere() { // only a leader hears of all changes
+	if g.writes || g.waits || b.Meta || !b.Read.Anywhere() { // blocking commands wait at the leader
 		return
 	}
 	g.anyReplica, g.request.Read = true, b.Read
@@ -23,8 +25,9 @@ func (r *Router) allowAnyReplica(g *group, b *Batch) {
 	}
 }
 
-// routeToAnyReplica sends a group to a replica that may answer it, preferably to that of this node. It returns false if
-// the group must go to the leader.
+// routeToAnyReplica routes a read that a follower may answer. It prefers this node's own replica. Without one, it picks
+// another replica only if no leader is known. It returns false if the read takes the usual route to the leader instead:
+// always on the cluster port of a node that does not lead, which answers MOVED.
 func (r *Router) routeToAnyReplica(g *group) bool {
 	l := r.cluster.leaders[g.request.Shard]
 	led := l.node != 0
@@ -53,7 +56,8 @@ func (g *group) requireLeader() {
 	}
 }
 
-// recordServed records in the call of an operation how the group was answered.
+// recordServed records in a client's call which replica has answered it at which log index, and whether it was resent.
+// A call that was divided among shards collects one entry for each fragment.
 func (g *group) recordServed(p fragment) {
 	call := &g.batch.Calls[p.call]
 	call.Repeated = g.doubtful

@@ -52,9 +52,10 @@ func (l *load) next() *Batch {
 	return b
 }
 
-// measure computes the pace and the limit from what was finished in the time since the last call, and reports whether
-// anything was. By Little's law, the number under way divided by the number finished per second is how long each takes,
-// wherever it waits: for a processor, in a queue, for a disk, or for other nodes.
+// measure updates a node's throughput, as a moving average, and its limit of requests in flight, from the requests that
+// finished in the last interval. It reports whether any did. By Little's law, requests in flight divided by throughput
+// is their latency, wherever they wait: for a CPU, in a queue, for a disk, or for other nodes. So the limit keeps
+// latency at about longWait.
 func (l *load) measure(took time.Duration) (moves bool) {
 	moves = l.finished > 0
 	l.pace += (float64(l.finished)/took.Seconds() - l.pace) / paceLooks
@@ -86,7 +87,9 @@ func (s *loads) full(node katakv.NodeID) *load {
 	return nil
 }
 
-// update measures all loads each lookInterval, and decides whether there are limits. It is called with every tick.
+// update samples the load of all nodes each lookInterval, and turns admission control on or off, with hysteresis.
+// Limits begin after tooManyLooks samples in a row with an overloaded node, and end after enoughLooks samples in a row
+// without a held batch. It is called with every tick.
 func (s *loads) update(now time.Duration) {
 	took := now - s.looked
 	if took < lookInterval {
@@ -98,6 +101,8 @@ func (s *loads) update(now time.Duration) {
 		moves := l.measure(took)
 		held = held || len(l.held) > 0
 		tooMany = tooMany || l.full() && moves
+		// A node that finishes nothing waits for its disk or a leader change. That neither counts as overload nor
+		// resets the count.
 		stands = stands || l.full() && !moves
 	}
 	s.used = false
@@ -112,9 +117,10 @@ func (s *loads) update(now time.Duration) {
 	}
 }
 
-// begin records that a group is sent to a node.
+// begin counts a request to a shard as in flight at a node, for admission control. It does not count a peer's forward,
+// which the peer's router counts, or a blocking command, which costs nothing while it waits.
 func (s *loads) begin(g *group, node katakv.NodeID) {
-	if g.batch == nil || g.waits { // the peer's router counts forwards; and groups that wait for elements cost nothing
+	if g.batch == nil || g.waits { // a peer's forward, or a blocking command
 		return
 	}
 	l := s.byNode[node]
@@ -126,7 +132,8 @@ func (s *loads) begin(g *group, node katakv.NodeID) {
 	g.load = l
 }
 
-// end records that a group has its answer, or is no longer at a node.
+// end records for admission control that a request is no longer in flight at its node. finished is set if the request
+// is answered, and counts towards the node's throughput. It is unset for one that was refused or parked.
 func (s *loads) end(g *group, finished bool) {
 	if g.load == nil {
 		return

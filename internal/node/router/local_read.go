@@ -50,8 +50,10 @@ func NewLocalRead(seed uint64) *LocalRead {
 // leasesSearched is how many of the last elements of LocalRead.held are searched for a duplicate.
 const leasesSearched = 16
 
-// Begin reports whether this node may answer the whole batch. now is from the clock that keeps running during suspend,
-// and must be read after the batch was received. grants are the lease grants of other nodes.
+// Begin is the first step of a strong read that bypasses the router and the cores. It reports whether this node holds
+// an unexpired read lease for the shard of every call, and keeps those leases for Read and End. now is from the clock
+// that keeps running during suspend, and must be read after the batch was received. grants are the lease grants of
+// other nodes.
 func (r *LocalRead) Begin(
 	b *Batch, t *Topology, leases ReadLeases, now time.Duration, grants map[katakv.NodeID]replica.Grant,
 ) bool {
@@ -64,6 +66,7 @@ func (r *LocalRead) Begin(
 		if lease == nil {
 			return false
 		}
+		// Only the last few leases are searched, which keeps a large batch linear. A duplicate is harmless.
 		if !slices.Contains(r.held[max(len(r.held)-leasesSearched, 0):], lease) {
 			// Until the lease expires, no other leader can be elected, so its state includes every write that was
 			// acknowledged before the batch arrived. With a time from before the arrival, a paused leader could pass
@@ -90,7 +93,9 @@ func readLeaseFor(op *command.Operation, t *Topology, leases ReadLeases) *replic
 	return nil
 }
 
-// Read reads the replies of the batch from the engine. now must be read after the batch was received.
+// Read executes the batch's reads on the engine, under the read leases that Begin has found. The replies are
+// provisional until End has checked that no lease was withdrawn meanwhile. now must be read after the batch was
+// received.
 func (r *LocalRead) Read(from engine.Reader, now replica.Time) {
 	r.answers.From(from)
 	r.answers.Guard(r)
@@ -121,6 +126,7 @@ func (r *LocalRead) End(self katakv.NodeID, leases ReadLeases) bool {
 		}
 	}
 	for i := range r.replies {
+		// A blocking read that has found nothing must wait in the leader's core, which only the router can arrange.
 		waits := r.batch.Calls[i].Operation.Wait != nil && r.replies[i].NoElements()
 		if waits || ledElsewhere(&r.replies[i]) {
 			return false
@@ -143,12 +149,14 @@ func served(t *replica.ReadLease, self katakv.NodeID) katakv.Served {
 	return katakv.Served{Shard: t.Shard(), Index: t.Applied(), Node: self, Level: katakv.LevelStrong}
 }
 
-// ForwardedReads returns a peer's forward as a batch for a [LocalRead]; nil: the router must handle the forward.
+// ForwardedReads converts a request that a peer has forwarded into a batch for a [LocalRead], which answers it under
+// read leases without the router. It returns nil unless the request consists of short, untraced strong reads. The
+// router must then handle it.
 func ForwardedReads(f *wire.Forward) *Batch {
-	if f.Journey || f.Read != (katakv.Consistency{}) || replica.Long(f.Operations) { // long reads would delay the peer
+	if f.Journey || f.Read != (katakv.Consistency{}) || replica.Long(f.Operations) { // long reads would block the link
 		return nil
 	}
-	if len(f.Operations) == 0 { // this forward ends a wait
+	if len(f.Operations) == 0 { // this forward cancels a blocking command
 		return nil
 	}
 	for i := range f.Operations {

@@ -38,8 +38,9 @@ func (c *Call) Postponed() bool {
 	return c.Reply.Kind == command.ReplyError && c.Reply.Err.Code == katakv.CodeNoRoom
 }
 
-// serialCalls returns the first calls of a [Batch.Serial] batch that belong to one shard, and postpones the others.
-// There are others only if the shard was split after the batch was made.
+// serialCalls returns the leading calls of a [Batch.Serial] batch that belong to one shard, and marks the others for
+// resending. There are others only if the shard was split after the batch was planned. Sent to both shards at once, the
+// calls could take effect out of order.
 func (t *Topology) serialCalls(calls []Call) []Call {
 	n := t.inFirstShard(len(calls), func(i int) *command.Operation { return &calls[i].Operation })
 	for i := n; i < len(calls); i++ {
@@ -48,7 +49,9 @@ func (t *Topology) serialCalls(calls []Call) []Call {
 	return calls[:n]
 }
 
-// keepSerial is serialCalls for a group whose shard was split while it waited.
+// keepSerial preserves the order of a pipeline whose shard was split while its request waited. The request keeps the
+// leading operations that belong to one shard, and the others are marked for resending by the caller. If an earlier
+// attempt may have executed them, they fail with an unknown outcome instead.
 func (r *Router) keepSerial(g *group) {
 	ops := g.request.Operations
 	n := r.cluster.topology.inFirstShard(len(ops), func(i int) *command.Operation { return &ops[i] })

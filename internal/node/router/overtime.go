@@ -36,8 +36,9 @@ func (d *deadlines) allowedOvertime() time.Duration {
 	return 0
 }
 
-// grantOvertime lets a group wait for its answer for another request timeout, and reports whether it did. The caller
-// must then move the group to the end of d.active. The time in which writes may be proposed does not change.
+// grantOvertime extends a request's deadline to one request timeout from now, and reports whether it did. It does so
+// only while a node of a healthy cluster reports large work, such as deleting a huge collection, and up to maxOvertime.
+// The caller must then move the group to the end of d.active. The time in which writes may be proposed does not change.
 func (d *deadlines) grantOvertime(g *group) bool {
 	if g.overtime >= d.allowedOvertime() || g.doubtful || g.takesRestorePoint() {
 		return false
@@ -53,8 +54,9 @@ func (d *deadlines) grantOvertime(g *group) bool {
 // startOf returns the time from which a group's request timeout counts.
 func (d *deadlines) startOf(g *group) time.Duration { return g.deadline - g.overtime - d.timeout }
 
-// cover reports whether a group that no leader has accepted may be sent until sendBy, and still be answered
-// before its deadline. It grants overtime if necessary.
+// cover reports whether a request that no leader has accepted may still be sent until sendBy. That requires graceTime
+// for its answer before its deadline, because a write that times out in flight has an unknown outcome. If necessary and
+// allowed, it extends the deadline with overtime.
 func (d *deadlines) cover(g *group, sendBy time.Duration) bool {
 	answerBy := sendBy + graceTime
 	switch age := answerBy - d.startOf(g); {
@@ -69,8 +71,9 @@ func (d *deadlines) cover(g *group, sendBy time.Duration) bool {
 	return true
 }
 
-// maySendLate reports whether a group may be sent at an age above the request timeout. Shards remember request ids and
-// aborted transactions for a limited time. The router's own ids have no earlier attempt that could be forgotten.
+// maySendLate reports whether a request may be sent at an age above the request timeout. Shards remember request ids
+// and aborted transactions only for a limited time, so a late request with a client's id could be executed twice, and a
+// late prepare could be accepted after its abort. The router's own ids have no earlier attempt that could be forgotten.
 func (g *group) maySendLate(age time.Duration) bool {
 	if request := g.batch.request; request != nil && request.Transaction != nil {
 		return request.Transaction.Idempotent == nil && age <= txn.AnswerTime

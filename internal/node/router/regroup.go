@@ -12,8 +12,9 @@ import (
 // A shard may be split while groups wait for it. A leader that lacks some slots of a group refuses the whole group, so
 // that its operations keep their order. The router divides the group by shard again once it has the new map.
 
-// misplaced reports whether a group has operations that belong to another shard by the newest map. It checks a group
-// once for each map.
+// misplaced reports whether a shard split has moved some slots of a request to another shard, so that the request must
+// be divided again. It checks a request only once for each map epoch. A peer's forward is never misplaced: the leader
+// refuses it, and the peer divides it.
 func (r *Router) misplaced(g *group) bool {
 	if g.epoch == r.cluster.topology.Map.Epoch {
 		return false
@@ -26,7 +27,9 @@ func (r *Router) misplaced(g *group) bool {
 	return slices.ContainsFunc(g.request.Operations, func(op command.Operation) bool { return !hasSlotsOf(shard, &op) })
 }
 
-// hasSlotsOf reports whether a shard has all slots of an operation.
+// hasSlotsOf reports whether an operation still belongs to a shard, which may have been split. Usually the shard must
+// own the slots of all keys. An operation that names its shard always belongs to it. One with AnySlot is routed by its
+// first slot alone, and the shard itself checks the other keys.
 func hasSlotsOf(s *placement.Shard, op *command.Operation) bool {
 	if op.NamesShard() {
 		return true
@@ -42,7 +45,9 @@ func hasSlotsOf(s *placement.Shard, op *command.Operation) bool {
 	return op.NumKeys() > 0 || s.Slots.Contains(op.Slot())
 }
 
-// regroup divides a group among the shards that have its slots now, and routes the new groups.
+// regroup divides a request (a group) whose shard has been split among the shards that own its slots now, and routes
+// the resulting groups. g becomes the first of them. The others are copies of g, so they inherit its deadlines and
+// retry state.
 func (r *Router) regroup(g *group) {
 	if g.batch.Serial {
 		r.keepSerial(g)
@@ -78,8 +83,9 @@ func (g *group) take(from *group) {
 	g.tried, g.hops = 0, 0
 }
 
-// addAgain assigns an operation to the shards that have its slots now. p says which fragment of its call the operation
-// is.
+// addAgain assigns an operation to the shards that own its slots after a shard split. p says which fragment of its call
+// the operation is. If a fragment of a multi-key command must be divided further, the call's joined reply expects the
+// additional fragments.
 func (s *splitter) addAgain(p fragment, op *command.Operation) {
 	t := s.topology
 	p.settled = command.Version{} // it may be that of another shard
@@ -96,6 +102,7 @@ func (s *splitter) addAgain(p fragment, op *command.Operation) {
 	for _, sh := range shards {
 		keys := make([]int, len(sh.Keys))
 		for i, k := range sh.Keys {
+			// The joined reply needs the position of each key in the original command, not in this fragment.
 			keys[i] = p.keys[k]
 		}
 		s.add(sh.Of, fragment{call: p.call, keys: keys}, op.Fragment(sh.Keys))

@@ -11,8 +11,9 @@ import (
 // entry or answer, and postpones the others. Those are then sent again, as a group of their own. If the replies are
 // large, the caller does that instead, once it has passed them on.
 
-// restOf returns a new group with the operations of g that the leader postponed; nil: there are none, or the caller
-// sends them.
+// restOf returns a new request for the tail of a pipeline that the leader has not executed, because the earlier
+// operations filled a log entry or a response. It returns nil if there is no such tail, or if the batch's caller must
+// resend it, for example after delivering large replies.
 func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	done := slices.IndexFunc(replies, func(reply command.Reply) bool {
 		return reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom
@@ -35,6 +36,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	}
 	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
 	rest.writes = rest.request.Writes()
+	// This resets the request and its routing state, and keeps its shard and operations.
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil
 	if !g.doubtful { // it has as much time as a new request

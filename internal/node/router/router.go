@@ -17,8 +17,8 @@ const (
 	// retryInterval is how long a refused group waits before the router asks the same leader again, unless another
 	// leader becomes known earlier.
 	retryInterval = 50 * time.Millisecond
-	// maxHops is how many times in a row a refused group is sent on at once to the leader that the refusal names. Then
-	// it waits, so that it does not circle between two nodes that each take the other for the leader.
+	// maxHops is how many times in a row a refused group is resent at once to the leader that the refusal names. Then
+	// it waits, so that it does not circle between two nodes that each believe the other to be the leader.
 	maxHops = 3
 )
 
@@ -32,7 +32,7 @@ type Batch struct {
 	// Read is the consistency of the batch's reads. Reads of a shard to which the batch also writes travel with the
 	// writes, at LevelStrong. In mode Redirect only the leader answers, whatever Read allows.
 	Read katakv.Consistency
-	// Session records what the caller has written and seen; nil: nobody needs it. The router reads it for LevelSession,
+	// Session records what the caller has written and seen; nil: there is none. The router reads it for LevelSession,
 	// and adds what this batch wrote and saw.
 	Session Session
 	// Journey records the steps of the batch; nil: it is not traced.
@@ -65,7 +65,7 @@ type Batch struct {
 	lateAt time.Duration
 
 	held    time.Duration // since when the batch is held back because of too much load; zero: it is not
-	brief   bool          // other messages of the peer wait behind it, so long reads must go to the router
+	brief   bool          // it blocks a peer's later messages, so long reads must go to the router
 	waiting *group        // the group that waits for elements of a list or sorted set; nil: none
 	left    int           // groups without an answer
 	groups  [4]*group     // memory for the groups of most batches
@@ -141,7 +141,7 @@ type Router struct {
 	taken uint64
 	now   time.Duration
 	// ticked is when Tick was last called. Until carefulUntil, requests may have waited in sockets while the process
-	// stood still, so the router checks that their clients are still connected.
+	// was paused, so the router checks that their clients are still connected.
 	ticked, carefulUntil time.Duration
 	// excused is how late the next Tick may be.
 	excused time.Duration
@@ -149,8 +149,8 @@ type Router struct {
 }
 
 // New returns a router without a map. timeout is how long a client waits for an answer; [ProposeTimeout] derives from
-// it how long a write may wait to be proposed. boot counts the starts of the node: it is part of the ids of forwards,
-// so that an answer to a forward from before a restart is never taken for one to a newer forward.
+// it how long a write may wait to be proposed. boot counts the starts of the node. It is part of the ids of forwards,
+// so that the answer to a forward from before a restart is never mistaken for the answer to a newer one.
 func New(timeout time.Duration, boot katakv.BootID) *Router {
 	r := &Router{
 		nextForward: boot.Numbers(),
@@ -179,8 +179,9 @@ func (r *Router) Effects() Effects {
 	return out
 }
 
-// Tick advances the time: now is monotonic. It sends groups again whose next attempt is due, and answers those whose
-// deadline has passed.
+// Tick runs the router's timers; now is monotonic. It resends messages that the transport has refused, times out
+// overdue requests, retries those that wait for a leader, updates admission control, and ticks the transaction
+// coordinator.
 func (r *Router) Tick(now time.Duration) {
 	r.detectPause(now)
 	r.now, r.ticked, r.excused = now, now, 0
@@ -199,7 +200,8 @@ func (r *Router) Tick(now time.Duration) {
 // Taken returns how many batches of clients, and forwards of them, have arrived.
 func (r *Router) Taken() uint64 { return r.taken }
 
-// countTaken counts a batch or forward, unless a node asks shards for itself, as it does each second for an archive.
+// countTaken counts a batch or forward as client traffic. Requests that name a shard are left out: nodes send them for
+// themselves, as each second for an archive, and they must not keep an idle node awake.
 func (r *Router) countTaken(first *command.Operation) {
 	if !first.NamesShard() {
 		r.taken++
@@ -209,7 +211,9 @@ func (r *Router) countTaken(first *command.Operation) {
 // Refused returns how many batches were refused because nodes had too much to do.
 func (r *Router) Refused() uint64 { return r.admission.refused }
 
-// Start accepts a batch. now is as in Tick.
+// Start accepts a client's batch, and routes it unless admission control queues it. The batch appears in Effects.Done
+// once it has all its replies. now is monotonic. Shortly after a pause of the process, writes whose clients have
+// disconnected are dropped, because those clients may have retried elsewhere.
 func (r *Router) Start(now time.Duration, b *Batch) {
 	r.now = now
 	if len(b.Calls) > 0 {
@@ -221,7 +225,7 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 		return
 	}
 	r.detectPause(now)
-	if b.Waits() { // costs nothing while it waits for elements: there is no limit for those
+	if b.Waits() { // a blocking command costs nothing while it waits, so admission control ignores it
 		r.begin(b, now < r.carefulUntil)
 		return
 	}
@@ -231,7 +235,9 @@ func (r *Router) Start(now time.Duration, b *Batch) {
 	}
 }
 
-// begin routes the operations of a batch. With careful, those whose client has disconnected are not executed.
+// begin divides an admitted batch into one request (group) for each shard, sets their deadlines and routes them. An
+// atomic batch goes to the transaction coordinator instead. With careful, writes whose client has disconnected are
+// dropped, because that client may have retried elsewhere.
 func (r *Router) begin(b *Batch, careful bool) {
 	r.SendDelayed(r.transactions.delayed)
 	if b.Atomic != nil {
@@ -240,6 +246,7 @@ func (r *Router) begin(b *Batch, careful bool) {
 	}
 	groups := r.split(b)
 	b.left = len(groups)
+	// The usual batch has one group, whose own memory saves an allocation here.
 	if len(groups) == 1 && r.out.Submit == nil {
 		r.out.Submit = groups[0].first.submit[:0]
 	}
@@ -265,8 +272,10 @@ func (r *Router) begin(b *Batch, careful bool) {
 	}
 }
 
-// route sends a group to the leader of its shard, or to any replica where that is allowed. If there is no leader that
-// can be reached, the group waits: see park.
+// route sends the operations for one shard (a group) to its leader: to the local core, or to another node by
+// forwarding. On the cluster port the client gets MOVED instead of a forward. Reads may go to a follower if their
+// consistency allows it. Without a reachable leader, the group is parked for a retry. A peer's forward is never
+// forwarded again, so that it cannot circle between nodes.
 func (r *Router) route(g *group) {
 	if r.misplaced(g) {
 		r.regroup(g)
@@ -284,6 +293,7 @@ func (r *Router) route(g *group) {
 		r.answerForward(g, &wire.ForwardReply{Err: r.cluster.notLeader(g.request.Shard)})
 	case g.batch.Mode == Redirect:
 		r.redirect(g, l.node)
+	// A write that is sent to a suspected node would probably end with an unknown outcome.
 	case r.cluster.suspects[l.node]:
 		g.leaderBusy = false
 		r.park(g)
@@ -311,14 +321,16 @@ func (r *Router) redirect(g *group, node katakv.NodeID) {
 	r.answerCalls(g, replies)
 }
 
-// park makes a group wait until a leader is known or retryInterval is over. A forward from a peer is refused instead:
-// the peer's own router waits.
+// park makes a request to a shard wait until a new leader is known or retryInterval is over. Two kinds fail instead. A
+// peer's forward is refused, because the peer's own router does the waiting. A prepare that several transactions share
+// fails, because some of them may not need this shard.
 func (r *Router) park(g *group) {
 	if g.batch == nil {
 		r.answerForward(g, &wire.ForwardReply{Err: r.cluster.notLeader(g.request.Shard)})
 		return
 	}
 	if g.batch.request != nil {
+		// A shard that delays the coordinator's requests suspends group commit.
 		r.transactions.availability.recordOutage()
 	}
 	if g.isSharedPrepare() {
@@ -331,9 +343,10 @@ func (r *Router) park(g *group) {
 	r.parked = append(r.parked, g)
 }
 
-// retryParked routes those parked groups again for which due returns true, in order, and answers those that have waited
-// for a leader for too long.
+// retryParked goes through the requests that wait for a leader, in order. It fails those that have waited for too long
+// and get no extension, routes again those for which due returns true, and keeps the rest.
 func (r *Router) retryParked(due func(*group) bool) {
+	// Routing may park a request again, so the loop works on a detached list.
 	parked := r.parked
 	r.parked = nil
 	for _, g := range parked {
@@ -351,7 +364,8 @@ func (r *Router) retryParked(due func(*group) bool) {
 	}
 }
 
-// timeOut answers a group whose deadline has passed.
+// timeOut fails a request to a shard whose deadline has passed, with an error that says whether it may have taken
+// effect. A forwarded search is also canceled at the peer.
 func (r *Router) timeOut(g *group) {
 	r.trace.step(g, journey.Step{Kind: journey.Expired})
 	if g.state == forwarded && g.request.Searches() {
@@ -368,21 +382,23 @@ func (r *Router) timeOut(g *group) {
 		"no answer within %v; the write may or may not take effect: %s", r.deadlines.timeout, g.advice()))
 }
 
-// Completed handles the answers of the local cores.
+// Completed handles the results of requests that the local cores have finished. A result goes to the peer that
+// forwarded the request, or into the client's batch. An error may lead to a retry at another leader. Afterwards,
+// batches that admission control has queued may start.
 func (r *Router) Completed(now time.Duration, completions []replica.Completion) {
 	r.now = now
 	r.out.Done = slices.Grow(r.out.Done, len(completions))
 	for i := range completions {
 		c := &completions[i]
 		if c.Request.Cancels != nil {
-			continue // the request ended a wait, and has no answer of its own
+			continue // the cancellation of a blocking command has no answer of its own
 		}
 		g := c.Request.Caller.(*group)
 		if g.state == submitted {
 			r.trace.completed(g)
 		}
 		switch {
-		case g.state != submitted: // it was answered meanwhile
+		case g.state != submitted: // a late result: the request has timed out or was canceled
 		case g.batch == nil:
 			if c.Err != nil && c.Err.Code == katakv.CodeNotLeader {
 				c.Err = r.cluster.notLeader(c.Request.Shard)
@@ -394,12 +410,13 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 			r.deadlines.recordWaited(g, c.Index)
 			r.refused(g, c.Err)
 		case r.learnLastIDs(g, c.Replies):
-		case !g.writes && r.endedEarly(g, c.Replies): // it reads so much that it was not kept waiting: ask again soon
+		case !g.writes && r.endedEarly(g, c.Replies): // a blocking read too large to wait in the core is polled
 			r.refused(g, katakv.Errorf(katakv.CodeTryAgain, "%v has no new entries yet: retry", g.request.Shard))
 		default:
 			g.served = katakv.Served{
 				Shard: g.request.Shard, Index: c.Index, Node: r.cluster.self, Level: c.Consistency, Age: c.Age,
 			}
+			// This must be decided first, because answerCalls clears g.batch.
 			reusable := g.wasOnlySubmitted()
 			r.answerCalls(g, c.Replies)
 			g.reusable = reusable
@@ -409,8 +426,8 @@ func (r *Router) Completed(now time.Duration, completions []replica.Completion) 
 	r.releaseHeld()
 }
 
-// refused handles the refusal of a whole group. If nothing was changed, or the group may be repeated, it is sent to
-// another leader or waits for one. Otherwise its operations fail.
+// refused handles an error for a whole request to a shard (a group), from a leader or a lost connection. If nothing was
+// changed, or a retry is safe, the request is sent to another leader or waits for one. Otherwise its operations fail.
 //
 // Invariant: a write takes effect at most once. It is sent again only if every earlier attempt is known to have had no
 // effect, or if it has a request id by which the shard recognizes the duplicate.
@@ -434,6 +451,7 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 		g.leaderBusy = !g.writes && err.Code == katakv.CodeTryAgain
 		l := r.cluster.leaders[g.request.Shard]
 		g.hops++
+		// Every maxHops-th retry waits, so that two nodes that name each other as the leader cause no busy loop.
 		if l.node != 0 && l.node != g.tried && g.hops%maxHops != 0 {
 			r.route(g)
 			return
@@ -461,7 +479,8 @@ func (r *Router) refused(g *group, err *katakv.Error) {
 	}
 }
 
-// fail answers every operation of a group with err.
+// fail answers every operation of a request to a shard (a group) with err, to the client or to the peer that forwarded
+// it.
 func (r *Router) fail(g *group, err *katakv.Error) {
 	delete(r.forwards, g.forward)
 	if g.batch == nil {

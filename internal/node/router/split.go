@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// split divides the operations of a batch into one group for each shard. Within a group they keep the order of the
-// batch.
+// split divides the operations of a batch into one request (group) for each shard. Within a group they keep the order
+// of the batch. A command with keys on several shards is divided into fragments, whose replies are joined later.
 func (r *Router) split(b *Batch) []*group {
 	s := r.newSplitter(b)
 	s.groups = b.groups[:0]
@@ -24,12 +24,14 @@ func (r *Router) split(b *Batch) []*group {
 		}
 		b.Calls[i].Torn = false
 		switch {
+		// Replies are stored by slot, so a retry must have the same fragments even after a shard split.
 		case op.Idempotent != nil && !op.OneSlot():
 			s.addFragmentsBySlot(i, op)
 		case op.NamesShard():
 			s.add(op.Shard(), fragment{call: i}, *op)
 		case b.Meta:
 			s.add(katakv.MetaShard, fragment{call: i}, *op)
+		// These reads are validated against the shards' versions, so that they see a consistent snapshot.
 		case b.Dated || r.cluster.topology.NeedsView(op, b.Read):
 			s.addView(i, *op)
 		default:
@@ -78,7 +80,8 @@ func (s *splitter) find(shard katakv.ShardID) *group {
 	return nil
 }
 
-// include adds a new group.
+// include adds the group of another shard to the batch that is being divided. Beyond maxSearched groups it also keeps
+// an index by shard, because a linear search would become slow.
 func (s *splitter) include(g *group) {
 	s.groups = append(s.groups, g)
 	switch {
@@ -92,7 +95,8 @@ func (s *splitter) include(g *group) {
 	}
 }
 
-// add adds an operation to the group of its shard.
+// add appends an operation to the request (group) for its shard, and creates that group on first use. p says to which
+// call of the batch the operation belongs.
 func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	g := s.find(shard)
 	if g == nil {
@@ -101,7 +105,7 @@ func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 		g.fragments, g.request.Operations = g.first.fragment[:0], g.first.operation[:0]
 		s.include(g)
 	}
-	if len(g.fragments) == cap(g.fragments) { // reserve capacity for this group's share of the remaining calls
+	if len(g.fragments) == cap(g.fragments) { // extrapolate the group's final size, to avoid repeated growth
 		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.fragments)/(p.call+1)
 		if len(g.fragments) < sampledCalls {
 			share = min(share, sampledCalls-len(g.fragments))
@@ -143,8 +147,10 @@ func (s *splitter) merge(call int, op *command.Operation, fragments int) {
 	s.batch.Calls[call].ServedByShard = nil
 }
 
-// answerCalls gives the replies of a group to its calls, and resends the operations that the leader postponed. After
-// the last group of a batch, the batch is done.
+// answerCalls stores one shard's replies in the calls of the client's batch, and joins those of commands that span
+// shards. It records the shard's log index in the session, marks reads that saw no consistent snapshot as Torn, and
+// resends the operations that the leader has postponed. After the last shard, the batch goes to Effects.Done, or to the
+// transaction coordinator if the batch is one of its requests.
 func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	b, fragments, rest := g.batch, g.fragments, r.restOf(g, replies)
 	if rest != nil {
@@ -186,6 +192,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	}
 	b.left--
 	if b.left == 0 {
+		// Admission control has not counted a blocking command.
 		if b.waiting == nil {
 			r.admission.answered()
 		}

@@ -26,7 +26,8 @@ type Topology struct {
 	shardOf []uint16
 }
 
-// NewTopology returns the view with a map. leaders returns the last known leader of a shard, or zero.
+// NewTopology returns a routing view of a cluster map, which may be nil, with a table from each slot to its shard.
+// leaders returns the last known leader of a shard, or zero.
 func NewTopology(self katakv.NodeID, m *placement.Map, leaders func(katakv.ShardID) katakv.NodeID) *Topology {
 	t := &Topology{Self: self, Map: m}
 	if m == nil {
@@ -35,6 +36,7 @@ func NewTopology(self katakv.NodeID, m *placement.Map, leaders func(katakv.Shard
 	t.shardOf = make([]uint16, katakv.SlotCount)
 	for i := range m.Shards {
 		s := &m.Shards[i]
+		// The meta shard owns no slots.
 		if s.Slots == nil {
 			continue
 		}
@@ -57,8 +59,9 @@ func (t *Topology) withLeaders(leaders func(katakv.ShardID) katakv.NodeID) *Topo
 	return &next
 }
 
-// withChangedLeaders returns the same view with other leaders of some shards. If they are those that it has already,
-// as when a node that should lead reports that it does, both views share the list.
+// withChangedLeaders returns a copy of the view with the leaders of some shards updated. Views are immutable, so the
+// list of leaders is copied on the first real change. Without one, as when the node that should lead reports that it
+// does, both views share the list.
 func (t *Topology) withChangedLeaders(shards []katakv.ShardID, leaders func(katakv.ShardID) katakv.NodeID) *Topology {
 	next, shared := *t, true
 	for _, id := range shards {

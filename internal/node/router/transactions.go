@@ -61,7 +61,8 @@ func (r *Router) Transactions() coordinator.Stats { return r.transactions.coordi
 // Conflicts returns the keys for which transactions have competed most.
 func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coordinator.Conflicts() }
 
-// beginTransaction gives an atomic batch to the coordinator.
+// beginTransaction hands a client's atomic batch to the coordinator, which runs it as a two-phase commit across shards.
+// It sets the transaction's deadlines, and enables the protocol features that the cluster's feature level allows.
 func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
@@ -76,7 +77,7 @@ func (r *Router) beginTransaction(b *Batch) {
 		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.CrossShardAllowOOM
 		t.Commands = append(t.Commands, op)
 	}
-	if t.Idempotent == nil { // the client may send it again
+	if t.Idempotent == nil { // no attempt may start after the client could have timed out and retried
 		t.RepeatUntil = r.now + ProposeTimeout(r.deadlines.timeout)
 	} else {
 		r.cluster.topology.CompleteRetention(t.Idempotent)
@@ -88,7 +89,8 @@ func (r *Router) beginTransaction(b *Batch) {
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
-// Finish finishes the transactions that replicas on this node have reported. now is as in Tick, boot as in SetBootTime.
+// Finish takes over the cross-shard transactions that local replicas have reported as unfinished for too long, because
+// their coordinator may be lost. now is as in Tick, boot as in SetBootTime.
 func (r *Router) Finish(now, boot time.Duration, transactions []replica.Unfinished) {
 	r.now, r.transactions.boot = now, boot
 	r.setCoordinatorTime()
@@ -99,7 +101,9 @@ func (r *Router) Finish(now, boot time.Duration, transactions []replica.Unfinish
 
 func (r *Router) setCoordinatorTime() { r.transactions.coordinator.SetTime(r.now, r.transactions.boot) }
 
-// coordinate passes answers to the coordinator, and carries out its requests, until there is nothing more to do.
+// coordinate drives the transaction coordinator: it passes on the shards' answers, delivers finished transactions to
+// their clients, and routes new requests. It loops, because routing can answer a request at once, for example with an
+// error.
 func (r *Router) coordinate() {
 	t := &r.transactions
 	r.setCoordinatorTime()
@@ -117,6 +121,7 @@ func (r *Router) coordinate() {
 			r.endTransaction(done)
 		}
 		for _, request := range fx.Requests {
+			// This commit decision waits briefly, to share log entries with the prepares of the next transaction.
 			if request.MayWait && t.delayed == nil {
 				t.delayed, r.out.Delayed = request, request
 			} else {
@@ -138,7 +143,9 @@ func (r *Router) SendDelayed(request *coordinator.Request) {
 	}
 }
 
-// beginRequest sends the operations of a request to their shards.
+// beginRequest routes a request of the transaction coordinator, with prepares or later steps, to the shards as an
+// internal batch. Prepares inherit the earliest proposal deadline of their clients. If they were delayed, they are sent
+// only if all those clients are still connected, because a client that has given up may have retried elsewhere.
 func (r *Router) beginRequest(request *coordinator.Request) {
 	b := &Batch{request: request, Calls: make([]Call, len(request.Operations)), Received: r.transactions.boot}
 	for i := range request.Operations {
@@ -160,7 +167,7 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 		}
 	}
 	r.admission.clients++
-	r.begin(b, careful) // it is never held: it ends what holds up others
+	r.begin(b, careful) // bypasses admission control: other requests wait for the transaction's locks
 }
 
 // transactionClients are the clients of an attempt, which may get their answers before a request has ended.
@@ -174,7 +181,9 @@ func (c transactionClients) Gone() bool {
 	})
 }
 
-// requestAnswered passes the replies to a request to the coordinator.
+// requestAnswered passes the shards' replies to a prepare or a later step back to the transaction coordinator. For
+// prepares, it first records the log indexes in the clients' sessions and traces, because the coordinator may answer
+// those clients at once.
 func (r *Router) requestAnswered(b *Batch) {
 	replies := make([]command.Reply, len(b.Calls))
 	for i := range b.Calls {
@@ -190,8 +199,9 @@ func (r *Router) requestAnswered(b *Batch) {
 	r.transactions.coordinator.Answered(b.request, replies)
 }
 
-// recordPrepares tells the clients' sessions and calls at which indexes the participants have logged their prepares. A
-// later read at these indexes finds the keys locked or changed, so it cannot miss the transaction.
+// recordPrepares records, in the sessions and calls of a transaction's clients, the log indexes at which the shards
+// have logged its prepares. A later read at these indexes finds the keys locked or changed, so it cannot miss the
+// transaction. Clients that have been answered already are skipped.
 func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Batch) {
 	var served []katakv.Served
 	for i := range prepares.Calls {
@@ -214,7 +224,7 @@ func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Ba
 	}
 }
 
-// addServed adds an answer to those of other shards. Of one shard the latest counts.
+// addServed adds a shard's log index to a list with one entry for each shard, and keeps the higher of two indexes.
 func addServed(all []katakv.Served, s katakv.Served) []katakv.Served {
 	for i := range all {
 		if all[i].Shard == s.Shard {
@@ -225,7 +235,8 @@ func addServed(all []katakv.Served, s katakv.Served) []katakv.Served {
 	return append(all, s)
 }
 
-// SetResult sets the replies of an atomic batch by what became of its transaction.
+// SetResult copies the outcome of a cross-shard transaction into its atomic batch: the replies, an error for all calls,
+// or only the flag that a watched key has changed.
 func (b *Batch) SetResult(t *coordinator.Transaction) {
 	if b.Atomic.Changed = t.Changed; t.Changed {
 		return

@@ -6,13 +6,14 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// A strong read such as MGET sees all its shards at one moment: that at which the router sends it. The router remembers
-// how far each shard has got, and each shard answers since when the keys are as it has found them. If that is later
-// than what the router knew, the call is [Call.Torn]. The answers have brought the router up to date, so the next
-// attempt only fails if a key changes again.
+// A strong read such as MGET sees a consistent snapshot of its shards, as of the time at which the router sends it. The
+// router remembers the version that each shard has reached. Each shard's reply to a dated read says since which version
+// the keys are unchanged. If that is later than the version that the router knew, the call is [Call.Torn]. The replies
+// have brought the router up to date, so the next attempt only fails if a key changes again.
 
-// NeedsView reports whether an operation is a read that must see several slots at one moment. In a cluster that takes
-// no writes, nothing needs that: either nothing changes, or it follows another cluster, shard by shard.
+// NeedsView reports whether an operation is a read, such as MGET, that must see a consistent snapshot of several slots.
+// In a cluster that accepts no writes, nothing needs that: either nothing changes, or it is a standby, which replicates
+// shard by shard.
 func (t *Topology) NeedsView(op *command.Operation, read katakv.Consistency) bool {
 	return op.Spec.Join != command.JoinNone && t.hasViewsFor(op, read) // inlined, since all commands pass here
 }
@@ -41,7 +42,8 @@ func (t *TornReads) ShouldLock() bool {
 	return true
 }
 
-// Record records whether a read that began without locks had to take them.
+// Record records whether a read of several shards that began without locks had to fall back to locking. Each fallback
+// makes exponentially more of the client's next reads lock at once, and each success halves that number.
 func (t *TornReads) Record(locked bool) {
 	switch {
 	case t == nil:
@@ -66,8 +68,10 @@ type shardVersion struct {
 // shardVersions has what each shard has reported to dated reads.
 type shardVersions map[katakv.ShardID]shardVersion
 
-// addView adds a read that is validated. In a pipeline, reads of a quiet shard need no dates: it is
-// enough that the shard answers at the index that the router knows.
+// addView adds a read that must be part of a consistent snapshot across shards. It remembers the version that the
+// router knows of the shard, for comparison with the reply, and asks the shard to report since when the keys are
+// unchanged (Dated). A single-key read of a shard that has long been unchanged skips that report: it is enough that the
+// shard answers at the index that the router knows.
 func (s *splitter) addView(call int, op command.Operation) {
 	op.Dated = true
 	shard := s.topology.shardOfKeys(&op)
@@ -80,8 +84,10 @@ func (s *splitter) addView(call int, op command.Operation) {
 	s.add(shard.ID, fragment{call: call, settled: known.settled}, op)
 }
 
-// validate removes the versions from a shard's reply to a read. It reports whether the keys were already as they are
-// when the call was sent.
+// validate reports whether the keys of a read are unchanged since before the router sent it, so that reads of several
+// shards form a consistent snapshot. p.settled is the shard's version as the router knew it then. A dated reply says
+// since when its keys are unchanged: validate strips those versions from it, and updates the known version of the
+// shard. A reply without dates is valid only if the shard's log index has not advanced.
 func (v shardVersions) validate(g *group, p fragment, dated bool, reply *command.Reply) (unchanged bool) {
 	if !dated && g.served.Index <= p.settled.Index {
 		return true

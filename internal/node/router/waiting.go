@@ -17,8 +17,8 @@ import (
 // may have given them elements in an answer that was lost. So a forwarded operation that takes elements carries a
 // request id, by which the next leader finds the stored reply.
 //
-// XREAD with the id $ waits for entries that come after those of now. The router first asks for the ids of now, and
-// puts them in place of $, so that the next leader goes on where this one stopped.
+// XREAD with the id $ waits for entries after the current last one. The router first queries the last ids, and puts
+// them in place of $, so that the next leader continues where this one stopped.
 
 // forEver is the end of a wait without a timeout.
 const forEver = time.Duration(math.MaxInt64)
@@ -32,7 +32,9 @@ type origin struct {
 	id   uint64
 }
 
-// beginWait records until when a group waits for elements, if its operation does.
+// beginWait sets up a request that is a blocking command, such as BLPOP, and does nothing for others. It computes when
+// the command times out, and registers it so that the client or the forwarding peer can cancel it. An XREAD with the id
+// $ is first replaced by a query for the streams' last ids, so that a retry at another leader misses no entry.
 func (r *Router) beginWait(g *group) {
 	if len(g.request.Operations) != 1 || g.request.Operations[0].Wait == nil {
 		return
@@ -53,8 +55,9 @@ func (r *Router) beginWait(g *group) {
 	g.setWaitEnd()
 }
 
-// setWaitEnd tells the leader when the wait of a client's group ends, if that is known. The question for the last ids
-// gets no such deadline: it does not wait for elements, so the leader would refuse it when the time is over.
+// setWaitEnd sets the time at which the leader ends a client's blocking command, if it has a timeout. The query for the
+// last ids that precedes XREAD gets no such deadline: it does not block, so the leader would refuse it when the time is
+// over.
 func (g *group) setWaitEnd() {
 	g.request.Until = 0
 	if wait := g.request.Operations[0].Wait; wait != nil && g.batch.Received != 0 && g.waitsUntil != forEver {
@@ -62,8 +65,9 @@ func (g *group) setWaitEnd() {
 	}
 }
 
-// learnLastIDs handles the answer to the question for the last ids of streams, and sends the XREAD itself with those in
-// place of $. It returns false if the group has not asked, or the reply is an error, which is the client's answer then.
+// learnLastIDs continues a blocking XREAD with the id $, once the leader has reported the streams' last ids. It sends
+// the XREAD with those ids in place of $, so that a retry at another leader misses no entry. It returns false if the
+// request was no such query, or if the reply is an error, which then goes to the client.
 func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	if g.asksFor == nil || replies[0].Kind == command.ReplyError {
 		return false
@@ -81,20 +85,22 @@ func (r *Router) learnLastIDs(g *group, replies []command.Reply) bool {
 	return true
 }
 
-// earliest is how much too early the end of a wait may be answered.
+// earliest is by how much a leader may end a blocking command before its timeout without causing a retry.
 const earliest = 10 * time.Millisecond
 
-// endedEarly reports whether a leader has ended a wait before its timeout. That happens if the probe that told the
-// leader's clock was slow: the next attempt uses a newer probe, and later ones set no deadline. A reply that the shard
-// has stored under a request id is final: it may belong to an earlier attempt, and would be the same again. Once a
-// client waits for a stream, it goes on waiting if another type of value takes the stream's place.
+// endedEarly reports whether a leader has answered a blocking command with nil before its timeout, so that it must be
+// resent. That happens if the estimate of the leader's clock came from a slow probe. The next attempt uses a newer
+// probe, and later ones set no deadline.
 func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
+	// As in Redis, a blocked XREAD keeps waiting if a value of another type replaces its stream.
 	if g.began && replies[0].WrongType() {
 		replies[0] = command.Reply{Kind: command.ReplyNilArray}
 	}
 	if !g.waits || g.unblocked || !replies[0].NoElements() || r.now >= g.waitsUntil-earliest {
 		return false
 	}
+	// A reply that the shard has stored under a request id is final: it may belong to an earlier attempt, and a retry
+	// would get it again.
 	if idempotent := g.request.Operations[0].Idempotent; idempotent != nil && idempotent.MayHaveOtherAttempts() {
 		return false
 	}
@@ -102,16 +108,18 @@ func (r *Router) endedEarly(g *group, replies []command.Reply) bool {
 	return true
 }
 
-// recordWaited handles a leader's refusal of a group that was blocked there until index. That leader had no stored
-// reply, so the time in which the request id makes a retry safe starts anew.
+// recordWaited extends the time for resending a blocking command whose earlier attempt has an unknown outcome. A
+// nonzero index says that the refusing leader had kept the command blocked until then. So that leader had no stored
+// reply, and the time in which the request id makes a retry safe starts anew.
 func (d *deadlines) recordWaited(g *group, index katakv.Index) {
 	if index != 0 && g.waits && g.doubtful {
 		g.sendBy = min(g.waitsUntil, *d.now+g.safeTime())
 	}
 }
 
-// answerExpiredWait answers a group whose wait has ended while there was no leader: there was no element for it. It
-// returns false if an earlier attempt may have received one.
+// answerExpiredWait answers a blocking command with nil, as after its timeout, when its wait has ended while no leader
+// had it. It returns false for any other request, and if an earlier attempt, by the router or under the client's
+// request id, may have popped an element.
 func (r *Router) answerExpiredWait(g *group) bool {
 	if !g.waits || g.doubtful || g.named {
 		return false
@@ -120,8 +128,8 @@ func (r *Router) answerExpiredWait(g *group) bool {
 	return true
 }
 
-// Cancel ends the wait of a batch whose client has disconnected. The leader is told, so that it gives no elements to
-// that client.
+// Cancel fails a blocking command, such as BLPOP, whose client has disconnected. It notifies the shard's leader, so
+// that no element is popped for that client.
 func (r *Router) Cancel(now time.Duration, b *Batch) {
 	r.now = now
 	g := b.waiting
@@ -137,11 +145,14 @@ func (r *Router) Cancel(now time.Duration, b *Batch) {
 // [Router.Unblock].
 var ErrUnblocked = errors.New("the client was unblocked")
 
-// longOver is the deadline of a group that waits for elements no longer: a leader answers it at once.
+// longOver is a deadline in the distant past, since zero means none. A leader answers a blocking command with it at
+// once.
 const longOver time.Duration = 1
 
-// Unblock ends the wait of a batch as if its timeout were over. The batch is answered only after the leader has
-// answered, because the leader may have given it an element meanwhile.
+// Unblock ends a blocking command as if it had timed out, while its client stays connected. The reply comes only after
+// the leader has answered, because the leader may have popped an element for the command meanwhile. A command that is
+// at no leader is answered at once, unless an earlier attempt may have popped one. Then it is resent with an expired
+// deadline.
 func (r *Router) Unblock(now time.Duration, b *Batch) {
 	r.now = now
 	g := b.waiting
@@ -157,8 +168,9 @@ func (r *Router) Unblock(now time.Duration, b *Batch) {
 	}
 }
 
-// refusedUnblocked handles the refusal of a group whose wait was ended by Unblock, and reports whether that was all. If
-// an earlier attempt may have been given an element, the group is sent again: the next answer comes at once.
+// refusedUnblocked handles a leader's refusal of a blocking command that Unblock has ended. It answers with nil if no
+// attempt can have popped an element. Otherwise the command must be resent to learn the outcome, with an expired
+// deadline so that it does not block again. It returns false if the caller should apply its usual retry rules.
 func (r *Router) refusedUnblocked(g *group, err *katakv.Error) bool {
 	if (err.Code != katakv.CodeUnknown || !g.writes) && r.answerExpiredWait(g) {
 		return true
@@ -171,7 +183,8 @@ func (r *Router) refusedUnblocked(g *group, err *katakv.Error) bool {
 	return true
 }
 
-// endWait tells the leader that a group no longer waits.
+// endWait sends a cancellation for a blocking command or search to the local core or the peer that has it. For a peer,
+// that is a forward with the same id and no operations. endWait does not answer the request.
 func (r *Router) endWait(g *group) {
 	switch g.state {
 	case submitted:
@@ -183,7 +196,8 @@ func (r *Router) endWait(g *group) {
 	}
 }
 
-// endForward ends the wait of a peer's forward. The shard's leader then answers the forward.
+// endForward cancels a blocking command or search that a peer has forwarded here. A search fails at once. A blocking
+// command is canceled in the core, which then answers it, because it may have popped an element meanwhile.
 func (r *Router) endForward(o origin) {
 	switch g := r.waiting[o]; {
 	case g == nil:
