@@ -6,8 +6,8 @@ const (
 	maxSamples      = 10_000
 )
 
-// Bytes returns about how many bytes a collection takes. It reads up to samples subkeys and assumes that the others are
-// as long. If samples is 0 it reads as many as maxSamples allows.
+// Bytes estimates the stored size of a collection, for MEMORY USAGE. It reads up to samples subkeys and assumes that
+// the others are as long. If samples is 0 it reads as many as maxSamples allows.
 func Bytes(store Store, samples int) int {
 	if samples <= 0 || samples > maxSamples {
 		samples = maxSamples

@@ -24,7 +24,9 @@ type MapSubkeys struct{ Expiring bool }
 // HasSubkeys implements [ElementSubkeys].
 func (MapSubkeys) HasSubkeys(head []byte) bool { return len(head) > 0 && head[0]&flagSubkeys != 0 }
 
-// ChangedBy implements [ElementSubkeys].
+// ChangedBy implements [ElementSubkeys]. It decodes a written or deleted subkey (a nil value) into the hash field or
+// set member that CDC reports. counts is false for a subkey that only indexes elements, and ok is false if the element
+// cannot be identified.
 func (p MapSubkeys) ChangedBy(subkey, value []byte) (e Changed, counts, ok bool) {
 	if len(subkey) > 0 && subkey[0]&OrderFirst != 0 { // in the expiry index, or in a sorted set's tree
 		return e, false, true
@@ -32,6 +34,8 @@ func (p MapSubkeys) ChangedBy(subkey, value []byte) (e Changed, counts, ok bool)
 	if len(subkey) < HashBytes {
 		return e, true, false
 	}
+	// The subkey of a long name holds only its prefix and digest. The full name is in the value, which a deletion
+	// lacks.
 	isLong := len(subkey) > HashBytes+MaxShortName
 	if e.Name, e.Deleted = subkey[HashBytes:], value == nil; e.Deleted {
 		return e, true, !isLong

@@ -40,7 +40,7 @@ type Counted struct {
 	// looked up once repeated is set, which means that consecutive searches have found the same leaf.
 	end                []byte
 	endKnown, repeated bool
-	// Ends is nil if the caller does not know them.
+	// Ends bounds the keys of all elements. It is nil if the caller does not know such bounds.
 	Ends ends
 
 	// name is the buffer for names that are needed during one call of the store. values is memory for the values of
@@ -79,8 +79,9 @@ type node struct {
 	weight, elements int
 }
 
-// NewCounted opens the tree whose subkey names begin with the byte first, or one of the MaxLevels bytes after it. state
-// is what AppendState returned after the last change; nil if there are no elements.
+// NewCounted opens the order-statistic B-tree of a list or sorted set. Its subkey names begin with the byte first, or
+// one of the MaxLevels bytes after it. state is the root (number of levels and weight), as AppendState returned it
+// after the last change; nil if there are no elements. An invalid state is reported to the store as corruption.
 func NewCounted(store Store, first byte, state []byte) *Counted {
 	c := &Counted{store: store, firstByte: first, maxWeight: MaxNodeWeight}
 	c.path, c.name, c.values = c.inline.path[:0], c.inline.name[:0], c.inline.values[:0]
@@ -119,7 +120,8 @@ func (c *Counted) scratchName(level int, key []byte) []byte {
 	return c.name
 }
 
-// stableCopy returns a copy of a few bytes, which nothing overwrites.
+// stableCopy returns a copy of a few bytes that is never overwritten, as the store requires of values. Copies share an
+// append-only buffer, to save allocations. A full buffer is replaced, not reused, because earlier copies point into it.
 func (c *Counted) stableCopy(data []byte) []byte {
 	if cap(c.values)-len(c.values) < len(data) {
 		c.values = make([]byte, 0, max(len(data), min(4*cap(c.values), maxValuesBytes)))
@@ -168,6 +170,8 @@ func (c *Counted) readNode(value []byte) node {
 	return n
 }
 
+// decodeNode decodes the weight and element count of a stored B-tree node. The node's key is in the subkey's name, and
+// is left to the caller.
 func decodeNode(value []byte) (n node, ok bool) {
 	weight, size := binary.Uvarint(value)
 	elements, more := binary.Uvarint(value[max(size, 0):])

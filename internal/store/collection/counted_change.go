@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Insert adds an element, whose key must not exist.
+// Insert adds an element, whose key must not exist, to the B-tree. It updates the counts of the nodes above the
+// element, and splits those whose weight (the cost of scanning their children) exceeds the limit.
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
 	c.store.SetSubkey(c.scratchName(0, key), value)
@@ -37,8 +38,9 @@ func (c *Counted) Insert(key, value []byte) {
 	}
 }
 
-// Replace changes the value of an existing element from old to value. It never splits: a leaf that becomes too heavy is
-// split by the next Insert into it.
+// Replace changes the value of an existing element from old to value. A long value weighs more, so the weight of the
+// element's leaf may change too. Replace never splits: a leaf that becomes too heavy is split by the next Insert into
+// it.
 func (c *Counted) Replace(key, old, value []byte) {
 	c.store.SetSubkey(c.scratchName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
@@ -53,7 +55,8 @@ func (c *Counted) Replace(key, old, value []byte) {
 	}
 }
 
-// Remove removes an existing element, which has the given value.
+// Remove removes an existing element from the B-tree, lowers the counts of the nodes above it, and removes those that
+// become empty. value must be the element's stored value, which determines how much weight its leaf loses.
 func (c *Counted) Remove(key, value []byte) {
 	c.store.DeleteSubkey(c.scratchName(0, key))
 	if c.levels == 0 {
@@ -75,20 +78,23 @@ func (c *Counted) Remove(key, value []byte) {
 	for i := empty; i < len(c.path); i++ {
 		c.setNode(i+1, &c.path[i])
 	}
+	// If nodes were removed, the cached path names them and is invalid.
 	if c.shrink(); empty > 0 {
 		c.path = c.path[:0]
 	}
 }
 
-// findPath sets path to the nodes that cover a key. Commands often change neighbours, so it searches only if the last
-// path is known not to cover the key.
+// findPath sets c.path to the nodes that cover a key, one for each level. Commands often change neighbouring elements,
+// so it keeps the previous path if that is known to cover the key.
 func (c *Counted) findPath(key []byte) {
 	if len(c.path) != c.levels || c.levels > 0 && !c.covers(key) {
 		c.searchPath(key)
 	}
 }
 
-// covers reports whether the last path is known to cover a key.
+// covers reports whether the cached path of B-tree nodes is known to cover a key, so that a search can be skipped.
+// Finding where the leaf ends costs a seek of its own, so it returns false until two consecutive searches have found
+// the same leaf (c.repeated).
 func (c *Counted) covers(key []byte) bool {
 	// Only the leaf's range is checked. That of each ancestor includes it, because every key of a level is also a key
 	// on the level below.
@@ -120,6 +126,8 @@ func (c *Counted) searchPath(key []byte) {
 			c.ReportMissing()
 			continue
 		}
+		// A node that the previous search found too keeps its copy of the key. If it is the leaf, covers may use the
+		// cached path from now on.
 		from := c.path[i].from
 		if same := known && bytes.Equal(name[1:], from); !same {
 			from = c.stableCopy(name[1:])
@@ -168,7 +176,9 @@ func (c *Counted) removeEmptyNodes(level int) {
 	}
 }
 
-// shrink removes uppermost levels that have a single node, unless that node would soon be split again.
+// shrink lowers the B-tree after a removal: while the root has at most one child, it deletes the top level, and the
+// root takes over that child's children. It keeps a child that is more than half full, because the level would soon
+// have to be added again.
 func (c *Counted) shrink() {
 	for c.levels > 0 && c.weight <= 1 {
 		top := node{}

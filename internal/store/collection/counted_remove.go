@@ -101,7 +101,8 @@ func (c *Counted) RemoveRange(from, to []byte) {
 	c.writeLeaves(leaves)
 }
 
-// readLeaves returns all leaves, or nil if the command is refused.
+// readLeaves returns all leaves of the B-tree in key order, for a bulk removal. A tree without levels has its root as
+// the only leaf. It returns nil if the command is refused, because it has read too much or the tree is corrupt.
 func (c *Counted) readLeaves() (leaves []leaf) {
 	if c.levels == 0 {
 		return []leaf{{node: node{weight: c.weight}}}
@@ -117,13 +118,15 @@ func (c *Counted) readLeaves() (leaves []leaf) {
 	if len(leaves) == 0 {
 		c.ReportMissing()
 	}
+	// A refusal ends the scan silently, so the list may be incomplete.
 	if !c.store.CanRead(0) {
 		return nil
 	}
 	return leaves
 }
 
-// writeLeaves stores the changes of the leaves, and replaces the levels above them.
+// writeLeaves ends a bulk removal from the B-tree: it stores the changed leaves, deletes the empty ones, and rebuilds
+// the levels above them. leaves must be all leaves, in key order.
 func (c *Counted) writeLeaves(leaves []leaf) {
 	if c.levels == 0 {
 		c.weight = leaves[0].weight
@@ -165,8 +168,8 @@ func (c *Counted) writeLeaves(leaves []leaf) {
 	c.shrink()
 }
 
-// Collect adds the elements whose keys lie in [from, to) to a batch. It gives up and returns false once the batch
-// costs more than limit.
+// Collect copies the elements whose keys lie in [from, to) into a batch, for a removal that will delete or rewrite them
+// one by one. It returns false once that would cost more than limit (see [Batch.Cost]), or if the command is refused.
 func (c *Counted) Collect(b *Batch, from, to []byte, limit int) bool {
 	c.store.Skim(func() {
 		c.ascend(0, from, to, func(key, value []byte) bool {

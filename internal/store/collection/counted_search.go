@@ -6,9 +6,9 @@ import (
 	"sort"
 )
 
-// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. Descend visits them in
-// reverse order. A nil to means no upper bound. key and value are valid during the call of visit, which must not change
-// the sequence.
+// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. It reads leaf by leaf
+// from the store's cache, and scans the rest of the range directly from the first leaf that is not cached. A nil to
+// means no upper bound. key and value are valid during the call of visit, which must not change the sequence.
 func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
 		leaf, elements := c.cachedLeaf(goal{by: atKey, key: from}, from, to)
@@ -27,7 +27,9 @@ func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 	}
 }
 
-// Descend is described at Ascend.
+// Descend visits the elements whose keys lie in [from, to), in reverse order, until visit returns false. It reads leaf
+// by leaf from the store's cache, and scans the rest of the range directly from the first leaf that is not cached. The
+// arguments are as for [Counted.Ascend].
 func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
 		leaf, elements := c.cachedLeaf(goal{by: beforeKey, key: to}, from, to)
@@ -40,13 +42,15 @@ func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
 				return
 			}
 		}
+		// Only the first leaf has the empty key.
 		if to = leaf.from; len(to) == 0 {
 			return
 		}
 	}
 }
 
-// Rank returns how many elements have smaller keys.
+// Rank returns how many elements have smaller keys. The counts in the B-tree's nodes give the number before the key's
+// leaf, so only the elements of that leaf are searched.
 func (c *Counted) Rank(key []byte) int {
 	if len(key) == 0 {
 		return 0
@@ -76,7 +80,8 @@ func (c *Counted) At(rank int) (key, value []byte, found bool) {
 	return at.key, at.value, at.found
 }
 
-// AscendAt is Ascend from the element with a rank on.
+// AscendAt visits the elements in order, starting at a rank (counted from 0), until visit returns false. The counts in
+// the B-tree's nodes lead to the leaf with that rank, so only elements of that leaf are skipped one by one.
 func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 	if rank < 0 {
 		return
@@ -121,7 +126,8 @@ const (
 	beforeKey // just before it; a nil key is the end of the sequence
 )
 
-// precedes reports whether the goal lies before the node with this key. before is the rank of the node's first element.
+// precedes reports whether the position that a B-tree search looks for lies before the node with this key. before is
+// the rank of the node's first element. The search descends into the last child for which the result is false.
 func (g goal) precedes(key []byte, before int) bool {
 	switch g.by {
 	case atRank:
@@ -205,7 +211,9 @@ func (c *Counted) cachedChild(level int, parent cover, g goal, reads int) (child
 	return child, true
 }
 
-// scanChild is cachedChild without the cache: it scans the children in the store.
+// scanChild returns the key range and first rank of the child of parent that covers a goal, for one step of a descent
+// through the B-tree. It scans the children, which are on the given level, in the store and adds up their element
+// counts. It is the fallback of cachedChild.
 func (c *Counted) scanChild(level int, parent cover, g goal) cover {
 	child, before := parent, parent.before
 	child.from = slices.Clone(parent.from)

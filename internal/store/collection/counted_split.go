@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Fill adds count elements to an empty sequence, which is cheaper than to insert them one by one. element returns the
-// i-th one; keys must ascend.
+// Fill bulk loads count elements into an empty B-tree, which is cheaper than inserting them one by one. element returns
+// the i-th one; keys must ascend.
 func (c *Counted) Fill(count int, element func(i int) (key, value []byte)) {
 	nodes, weight, name := make([]node, count), 0, []byte(nil)
 	for i := range nodes {
@@ -45,7 +45,8 @@ func (c *Counted) buildLevel(below []node) (nodes []node) {
 	return nodes
 }
 
-// addLevel adds a level between the root and its children. child is the one that the last change added.
+// addLevel makes the B-tree one level taller when the root has become too heavy: it adds a level between the root and
+// its children. child is the key of the child that the last change added.
 func (c *Counted) addLevel(child []byte) {
 	c.levels++
 	// The new level begins as one node with the empty key and all children of the root, and is then split like any
@@ -62,8 +63,9 @@ func (c *Counted) addLevel(child []byte) {
 	c.setNode(c.levels, &top)
 }
 
-// split moves about half of a node's children to a new node, writes that and returns its key. The caller writes the old
-// node. A single child is not split. child is the one that the last change added.
+// split moves about half of the children of an overweight B-tree node to a new right sibling, writes the sibling and
+// returns its key. The caller writes n. A node with a single child is not split. child is the key of the child that the
+// last change added: at either end of the level, it indicates sequential inserts.
 func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool) {
 	all, last := c.children(level, n)
 	if len(all) < 2 {
@@ -89,8 +91,9 @@ func (c *Counted) split(level int, n *node, child []byte) (from []byte, ok bool)
 	return right.from, true
 }
 
-// splitPoint returns the index of the child at which the new node begins. It chooses the shortest key that leaves a
-// quarter of the weight on each side. If there is none, it chooses the key that is closest to the middle.
+// splitPoint returns the index of the child at which the right half of a split B-tree node begins. Among the splits
+// that leave at least a quarter of the weight on each side, it chooses the one with the shortest separator key, because
+// that key is stored in the new node's name. If there is no such split, it chooses the one closest to the middle.
 func splitPoint(level int, all []node, weight int) int {
 	best, shortest, nearest := 0, 0, 0
 	before := 0
@@ -121,7 +124,8 @@ func separator(level int, all []node, at int) []byte {
 	return key[:n+1]
 }
 
-// children returns the children of a node, and whether the node is the last one of its level.
+// children reads the children of a B-tree node, for a split. last reports whether the node is the last one of its
+// level.
 func (c *Counted) children(level int, n *node) (all []node, last bool) {
 	// A node does not store where it ends. Its children are those from its key on whose weights add up to its own, so
 	// n.weight must match what is stored on the level below.

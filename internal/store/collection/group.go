@@ -50,13 +50,15 @@ const (
 // The value of a node is how many elements the nodes before it in the group cover (u64).
 type packedGroup []byte
 
-// packElements is [Group.Pack] for elements.
+// packElements is [Group.Pack] for the elements of one B-tree leaf. It encodes them as a packedGroup, whose table of
+// offsets allows a binary search in the cache. It returns nil, so that nothing is cached, if they exceed maxGroupBytes.
 func packElements(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*MaxNodeWeight)
 	for name, value := range subkeys {
 		if len(packed)+len(name)+len(value) > maxGroupBytes {
 			return nil
 		}
+		// The first byte of a subkey's name is only the level in the tree.
 		key := name[1:]
 		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(len(packed)))
 		packed = append(append(binary.AppendUvarint(packed, uint64(len(key))), key...), value...)
@@ -64,7 +66,9 @@ func packElements(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	return binary.LittleEndian.AppendUint32(append(packed, offsets...), uint32(len(packed)))
 }
 
-// packNodes is [Group.Pack] for nodes. It returns nil if one is damaged: the scan that follows reports that.
+// packNodes is [Group.Pack] for the child nodes of one B-tree node. It replaces each child's counts by the number of
+// elements in the children before it, so that a binary search can find a rank. It returns nil if a node is corrupt: the
+// caller then scans the store, which reports the corruption.
 func packNodes(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	sound := true
 	packed := packElements(func(yield func(name, value []byte) bool) {
@@ -112,8 +116,8 @@ func (g packedGroup) below(key []byte) int {
 	})
 }
 
-// between returns the indexes of the first child whose key lies in [from, to), and of the child behind the last one. A
-// nil to means no upper bound.
+// between returns the index range [first, end) of the children whose keys lie in [from, to). A nil to means no upper
+// bound.
 func (g packedGroup) between(from, to []byte) (first, end int) {
 	if to == nil {
 		return g.below(from), g.len()

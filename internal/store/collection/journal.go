@@ -9,7 +9,9 @@ import "encoding/binary"
 //	number of words (uvarint)  { length (uvarint)  word }
 type Edits []byte
 
-// Commands returns the commands for a key. They alias the edits and the key. ok is false if the edits are malformed.
+// Commands decodes the recorded edits of a list or stream into complete Redis commands, for CDC. Edits are stored
+// without their key, so it inserts key into each. The commands alias the edits and the key. ok is false if the edits
+// are malformed.
 func (e Edits) Commands(key []byte) (commands [][][]byte, ok bool) {
 	for at := 0; at < len(e); {
 		count, size := binary.Uvarint(e[at:])
@@ -55,7 +57,8 @@ func JournalOf(store Store) *Journal {
 	return nil
 }
 
-// Record adds a command, given without its key.
+// Record appends a Redis command, given without its key, that repeats a change of a list or stream on a copy; see
+// [Edits]. A nil journal records nothing.
 func (j *Journal) Record(name string, args ...[]byte) {
 	if j == nil {
 		return
@@ -68,7 +71,7 @@ func (j *Journal) Record(name string, args ...[]byte) {
 	j.Edits = e
 }
 
-// Abandon records a change that has no edits.
+// Abandon marks the journal as incomplete, after a change that is not recorded as a command.
 func (j *Journal) Abandon() {
 	if j != nil {
 		j.Incomplete = true

@@ -24,7 +24,7 @@ type Map struct {
 	changed  bool
 }
 
-// What the flags say, beside the [Encoding] in their last bits.
+// The flags in the first byte of a map's head.
 const (
 	// The last bits of the flags are the [Encoding].
 	flagEncoding   = 1<<2 - 1
@@ -47,6 +47,8 @@ func OpenMap(s Store) *Map { return openMap(s, false) }
 // OpenSet returns the set in a store: a map without values.
 func OpenSet(s Store) *Map { return openMap(s, true) }
 
+// openMap opens the hash or set in a store. An absent key gives an empty map in Redis's initial encoding. So does a
+// corrupt head, after it was reported: the command is then refused, and can run to its end without further checks.
 func openMap(s Store, isSet bool) *Map {
 	m := &Map{store: s, isSet: isSet, size: s.Size(), head: HeadOf(s)}
 	if len(m.head) > 0 && !m.headValid() {
@@ -63,7 +65,9 @@ func openMap(s Store, isSet bool) *Map {
 	return m
 }
 
-// headValid checks the head without its elements.
+// headValid checks the flags and length of the head, and that the element count is plausible, without decoding
+// elements. A time offset is valid only in a map with subkeys and expiry times, and a packed element takes at least one
+// byte.
 func (m *Map) headValid() bool {
 	const withOffset = flagTimeOffset | flagTimes | flagSubkeys
 	flags := m.head[0] &^ flagEncoding
@@ -105,6 +109,9 @@ func (m *Map) lookup(name []byte) (e element, found bool) {
 // nothing if the name exists.
 func (m *Map) Set(name, value []byte) (added bool) { return m.set(element{Element{name, value}, 0}) }
 
+// set adds or overwrites a hash field or set member, with its expiry time, and reports whether the name is new. An
+// expired element that is still stored counts as new to the caller, but is already included in m.size. A packed map
+// (all elements in the head) that would outgrow its limits is first converted to one subkey for each element.
 func (m *Map) set(e element) (added bool) {
 	if e.expireAt != 0 {
 		m.setHasTimes(true)
@@ -130,7 +137,8 @@ func (m *Map) set(e element) (added bool) {
 	return !found || m.isExpired(old.expireAt)
 }
 
-// Fill adds names, which must all differ, to an empty set. That is cheaper than to add them one by one.
+// Fill adds names, which must all differ, to an empty set. That is cheaper than adding them one by one: once the set
+// has subkeys, it skips the lookup of each name.
 func (m *Map) Fill(names [][]byte) {
 	for _, name := range names {
 		if !m.hasSubkeys() {
@@ -143,7 +151,8 @@ func (m *Map) Fill(names [][]byte) {
 	}
 }
 
-// count updates size and encoding after an element was written.
+// count does the bookkeeping after an element was written: it updates the size, and the Redis encoding that OBJECT
+// ENCODING reports. added is false if a stored element was overwritten.
 func (m *Map) count(e *element, added bool) {
 	m.changed = true
 	if added {
@@ -155,7 +164,8 @@ func (m *Map) count(e *element, added bool) {
 	}
 }
 
-// Delete deletes an element and reports whether it existed.
+// Delete deletes a hash field or set member, and reports whether it existed and had not expired. A map that has become
+// small is packed into its head again.
 func (m *Map) Delete(name []byte) bool {
 	if !m.hasSubkeys() {
 		at, end, old, found := m.find(name)
@@ -171,7 +181,8 @@ func (m *Map) Delete(name []byte) bool {
 		return false
 	}
 	m.deleteSubkey(SubkeyName(name), old.expireAt)
-	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 { // seldom: large values may prevent packing
+	// Packing reads the elements, and fails if they are too large. So it is tried only when the size is a power of two.
+	if m.size <= maxPacked/4 && m.size&(m.size-1) == 0 {
 		m.pack()
 	}
 	return !m.isExpired(old.expireAt)
@@ -190,7 +201,8 @@ func (m *Map) All(visit func(name, value []byte) bool) {
 	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value) })
 }
 
-// each visits all elements, also expired ones.
+// each visits all stored elements, including expired ones, until visit returns false. They come in hash order if they
+// are in subkeys, and otherwise in their order in the head.
 func (m *Map) each(visit func(e element) bool) {
 	if m.hasSubkeys() {
 		m.ascend(0, func(_ uint32, e element) bool { return visit(e) })
@@ -205,7 +217,8 @@ func (m *Map) each(visit func(e element) bool) {
 	}
 }
 
-// Save writes the changes to the store as one change of the key. It does nothing if there are none.
+// Save ends a change of the hash or set: it writes the size and the head, with the next expiry time, to the store as
+// one change of the key. A map without elements deletes its key. Save does nothing if nothing has changed.
 func (m *Map) Save() {
 	if !m.changed {
 		return
@@ -216,6 +229,7 @@ func (m *Map) Save() {
 	case !m.hasSubkeys() && len(m.head) > m.elementsStart():
 		m.store.Damaged("corrupt head: more packed elements than the stored count")
 	}
+	// The store keeps the head until the Raft entry is built, so a later change must work on a copy.
 	m.changed, m.ownsHead = false, false
 	if m.size == 0 {
 		m.store.Set(0, nil)

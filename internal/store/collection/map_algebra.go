@@ -29,9 +29,11 @@ func (m *Map) Names() [][]byte {
 	return names
 }
 
-// filter returns the names that m has if present is true, else those that it does not have.
+// filter returns the names that are in m if present is true, for an intersection, or else those that are not, for a
+// difference. It reuses the memory of names.
 func (m *Map) filter(names [][]byte, present bool) [][]byte {
 	has := m.Has
+	// With many names, one scan of m into memory is cheaper than a lookup for each.
 	if len(names) > lookupCost && m.size < lookupCost*len(names) {
 		if !m.CanRead(m.size) {
 			return nil
@@ -46,7 +48,8 @@ func (m *Map) filter(names [][]byte, present bool) [][]byte {
 	return slices.DeleteFunc(names, func(name []byte) bool { return has(name) != present })
 }
 
-// Intersect returns the names that all sets have, up to limit of them unless limit is 0.
+// Intersect returns the members that all sets have, up to limit of them unless limit is 0. It takes the candidates from
+// the smallest set. With a limit it reads that set page by page, so that it can stop early.
 func Intersect(sets []*Map, limit int) [][]byte {
 	sets = slices.SortedStableFunc(slices.Values(sets), func(a, b *Map) int { return cmp.Compare(a.size, b.size) })
 	if limit == 0 {
@@ -71,7 +74,7 @@ func Intersect(sets []*Map, limit int) [][]byte {
 	return names[:min(len(names), limit)]
 }
 
-// Unite returns the names that at least one of the sets has.
+// Unite returns the union of the sets, or nil if the command is refused because it would read too much.
 func Unite(sets []*Map) [][]byte {
 	if len(sets) == 1 {
 		return sets[0].Names()

@@ -12,7 +12,8 @@ type Element struct{ Name, Value []byte }
 // drawCost is how many elements a scan visits in the time of one call of [Map.Random].
 const drawCost = 64
 
-// Draw returns n random elements, with repetitions. It returns none if the map is empty.
+// Draw returns n random elements, with repetitions, for HRANDFIELD and SRANDMEMBER with a negative count. It returns
+// none if the map is empty. A few elements of a large map are sampled one by one; otherwise one scan is cheaper.
 func (m *Map) Draw(n int, random func() uint64) []Element {
 	size := m.Len()
 	if size == 0 {
@@ -29,7 +30,8 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 		}
 		return drawn
 	}
-	// One scan finds all: answer i gets the element at a random position.
+	// Choose a random position for each result, and sort by position, so that one scan finds all. answer remembers the
+	// index in the result, which keeps its order random.
 	type draw struct{ answer, position int }
 	draws := make([]draw, n)
 	for i := range draws {
@@ -51,7 +53,8 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 	return drawn
 }
 
-// DrawDistinct returns n different random elements, or all if there are fewer.
+// DrawDistinct returns n different random elements, or all if there are fewer. A few elements of a large map are
+// sampled one by one, skipping duplicates. Otherwise, or if there are too many duplicates, one scan chooses them.
 func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	left := m.Len()
 	n = min(n, left)
@@ -74,6 +77,7 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 		drawn = drawn[:0]
 	}
 	m.All(func(name, value []byte) bool {
+		// Selection sampling: taking each element with probability (still wanted) / (still unseen) gives exactly n.
 		if random()%uint64(left) < uint64(n-len(drawn)) {
 			drawn = append(drawn, Element{bytes.Clone(name), bytes.Clone(value)})
 		}
@@ -83,8 +87,9 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	return drawn
 }
 
-// Pop removes n random members from a set, or all if there are fewer, and returns them. Within the budget it draws
-// the same members as DrawDistinct. Call Save afterwards.
+// Pop removes n random members from a set, or all if there are fewer, and returns them, for SPOP. It deletes a few
+// members one by one, many in one scan, and with a range deletion if they exceed the store's [Budget]. Within the
+// budget it draws the same members as DrawDistinct. Call Save afterwards.
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
 	// A range deletion makes later draws less uniform, so it is the last resort: for when both deleting the popped
 	// members and rewriting the others would exceed the budget.
@@ -109,7 +114,9 @@ func (m *Map) Pop(n int, random func() uint64) [][]byte {
 	return names
 }
 
-// popMany is Pop in one scan. It writes either a deletion for each member or the remaining ones, whichever are fewer.
+// popMany removes n random members from a large set in one scan, and returns them. It either deletes each popped
+// member, or clears the set and writes the remaining members again, whichever makes the smaller log entry. It returns
+// nil if the command is refused because it reads or returns too much.
 func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	var popped, kept Batch
 	left, rewrite, keptBytes := m.size, m.size-n < n, 0
@@ -148,8 +155,9 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	return names
 }
 
-// popRun is Pop of members that follow each other from a random hash on, so that they can be deleted as a range. The
-// order of hashes is unrelated to the members' meaning.
+// popRun removes and returns n members of a large set that are consecutive in hash order, starting at a random hash, so
+// that range deletions can remove them. Pop uses it when single deletions would exceed the budget. The order of hashes
+// is unrelated to the members' meaning.
 func (m *Map) popRun(n int, random func() uint64) [][]byte {
 	var popped Batch
 	start := HashBound(uint32(random() % Hashes))

@@ -26,7 +26,9 @@ const (
 // Encoding returns the encoding that Redis would use.
 func (m *Map) Encoding() Encoding { return Encoding(m.head[0] & flagEncoding) }
 
-// encodingWith returns the encoding after an element was written.
+// encodingWith returns the encoding that Redis would use after an element was written; m.size already includes the
+// element. As in Redis, the encoding only advances: from intset to listpack to hashtable. OBJECT ENCODING reports it,
+// and it is independent of whether the elements are stored in subkeys.
 func (m *Map) encodingWith(name, value []byte, added bool) Encoding {
 	e := m.Encoding()
 	if !m.isSet {
@@ -52,7 +54,9 @@ func (m *Map) encodingWith(name, value []byte, added bool) Encoding {
 	return Listpack
 }
 
-// integer parses a name that is an integer in the form in which Redis writes it.
+// integer parses a set member that Redis would store in an intset: a 64-bit integer in canonical decimal form. It
+// rejects "+1", "01" and "-0", which strconv accepts, because formatting the number would not give the same member
+// back.
 func integer(name []byte) (int64, bool) {
 	if len(name) == 0 || len(name) > len("-9223372036854775808") {
 		return 0, false

@@ -34,7 +34,8 @@ func (m *Map) element(at int) (e element, end int) {
 	return e, end
 }
 
-// readPacked is [Map.element] for a head without a store; ok is false if the element is cut short.
+// readPacked decodes the element at an offset of a packed head, and returns the offset of the next one. A set stores no
+// values, and expiry times are present only if the head's flags say so. ok is false if the element is truncated.
 func readPacked(head []byte, at int, isSet bool) (e element, end int, ok bool) {
 	e.Name, at, ok = ReadText(head, at)
 	if ok && !isSet {
@@ -46,6 +47,7 @@ func readPacked(head []byte, at int, isSet bool) (e element, end int, ok bool) {
 	return e, at, ok
 }
 
+// appendElement appends an element in the format of a packed head, which readPacked decodes.
 func (m *Map) appendElement(dst []byte, e element) []byte {
 	dst = appendText(dst, e.Name)
 	if !m.isSet {
@@ -78,9 +80,9 @@ func appendText(dst, text []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
-// find returns where a packed element is in the head. If it does not exist, both offsets say where to insert it:
-// integers are kept in ascending order as long as all names are integers. It searches the whole head, because some
-// stored heads have their integers in another order.
+// find returns the byte range [at, end) of an element in a packed head. If the element does not exist, both offsets say
+// where to insert it: at the end, or in ascending order as long as all names are integers, as in Redis's intset. It
+// searches the whole head, because some stored heads have their integers in another order.
 func (m *Map) find(name []byte) (at, end int, e element, found bool) {
 	n, ordered := int64(0), m.Encoding() == Intset
 	if ordered {
@@ -107,7 +109,8 @@ func (m *Map) splice(at, end int, with []byte) {
 	m.head = slices.Replace(m.head, at, end, with...)
 }
 
-// unpack writes a subkey for each element of a packed map.
+// unpack converts a map that has outgrown its head: it writes a subkey for each element, and keeps only the flags and
+// the next expiry time in the head.
 func (m *Map) unpack() {
 	m.each(func(e element) bool {
 		m.setSubkey(&e, 0)
@@ -116,7 +119,8 @@ func (m *Map) unpack() {
 	m.head, m.ownsHead, m.changed = append([]byte{m.head[0] | flagSubkeys}, m.head[1:m.elementsStart()]...), true, true
 }
 
-// pack moves all elements from their subkeys into the head, unless they are too large.
+// pack moves all elements of a map that has shrunk from their subkeys back into the head. It does nothing unless they
+// fit in half of maxPackedBytes, so that the next few writes do not unpack the map again.
 func (m *Map) pack() {
 	var all []element
 	size := 0
@@ -128,6 +132,7 @@ func (m *Map) pack() {
 	if len(all) != m.size || size > maxPackedBytes/2 {
 		return
 	}
+	// Subkeys are in hash order, but a packed intset is in numeric order, as in Redis.
 	if m.Encoding() == Intset {
 		slices.SortFunc(all, func(a, b element) int {
 			x, _ := integer(a.Name)
@@ -135,6 +140,7 @@ func (m *Map) pack() {
 			return cmp.Compare(x, y)
 		})
 	}
+	// Packed elements hold their actual expiry times, so the new head has no time offset.
 	packed := append([]byte{m.head[0] &^ (flagSubkeys | flagTimeOffset)}, m.head[1:min(len(m.head), 1+timeBytes)]...)
 	for _, e := range all {
 		m.deleteSubkey(SubkeyName(e.Name), e.expireAt)

@@ -49,8 +49,9 @@ const (
 	maxWindows = 256
 )
 
-// Random returns a random element, each with the same probability, if there is any. The result is valid until the next
-// change.
+// Random returns a uniformly random element, if there is any. The result is valid until the next change. Subkeys are
+// ordered by hash and cannot be addressed by position, so a large map uses rejection sampling over windows (short
+// ranges) of hashes.
 func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 	n := m.Len()
 	if n == 0 {
@@ -65,7 +66,8 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 		})
 		return name, value, found
 	}
-	// Below feature level 12 an older leader may have to repeat the draw, so it must use that leader's method.
+	// Below feature level 12, where there is no budget, an older leader may have to repeat the draw. So the draw must
+	// use that leader's method, which follows.
 	if m.isSet && m.store.Budget() != nil {
 		if m.store.Skim(func() { name, found = m.randomMember(random) }); found {
 			return name, nil, true
@@ -84,6 +86,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 			if m.isExpired(e.expireAt) {
 				return true
 			}
+			// Reservoir sampling: each element of the window is equally likely to be kept.
 			if n++; random()%uint64(n) == 0 {
 				name, value = bytes.Clone(e.Name), bytes.Clone(e.Value)
 			}
@@ -93,7 +96,7 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 			return name, value, true
 		}
 	}
-	// Almost all hashes are the same.
+	// Every window was rejected, as when almost all hashes are the same. Fall back to the first element.
 	m.All(func(n, v []byte) bool {
 		name, value, found = bytes.Clone(n), bytes.Clone(v), true
 		return false
@@ -104,8 +107,10 @@ func (m *Map) Random(random func() uint64) (name, value []byte, found bool) {
 // wideWindow is how many members a window of randomMember has on average. It hardly ever has twice as many.
 const wideWindow = 12
 
-// randomMember is Random for a set with subkeys, in two scans on average. It draws a window of hashes and a position in
-// it, until a member is there. Every member lies in equally many windows, and at one position in each.
+// randomMember returns a uniformly random member of a set with subkeys, by rejection sampling, in two scans on average.
+// It draws a window (a range of hashes) and a position in it, until a member is at that position. Windows may overhang
+// both ends of the hash range, so every member lies in equally many windows, and at one position in each. found is
+// false after maxWindows misses.
 func (m *Map) randomMember(random func() uint64) (name []byte, found bool) {
 	width := max(wideWindow*Hashes/uint64(m.size), 1)
 	for tries := 0; tries < maxWindows && !found; tries++ {

@@ -21,7 +21,8 @@ const offsetHeadBytes = 1 + 2*timeBytes
 // minShiftedTime is the lowest result of a shift. The times below it have special meanings.
 const minShiftedTime = 2
 
-// ShiftTime moves an expiry time by delta milliseconds. Zero, which means never, stays zero.
+// ShiftTime moves an expiry time by delta milliseconds, as a step of the shard's clock requires. Zero, which means
+// never, stays zero. Other results are clamped, so that they neither overflow nor reach a value with a special meaning.
 func ShiftTime(at, delta int64) int64 {
 	switch {
 	case at == 0 || delta == 0:
@@ -40,8 +41,10 @@ func TimeOffset(head []byte) int64 {
 	return int64(binary.BigEndian.Uint64(head[1+timeBytes:]))
 }
 
-// ShiftHead returns a copy of a hash's head in which every element expires delta milliseconds later. [NextExpiry] of
-// head must not be zero. A damaged head is left for the next command to report.
+// ShiftHead returns a copy of a hash's head in which every field expires delta milliseconds later, for a step of the
+// shard's clock. Packed fields are rewritten. A hash with subkeys may be too large for that, so its head gets an offset
+// that readers add to the stored times. [NextExpiry] of head must not be zero. A corrupt head is returned unchanged,
+// for the next command to report.
 func ShiftHead(head []byte, delta int64) []byte {
 	next := ShiftTime(NextExpiry(head), delta)
 	if head[0]&flagSubkeys != 0 {
@@ -74,7 +77,8 @@ func headWithSubkeys(flags byte, next, offset int64) []byte {
 // each subkey with [ShiftSubkey].
 func HeadWithoutOffset(head []byte) []byte { return headWithSubkeys(head[0], NextExpiry(head), 0) }
 
-// ShiftSubkey returns the name and value of a hash's subkey with its expiry time moved by delta. The order of names is
+// ShiftSubkey returns the name and value of a hash's subkey with its expiry time moved by delta milliseconds. An entry
+// of the expiry index has the time in its name, and a field has it at the start of its value. The order of names is
 // preserved.
 func ShiftSubkey(name, value []byte, delta int64) (shiftedName, shiftedValue []byte) {
 	if len(name) >= 1+timeBytes && name[0] == expiryPrefix {

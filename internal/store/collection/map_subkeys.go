@@ -52,7 +52,8 @@ func SubkeyName(name []byte) []byte {
 	return AppendSubkeyName(make([]byte, 0, HashBytes+min(len(name), MaxShortName+1)), name)
 }
 
-// AppendSubkeyName appends a [SubkeyName].
+// AppendSubkeyName appends the name of an element's subkey: the hash of the element's name, then the name itself. A
+// long name is replaced by its prefix and SHA-256, to keep engine keys short.
 func AppendSubkeyName(dst, name []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, hashOf(name))
 	if len(name) <= MaxShortName {
@@ -106,7 +107,9 @@ func (m *Map) subkey(name []byte) (e element, found bool) {
 	return m.decodeSubkey(subkey, data), true
 }
 
-// decodeSubkey decodes an element from the name and value of its subkey.
+// decodeSubkey decodes a hash field or set member from the name and value of its subkey. A short element name is in the
+// subkey's name, and a long one in its value. The stored expiry time is corrected by the map's [TimeOffset]. A
+// truncated subkey is reported as corruption.
 func (m *Map) decodeSubkey(subkey, data []byte) (e element) {
 	at, ok := 0, len(subkey) >= HashBytes
 	if ok && !m.isSet {

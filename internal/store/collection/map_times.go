@@ -27,8 +27,9 @@ func NextExpiry(head []byte) int64 {
 	return int64(binary.BigEndian.Uint64(head[1:]))
 }
 
-// setHasTimes converts the head to a form with or without expiry times. With times, the new head says that no
-// element expires, until Save calls updateNextExpiry.
+// setHasTimes converts the head of a hash to the format with or without expiry times, when the first field gets a TTL
+// or the last TTL is gone. Packed fields are encoded again, because only one format has a time in each. With times, the
+// new head says that no field expires, until Save calls updateNextExpiry.
 func (m *Map) setHasTimes(hasTimes bool) {
 	if hasTimes == (m.head[0]&flagTimes != 0) {
 		return
@@ -46,7 +47,8 @@ func (m *Map) setHasTimes(hasTimes bool) {
 	}
 }
 
-// updateNextExpiry writes to the head when the next element expires.
+// updateNextExpiry writes the earliest expiry time of the hash's fields to the head, so that [NextExpiry] needs no
+// scan. If no field has a TTL any more, it removes the times from the head.
 func (m *Map) updateNextExpiry() {
 	if m.head[0]&flagTimes == 0 {
 		return
@@ -82,7 +84,9 @@ func (m *Map) visitExpiring(visit func(at int64, name []byte) bool) {
 	m.each(func(e element) bool { return e.expireAt == 0 || visit(e.expireAt, e.Name) })
 }
 
-// countExpired returns how many expired elements are still stored.
+// countExpired returns how many expired elements are still stored, so that Len can leave them out. The expiry index of
+// a map with subkeys is ordered by time, so its scan ends at the first live element. Packed elements must all be
+// checked.
 func (m *Map) countExpired() (n int) {
 	if !m.isExpired(NextExpiry(m.head)) {
 		return 0
@@ -102,13 +106,15 @@ func (m *Map) AllWithExpiry(visit func(name, value []byte, expireAt int64) bool)
 	m.each(func(e element) bool { return m.isExpired(e.expireAt) || visit(e.Name, e.Value, e.expireAt) })
 }
 
-// Purge deletes up to limit expired elements, and no further one once their names have so many bytes. It returns how
-// many it deleted.
+// Purge deletes expired fields that are still stored, for the shard's background expiry, and returns how many it
+// deleted. It stops after limit fields, or once their names add up to the given number of bytes.
 func (m *Map) Purge(limit, bytes int) int {
 	type due struct {
 		at   int64
 		name []byte
 	}
+	// Collect first and delete afterwards: a scan of the store must not write. The expiry index of a map with subkeys
+	// is ordered by time, so its scan ends at the first live field.
 	var all []due
 	m.visitExpiring(func(at int64, name []byte) bool {
 		if m.isExpired(at) {

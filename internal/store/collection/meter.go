@@ -2,10 +2,10 @@ package collection
 
 // Meter limits the work of a command, during which the other commands of its core wait.
 type Meter interface {
-	// CanRead reports whether the command may read so many more subkeys, and refuses it if not. With zero it only
-	// reports whether the command is still running.
+	// CanRead reports whether the command may read this many more subkeys, and refuses the command if not. With zero it
+	// only reports whether the command has not been refused yet.
 	CanRead(subkeys int) bool
-	// CanReturn reports whether a reply may hold so many values with so many bytes, and refuses the command if not.
+	// CanReturn reports whether a reply may hold this many values and bytes, and refuses the command if not.
 	CanReturn(values, bytes int) bool
 	// Skim calls read under a much higher read limit. It is for scans that do little with each subkey, and that bound
 	// what they keep by other means.

@@ -77,6 +77,6 @@ func HeadOf(s Store) []byte {
 	return head
 }
 
-// MaxExpected is for how many elements memory is allocated before they are read: the stored number of elements may be
-// damaged.
+// MaxExpected limits the number of elements for which memory is allocated before they are read, because the stored
+// count may be corrupt.
 const MaxExpected = 1 << 16

@@ -13,9 +13,9 @@ func (op *Operation) DeclaresWrites() bool {
 	return true
 }
 
-// DenyOOM reports whether a full database must refuse the operation before executing it. As in Redis, that holds for
-// commands with the flag denyoom, and for functions and scripts with a shebang that declare neither allow-oom nor
-// no-writes.
+// DenyOOM reports whether a database that has reached its size limit must refuse the operation before executing it. As
+// in Redis, that holds for commands with the flag denyoom, and for functions and scripts with a shebang that declare
+// neither allow-oom nor no-writes.
 func (op *Operation) DenyOOM() bool {
 	switch {
 	case op.AllowOOM, op.Internal, !op.Writes():

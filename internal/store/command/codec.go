@@ -41,7 +41,9 @@ var ErrMalformed = errors.New("malformed encoding")
 // execute, such as an unknown command.
 var ErrInvalidOperation = errors.New("invalid operation")
 
-// AppendOperation appends the binary form of op to dst and returns the extended slice, which does not alias op.
+// AppendOperation appends the binary form in which op is forwarded to another node, and returns the extended slice,
+// which does not alias op. Options from later feature levels are optional prefix bytes, whose values are not database
+// numbers. The others are flags in the high bits of the database byte.
 func AppendOperation(dst []byte, op *Operation) []byte {
 	if op.NoTouch {
 		dst = append(dst, noTouchMark)
@@ -75,9 +77,10 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	return dst
 }
 
-// DecodeOperation decodes one operation from the start of data and returns the bytes after it. The operation aliases
-// data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments
-// but perhaps no Spec.
+// DecodeOperation decodes and validates one forwarded operation from the start of data, and returns the bytes after it.
+// The operation aliases data. Errors wrap [ErrMalformed]. An error also wraps [ErrInvalidOperation] if the encoding is
+// intact but this program cannot execute the command. Then rest is valid, so that the caller can reject the request
+// without closing the connection, and op has its arguments but perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 	isNoTouch, data := takeMark(data, noTouchMark)
 	isDated, data := takeMark(data, dated)
@@ -133,8 +136,8 @@ func takeMark(data []byte, mark byte) (found bool, rest []byte) {
 	return false, data
 }
 
-// Check returns an error if an operation from another node has a key that is too long, or a request id that is invalid
-// or not allowed for this command. Errors wrap [ErrMalformed].
+// Check returns an error if an operation from another node has a key that is too long, is a write with the read option
+// [Operation.Dated], or has a request id that is invalid or not allowed for this command. Errors wrap [ErrMalformed].
 func (op *Operation) Check() error {
 	for i := range op.NumKeys() {
 		if key := op.Key(i); len(key) > katakv.MaxKeyBytes {

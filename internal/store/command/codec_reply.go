@@ -58,6 +58,8 @@ func AppendReply(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, fa
 // AppendReplyWithSubcodes is [AppendReply] for a node at feature level 12.
 func AppendReplyWithSubcodes(dst []byte, r *Reply) []byte { return appendReply(dst, r, 0, true) }
 
+// appendReply appends the binary form in which a node answers a forwarded request. depth is the number of arrays around
+// r. Unless subcodes is set, an error's internal subcode is replaced by its public code, which older nodes can decode.
 func appendReply(dst []byte, r *Reply, depth int, subcodes bool) []byte {
 	checkEncodable(depth <= MaxReplyDepth, "nested too deeply")
 	dst = append(dst, byte(r.Kind))
@@ -103,6 +105,8 @@ func DecodeReply(data []byte) (r Reply, rest []byte, err error) {
 	return r, rest, nil
 }
 
+// decodeReply decodes one reply of another node from the start of data into r, which then aliases data. It returns the
+// bytes after the reply. depth is the number of arrays around it.
 func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 	if len(data) == 0 {
 		return nil, Malformed("reply of 0 bytes")
@@ -129,6 +133,9 @@ func decodeReply(r *Reply, data []byte, depth int) (rest []byte, err error) {
 	return data, nil
 }
 
+// decodeArray decodes the elements of an array-like reply of another node into r, and returns the bytes after them. The
+// data may be corrupt: the depth is limited to bound the recursion, and memory grows with the elements actually decoded
+// instead of the announced count.
 func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 	if depth == MaxReplyDepth {
 		return nil, Malformed("reply nested deeper than %d", MaxReplyDepth)
@@ -152,6 +159,8 @@ func decodeArray(r *Reply, data []byte, depth int) ([]byte, error) {
 	return data, nil
 }
 
+// decodeError decodes an error reply of another node into r, and returns the bytes after it. Slot and leader are always
+// encoded, whatever the error.
 func decodeError(r *Reply, data []byte) ([]byte, error) {
 	if len(data) == 0 {
 		return nil, Malformed("error without a code")
@@ -173,6 +182,7 @@ func decodeError(r *Reply, data []byte) ([]byte, error) {
 		return nil, Malformed("error leader")
 	}
 	r.Err = &katakv.Error{Message: string(message), Slot: katakv.Slot(slot), Leader: katakv.NodeID(leader)}
+	// Below feature level 12 only the public code is sent, so the subcode is recovered from the message.
 	r.Err.Code = subcode.FromLegacy(code, r.Err.Message)
 	return data, nil
 }

@@ -20,8 +20,9 @@ func (v Version) Max(other Version) Version {
 // Includes reports whether v is the other version or a later one.
 func (v Version) Includes(other Version) bool { return v.Max(other) == v }
 
-// DatedReply returns the reply to an operation that is [Operation.Dated]. Its keys have not changed after since, and
-// everything up to settled has taken effect.
+// DatedReply wraps the reply to a read with [Operation.Dated] in two versions of the shard, by which the client's node
+// checks that the replies of several shards form a consistent snapshot. The keys of the read have not changed after
+// since, and everything up to settled has taken effect.
 func DatedReply(reply Reply, since, settled Version) Reply {
 	return Reply{Kind: ReplyArray, Array: []Reply{
 		reply,

@@ -7,8 +7,8 @@ import "github.com/katakv/katakv/internal/base/keyevent"
 // NotifyDeleted reports that a key was deleted.
 func NotifyDeleted(tx Tx, key []byte) { tx.Event(keyevent.Generic, "del", key) }
 
-// NotifySet reports that a string was set, and that its expiry was if expires is true. If expireAt has passed, the key
-// is absent already, and reported as expired.
+// NotifySet emits the keyspace events for a string that was set: "set", and "expire" if expires says that the command
+// gave it a TTL. If expireAt has passed, the key is absent already, and "expired" follows.
 func NotifySet(tx Tx, key []byte, expires bool, expireAt int64) {
 	tx.Event(keyevent.String, "set", key)
 	if expires {
@@ -27,8 +27,9 @@ func NotifyRemoved(tx Tx, class keyevent.Classes, name string, key []byte, left 
 	}
 }
 
-// StoreResult replaces whatever the key holds by a collection of size elements, which write stores. If size is 0, it
-// only deletes the key. It returns size as the reply.
+// StoreResult stores the result of a command such as SUNIONSTORE. It deletes whatever the key holds, calls write to
+// store a collection of size elements, and emits the keyspace event. If size is 0, it only deletes the key, as in
+// Redis. It returns size as the reply.
 func StoreResult(tx Tx, key []byte, class keyevent.Classes, event string, size int, write func()) Reply {
 	existed := tx.Exists(key)
 	if existed {

@@ -48,6 +48,7 @@ func (f *Family) Add(specs ...*Spec) struct{} {
 			key := 1 + strings.Count(s.Name, "|")
 			s.FirstKey, s.LastKey, s.Step = key, key, 1
 		}
+		// Most commands have exactly one key. onlyKey lets them skip the general search for keys.
 		if s.FirstKey == s.LastKey && !s.Movable() {
 			s.onlyKey = s.FirstKey
 		}

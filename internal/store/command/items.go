@@ -13,7 +13,7 @@ const (
 	AtCursor PageStart = iota
 	// AtIndex means that a page starts at an index or a rank.
 	AtIndex
-	// AtID means that a page starts at the id of an entry, and goes on to older ones.
+	// AtID means that a page starts at the id of an entry, and continues with older ones.
 	AtID
 )
 
@@ -27,8 +27,8 @@ type Items struct {
 	ValidID func(text []byte) bool
 	// Numbered is set if elements are shown with their index.
 	Numbered bool
-	// Parts are the names of the parts of an element. That with the name [FieldsPart] is an array of fields and values
-	// in turn, any other is a string.
+	// Parts names the components of an element, such as field and value. The one named [FieldsPart] is an array of
+	// alternating fields and values, and any other is a string.
 	Parts []string
 }
 
@@ -55,8 +55,9 @@ func (i *Items) IsStart(text string) bool {
 	return err == nil || text == ""
 }
 
-// Page returns the operation that reads about count elements, from an index, a cursor or an id on; "" stands for the
-// first page. The start must be valid: see [Items.IsStart].
+// Page returns the Redis command with which the HTTP API and the CLI read about count elements of a collection. start
+// is an index, a scan cursor or a stream id, depending on the type, and must pass [Items.IsStart]; "" means the first
+// page. Streams are read from the newest entry ("+") to the oldest ("-").
 func (i *Items) Page(key []byte, start string, count int) Operation {
 	limit := strconv.AppendInt(nil, int64(count), 10)
 	if i.Start == AtID {

@@ -11,7 +11,8 @@ type JoinedReply struct {
 	err     *katakv.Error
 }
 
-// NewJoinedReply returns an empty reply to an operation that was divided into the given number of fragments.
+// NewJoinedReply returns an accumulator for the replies to a multi-key command, such as MGET or DEL, that was divided
+// into the given number of fragments. It starts as an array with a place for each key, as OK, or as a sum of zero.
 func NewJoinedReply(op *Operation, fragments int) *JoinedReply {
 	j := &JoinedReply{left: fragments, writes: op.Writes()}
 	switch op.Spec.Join {
@@ -34,6 +35,7 @@ func (j *JoinedReply) Add(keys []int, reply *Reply) bool {
 	j.left--
 	switch reply.Kind {
 	case ReplyError:
+		// An unknown outcome overrides other errors: the client must learn that the write may have been applied.
 		if j.err == nil || reply.Err.Code.Outcome() == katakv.OutcomeUnknown {
 			j.err = reply.Err
 		}

@@ -8,8 +8,9 @@ type KeyGroup[T comparable] struct {
 	Keys []int
 }
 
-// GroupKeys divides the keys of an operation by what of returns for their slots, such as the shard. Groups have the
-// order of their first keys.
+// GroupKeys groups the keys of a multi-key operation, so that it can be divided into fragments. The function of maps a
+// key's slot to its group, such as the shard. Groups are in the order of their first keys, and hold positions among the
+// operation's keys.
 func GroupKeys[T comparable](op *Operation, of func(katakv.Slot) T) []KeyGroup[T] {
 	var groups []KeyGroup[T]
 	position := make(map[T]int)

@@ -19,7 +19,7 @@ func DefaultLimits() Limits {
 }
 
 // Check returns CodeTooLarge if a key or another argument of op exceeds its limit. It is called before anything is
-// applied.
+// applied. An argument that encodes a value, such as the payload of RESTORE, may be longer by [Spec.ValueOverhead].
 func (l Limits) Check(op *Operation) *katakv.Error {
 	s := op.Spec
 	keys := s.keyPositions(op.Args)

@@ -18,21 +18,22 @@ type Operation struct {
 	Args [][]byte
 	// Idempotent is set for a write with a request id.
 	Idempotent *Idempotent
-	// Wait says how the operation waits if it finds nothing; nil: it does not wait, as in a transaction or script.
+	// Wait says how a blocking command waits if it finds no elements. It is nil if the operation does not block, as in
+	// a transaction or script.
 	Wait *Wait
 	// ScriptRules are the access rules of the user, with which a shard checks the commands that a script calls; see
 	// [scripting.SetAuthorizers]. Empty rules allow everything.
 	ScriptRules []byte
 	// DB is the number of the database.
 	DB uint8
-	// Internal is set for writes that the cluster makes itself, also while it takes none of clients.
+	// Internal is set for the cluster's own writes, which are accepted even while those of clients are refused.
 	Internal bool
 	// AllowOOM lets a full database accept the operation despite [SpecDenyOOM], because it is one step of a command or
 	// script that is allowed there. It reaches other nodes only within a [txn.Participant], from feature level 11 on.
 	AllowOOM bool
 	// NoTouch keeps the operation from updating the access statistics of its keys, unless it is a TOUCH.
 	NoTouch bool
-	// Dated is set for a read whose reply also says since when its keys are as it has found them; see [DatedReply].
+	// Dated is set for a read whose reply also says since which shard version its keys are unchanged; see [DatedReply].
 	Dated bool
 	// ReportsReads is set if the replies of scripts also name the undeclared keys that they have read; see
 	// [scripting.Reads]. It needs feature level 11.
@@ -40,8 +41,8 @@ type Operation struct {
 	// AnySlot lets a script, transaction or command use all slots of the shard of [Operation.Slot], in one log entry.
 	// A key of another shard refuses it as a whole with [ErrLacksSlots]. It needs feature level 11.
 	AnySlot bool
-	// PerShard is set if each shard may execute its share of the keys for itself: the client has said KATA EACH. It is
-	// not sent to other nodes.
+	// PerShard is set by KATA EACH: each shard may execute its fragment independently, without atomicity. It is not
+	// sent to other nodes.
 	PerShard bool
 }
 
@@ -54,7 +55,9 @@ func Parse(args [][]byte) (Operation, *katakv.Error) {
 	return s.Operation(args)
 }
 
-// Operation checks the options in args and returns the operation, which aliases args. args must have passed [Resolve].
+// Operation checks the options in args and returns the operation for a shard, which aliases args. args must have passed
+// [Resolve]. A prefix such as KATA ONCE gives the operation of its inner command. An alias gives that of the command it
+// stands for, which nodes of every release understand. A command that the server answers without a shard is an error.
 func (s *Spec) Operation(args [][]byte) (Operation, *katakv.Error) {
 	if s.ParseInner != nil {
 		return s.ParseInner(args)
@@ -147,7 +150,8 @@ func (op *Operation) Key(i int) []byte {
 	return op.Args[p.at(i)]
 }
 
-// Fragment returns the same command on a subset of its keys, given by their positions among the keys. Only commands
+// Fragment returns the same command for a subset of its keys, such as one shard's share of an MSET. keys are positions
+// among the operation's keys. Each key is copied with the Step-1 arguments after it, such as its value. Only commands
 // with a [Spec.Join] can be divided.
 func (op *Operation) Fragment(keys []int) Operation {
 	s, fragment := op.Spec, *op
@@ -165,8 +169,9 @@ func (op *Operation) Fragment(keys []int) Operation {
 // KeySlot returns the slot of the i-th key.
 func (op *Operation) KeySlot(i int) katakv.Slot { return slot.In(op.DB, op.Key(i)) }
 
-// Slot returns the slot that decides which shard executes the operation: that of its first key, or the slot that it
-// names.
+// Slot returns the slot that decides which shard executes the operation: that of its first key. Without keys, a command
+// on a whole database or a script with numkeys 0 uses the slot of the empty key in its database. Any other command has
+// the slot number as its first argument.
 func (op *Operation) Slot() katakv.Slot {
 	if at := op.Spec.onlyKey; at > 0 {
 		return slot.In(op.DB, op.Args[at])
@@ -200,7 +205,7 @@ func (op *Operation) OneSlot() bool {
 }
 
 // NeedsOneMoment reports whether a command such as MSET or MGET, which could be divided by its keys, has keys in
-// several slots and must take effect at one moment in all of them.
+// several slots and must be atomic across all of them.
 func (op *Operation) NeedsOneMoment() bool {
 	return op.Spec.Join != JoinNone && !op.PerShard && !op.OneSlot()
 }
@@ -216,7 +221,7 @@ func (op *Operation) Shard() katakv.ShardID { return katakv.ShardID(op.number())
 // part of the shard's state.
 func (op *Operation) AsksLeader() bool { return op.Spec.asksLeader() }
 
-// CountsKeys reports whether the operation goes through keys, and takes longer the more there are.
+// CountsKeys reports whether the operation iterates over stored keys, so that its cost grows with their number.
 func (op *Operation) CountsKeys() bool {
 	return op.Spec.Flags.Has(SpecCountsKeys)
 }
@@ -235,7 +240,8 @@ func (op *Operation) number() int64 {
 	return n
 }
 
-// Bytes returns roughly how much memory the operation takes. Queues use it to limit their size.
+// Bytes estimates how much memory the operation takes. Queues use it to limit their size. The constants approximate the
+// overhead of the structs, and of a slice header for each argument.
 func (op *Operation) Bytes() int {
 	n := 48 + len(op.ScriptRules)
 	for _, arg := range op.Args {

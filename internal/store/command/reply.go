@@ -99,11 +99,15 @@ func (r *Reply) Bytes() int {
 	return n
 }
 
-// TakePublished calls publish for each message that scripts have published, and removes the messages from the reply.
+// TakePublished calls publish for each pub/sub message in the reply to a script or transaction, and leaves only the
+// reply for the client. A script's PUBLISH is deferred in this way, so that the client's node sends the messages only
+// after the script has taken effect.
 func (r *Reply) TakePublished(publish func(channel, data []byte, sharded bool)) {
 	switch r.Kind {
 	case ReplyPublishing:
 		for i := 1; i+1 < len(r.Array); i += 2 {
+			// The kind of the channel is a tag: a status is a shard channel, and an integer marks the list of keys that
+			// the script has read, which is dropped.
 			if kind := r.Array[i].Kind; kind != ReplyInt {
 				publish(r.Array[i].Bulk, r.Array[i+1].Bulk, kind == ReplyStatus)
 			}

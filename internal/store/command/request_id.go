@@ -53,7 +53,8 @@ func (op *Operation) TakesRequestID() bool {
 // feature level 12 cannot decode it.
 func (op *Operation) KeylessIdempotent() bool { return op.Idempotent != nil && op.NumKeys() == 0 }
 
-// checkRequestID returns an error if the request id is invalid, or if the operation must not have one.
+// checkRequestID returns an error if an operation from another node has an invalid request id or retention, or has a
+// request id although it needs none ([Operation.TakesRequestID]). Retentions are encoded in whole milliseconds.
 func checkRequestID(op *Operation) error {
 	o := op.Idempotent
 	switch {

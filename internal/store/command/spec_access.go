@@ -17,7 +17,8 @@ var keyAccess = ByCommand(map[string]string{
 	"RW access delete;OW insert": "renamenx",
 })
 
-// ByCommand turns a map from a text to the commands that have it, with spaces between, into one from commands to texts.
+// ByCommand inverts a table that is written compactly: it turns a map from a property to a space-separated list of
+// command names into a map from each command name to its property.
 func ByCommand(commandsOf map[string]string) map[string]string {
 	texts := map[string]string{}
 	for text, commands := range commandsOf {
@@ -28,7 +29,9 @@ func ByCommand(commandsOf map[string]string) map[string]string {
 	return texts
 }
 
-// KeyAccess returns Redis's flags for the first key of the command, and for its other keys.
+// KeyAccess returns the flags of Redis's key specifications, such as "RW" and "update", for the first key of the
+// command and for its other keys. COMMAND reports them, and ACL key permissions follow from them. In the table, a
+// semicolon separates the two lists if they differ.
 func (s *Spec) KeyAccess() (first, others []string) {
 	access, known := keyAccess[s.FullName()]
 	switch {
@@ -64,6 +67,8 @@ func (s *Spec) KeyNeeds(args [][]byte) (first, others Needs) {
 	return s.needs[0], s.needs[1]
 }
 
+// needsOf returns the ACL key permissions that follow from the flags of a Redis key specification. As in Redis, "RO",
+// "RW" and the like do not count: only "access" reveals the value, and so needs read permission.
 func needsOf(access []string) (n Needs) {
 	for _, word := range access {
 		switch word {
@@ -90,11 +95,13 @@ var valueReturning = ByCommand(map[string]string{
 	"values": "sort",
 })
 
-// ReturnsValues reports whether the reply may hold what clients have stored, and so may be large.
+// ReturnsValues reports whether the reply may contain stored values, and so may be large. The server delays such writes
+// while unread replies exceed their memory budget.
 func (op *Operation) ReturnsValues() bool {
 	if !op.Writes() || op.MayHaveScripts() {
 		return true
 	}
+	// SET returns the old value only with the option GET, which is also when it needs read permission.
 	if op.Spec.Name == "set" {
 		needs, _ := op.Spec.KeyNeeds(op.Args)
 		return needs&NeedsRead != 0

@@ -27,7 +27,8 @@ var specialCategories = ByCommand(map[string]string{
 	"@admin @dangerous @slow": "debug " + refusedAdminCommands,
 })
 
-// Categories returns the command's ACL categories, such as "@read", in a fixed order.
+// Categories returns the command's ACL categories, such as "@read", in a fixed order. They follow from its flags and
+// group, except for the commands in specialCategories, which Redis classifies differently.
 func (s *Spec) Categories() []string {
 	if categories, ok := specialCategories[s.FullName()]; ok {
 		return strings.Fields(categories)

@@ -7,7 +7,8 @@ var writeEvidence = ByCommand(map[string]string{
 })
 
 // Modified reports whether a reply proves that the operation has modified its i-th key. If it returns false, the key
-// may or may not have changed.
+// may or may not have changed. CLIENT TRACKING with NOLOOP uses it to recognize a client's own writes. writeEvidence
+// names the kind of reply that is proof for each command.
 func (op *Operation) Modified(i int, reply *Reply) bool {
 	if reply.Kind == ReplyError || i > 0 && op.Spec.Join == JoinNone { // further keys are sources
 		return false
@@ -20,6 +21,7 @@ func (op *Operation) Modified(i int, reply *Reply) bool {
 	case "positive":
 		return reply.Kind == ReplyInt && reply.Int > 0
 	case "count":
+		// A lower count does not say which of the keys were modified.
 		return reply.Int == int64(op.NumKeys())
 	case "element":
 		return reply.Kind == ReplyBulk || len(reply.Array) > 0

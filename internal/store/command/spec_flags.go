@@ -19,7 +19,7 @@ const (
 	SpecStale
 	// SpecFast marks a command that takes constant or logarithmic time.
 	SpecFast
-	// SpecNoAuth marks a command that works before the client has signed in.
+	// SpecNoAuth marks a command that works before the client has authenticated.
 	SpecNoAuth
 	// SpecNoMulti marks a command that is refused between MULTI and EXEC.
 	SpecNoMulti

@@ -71,7 +71,8 @@ func listed(name, list string) bool {
 	return false
 }
 
-// InfoFlags returns the flags that COMMAND INFO reports.
+// InfoFlags returns the flags that COMMAND INFO reports, which must match those of Redis. Each is derived from the row,
+// and then corrected by its lists of exceptions. A container such as CLUSTER has none: its subcommands have their own.
 func (s *Spec) InfoFlags() (flags []string) {
 	name := s.FullName()
 	if s.Container() && name != "debug" { // DEBUG has no subcommands in Redis's table

@@ -2,11 +2,14 @@ package command
 
 import "github.com/katakv/katakv/internal/store/syntax"
 
-// KeyPositions says which arguments of a command are keys: n keys from position first on, one every step arguments. If
-// separate is not zero, the argument there is a key too, and comes first, such as the target of ZUNIONSTORE.
+// KeyPositions says which arguments of a command are keys: N keys, starting at position First, one every Step
+// arguments. If Separate is not zero, the argument there is a key too, and comes first, such as the target of
+// ZUNIONSTORE.
 type KeyPositions struct{ Separate, First, N, Step int }
 
-// keyPositions returns the positions of the keys in args, which must have passed [Spec.Check].
+// keyPositions returns the positions of the keys in args, which must have passed [Spec.CheckArity]. Unless the command
+// has its own way to find them, they follow from FirstKey, LastKey and Step, where a negative LastKey counts from the
+// end.
 func (s *Spec) keyPositions(args [][]byte) KeyPositions {
 	switch {
 	case s.onlyKey > 0:
@@ -73,8 +76,8 @@ func (s *Spec) HasKeys() bool { return s.FirstKey > 0 || s.CountAt > 0 || s.Stre
 // Movable reports whether FirstKey, LastKey and Step are not enough to find all keys, as Redis's flag movablekeys does.
 func (s *Spec) Movable() bool { return s.FindKeys != nil || s.CountAt > 0 }
 
-// Keys returns the arguments that are keys. args must have passed [Spec.CheckArity]. The result aliases args if the
-// keys are adjacent; otherwise it is allocated.
+// Keys returns the arguments that are keys; for a prefix such as KATA ONCE, those of the inner command. args must have
+// passed [Spec.CheckArity]. The result aliases args if the keys are adjacent; otherwise it is allocated.
 func (s *Spec) Keys(args [][]byte) [][]byte {
 	if !s.HasKeys() || len(args) <= s.FirstKey {
 		return nil

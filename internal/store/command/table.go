@@ -22,8 +22,9 @@ var (
 	table, nodeTable map[string]*Spec
 )
 
-// Install builds the table from all data types and the other families of commands. Package catalog calls it once,
-// when it is initialized. It panics if a type is incomplete, or a name or number is used twice.
+// Install builds the command table from all data types and the other families (groups of related commands), and merges
+// their per-command properties into this package's tables. Package catalog calls it once, when it is initialized. It
+// panics if a type is incomplete, a name or number is used twice, or a family has rows but is not listed.
 func Install(types []*DataType, others ...*Family) {
 	invariant.Check(table == nil, "the command table is installed twice")
 	for _, d := range types {
@@ -47,12 +48,14 @@ func Install(types []*DataType, others ...*Family) {
 	markNoTouch(internal)
 }
 
-// checkInstalled stops a program that would otherwise take every command and type for unknown.
+// checkInstalled panics if the command table is missing. The program would otherwise treat every command and type as
+// unknown.
 func checkInstalled() {
 	invariant.Check(table != nil, "the command table is missing: import internal/store/command/catalog")
 }
 
-// buildSorted puts subcommands into their containers, and sorts and numbers the rows.
+// buildSorted returns the top-level commands, sorted by name. It attaches each row with a name such as
+// "object|encoding" to its container, and gives all commands and subcommands consecutive ids; see [Spec.ID].
 func buildSorted(rows []*Spec) []*Spec {
 	var all, subcommands []*Spec
 	for _, s := range rows {
@@ -160,6 +163,8 @@ func Resolve(args [][]byte) (*Spec, *katakv.Error) {
 }
 
 // UnknownCommand returns the error for a command that does not exist, in Redis's words because clients match on them.
+// For a Redis command that KataKV deliberately lacks, it gives the reason. Otherwise it echoes the start of the
+// arguments, as Redis does.
 func UnknownCommand(args [][]byte) *katakv.Error {
 	if why, known := UnsupportedReason(args[0]); known {
 		return syntax.Invalidf("unknown command '%s': %s", syntax.Printable(args[0]), why)

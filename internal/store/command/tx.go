@@ -50,8 +50,8 @@ type Tx interface {
 	// may depend on the number.
 	Random() uint64
 
-	// Used returns for how many milliseconds a key was not used, and Redis's counter of how often it is. It returns
-	// false if nobody records that for all keys of the database; idle is then a lower bound.
+	// Used returns a key's idle time in milliseconds, and its LFU counter as in Redis. known is false if the shard
+	// keeps no access statistics for all keys of the database; idle is then a lower bound.
 	Used(key []byte) (idle int64, frequency uint8, known bool)
 
 	// Now returns the time of the shard's clock, in milliseconds since 1970.
@@ -103,10 +103,10 @@ type Walk struct {
 	First, Last katakv.Slot
 	// Hash is the lowest CRC-32C of a key that is visited in the slot First. It is ignored in database 0.
 	Hash uint32
-	// Prefix is a hint: keys that do not begin with it may be left out. Some are still visited, and show the caller
-	// how far the walk has come.
+	// Prefix is a hint: keys that do not begin with it may be left out. Some are still visited, and show the caller the
+	// progress of the walk.
 	Prefix []byte
-	// Brief ends the walk early, so that a read does not delay others for long.
+	// Brief limits the walk to about a millisecond's worth of keys, so that a read does not delay others for long.
 	Brief bool
 }
 

@@ -78,6 +78,8 @@ type DataType struct {
 
 var dataTypes [maxType + 1]*DataType
 
+// install registers the data type under its stored number, at startup. It panics if a required field is missing, or if
+// another type has the same number, name or RDB type: records, filters and RESTORE identify a type by those.
 func (d *DataType) install() {
 	invariant.Check(d.ID != TypeNone && d.ID <= maxType && dataTypes[d.ID] == nil,
 		"data type %s needs an unused number from 1 to %d", d.Name, maxType)
@@ -141,8 +143,8 @@ func IsCollection(number int64) bool {
 	return number > int64(TypeString) && number <= maxType && Type(number).DataType() != nil
 }
 
-// HeadLevel returns the feature level that is needed to store a value with a head; zero if every level with
-// collections will do.
+// HeadLevel returns the feature level that a cluster needs to store a value of a type with this head: that of the type,
+// or a higher one if the head uses newer features. It returns zero if every level with collections will do.
 func HeadLevel(of Type, head []byte) (level katakv.FeatureLevel) {
 	d := of.DataType()
 	if d != nil && d.FeatureLevel() > feature.Collections {

@@ -40,7 +40,8 @@ var UnsupportedCommands = []Unsupported{
 	{"replconf trimslots", "it belongs to the replication and slot migration of Redis; KataKV uses Raft"},
 }
 
-// UnsupportedReason looks up a command's name in UnsupportedCommands.
+// UnsupportedReason returns why KataKV lacks a command of Redis, Valkey or a module, for the "unknown command" error.
+// It looks the name up in UnsupportedCommands, in any case, where "bf.*" matches all commands of that module.
 func UnsupportedReason(name []byte) (reason string, known bool) {
 	wanted := string(syntax.Lower(nil, name[:min(len(name), maxNameBytes)]))
 	module, _, dotted := strings.Cut(wanted, ".")
@@ -54,7 +55,8 @@ func UnsupportedReason(name []byte) (reason string, known bool) {
 	return "", false
 }
 
-// Lacks reports whether KataKV cannot execute the command with a full name such as "get" or "config|get", and why.
+// Lacks reports whether KataKV cannot execute the command with a full name such as "get" or "config|get", and why. The
+// survey before a migration from Redis uses it. A command may be unknown, or be in the table only to be refused.
 func Lacks(fullName string) (reason string, lacks bool) {
 	name, subcommand, divided := strings.Cut(fullName, "|")
 	s, found := Lookup([]byte(name))

@@ -48,8 +48,10 @@ func (r *Reply) NoElements() bool { return r.Kind == ReplyNil || r.Kind == Reply
 // WrongType reports whether a key had another type of value than the operation needs.
 func (r *Reply) WrongType() bool { return r.Kind == ReplyError && r.Err.Code == katakv.CodeWrongType }
 
-// WaitingSpec completes the row of a blocking command, which has a timeout in seconds among its arguments
-// ([Spec.TimeoutAt]) and takes elements. Its options are checked first, then the timeout.
+// WaitingSpec completes the row of a blocking command such as BLPOP. Such a command pops elements from a
+// collection of the given type and has a timeout in seconds among its arguments ([Spec.TimeoutAt]). s.Options is
+// extended to check the timeout after the other options, and s.Wait is set, which describes to the shard's leader how
+// to block the client.
 func WaitingSpec(of Type, s *Spec) *Spec {
 	at := func(args [][]byte) int {
 		if s.TimeoutAt < 0 {
@@ -77,8 +79,9 @@ func WaitingSpec(of Type, s *Spec) *Spec {
 	return s
 }
 
-// AtOnce returns an operation that waits for elements as one that does not. If it takes elements of several keys, it
-// only looks at the i-th.
+// AtOnce returns a non-blocking copy of a blocking operation such as BLPOP. If the operation waits on several keys, the
+// copy has only the i-th, and its numkeys argument becomes 1. A node that serves a blocking command on several slots
+// tries the keys one at a time with such copies.
 func (op *Operation) AtOnce(i int) Operation {
 	now := *op
 	now.Wait = nil

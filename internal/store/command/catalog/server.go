@@ -12,7 +12,8 @@ const anyState = command.SpecLoading | command.SpecStale
 
 var _ = serverCommands.Add(serverSpecs()...)
 
-// serverSpecs are the commands that describe the node and its commands.
+// serverSpecs returns the rows of the command table for server administration, such as INFO, CONFIG and ACL. They have
+// no Exec, because the server answers them without a shard.
 func serverSpecs() []*command.Spec {
 	return slices.Concat(observingSpecs(), savingSpecs(), []*command.Spec{
 		command.ContainerSpec("acl", anyState, "6.0.0", "Groups the commands for users", aclSpecs()...),
@@ -51,7 +52,8 @@ func commandSpecs() []*command.Spec {
 	}
 }
 
-// configSpecs are the subcommands of CONFIG.
+// configSpecs returns the rows for the subcommands of CONFIG, which the server answers without a shard. A row with a
+// Refusal exists only to tell the user why the command is not supported.
 func configSpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("get", -3, observing, "parameter [parameter ...]", "2.0.0", "O(N) for N parameters",

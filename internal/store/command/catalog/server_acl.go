@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/katakv/katakv/internal/store/command"
 
-// aclSpecs are the subcommands of ACL.
+// aclSpecs returns the rows for the subcommands of ACL, which the server answers without a shard. A row with a Refusal
+// exists only to tell the user why the command is not supported.
 func aclSpecs() []*command.Spec {
 	const file = "the cluster stores the users; only redis-server with an aclfile has a file"
 	return []*command.Spec{

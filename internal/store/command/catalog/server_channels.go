@@ -7,8 +7,8 @@ import (
 
 var _ = serverCommands.Add(channelSpecs()...)
 
-// channelSpecs are the commands to publish and subscribe. Every node accepts those for shard channels, too, because
-// messages go to all nodes.
+// channelSpecs returns the rows of the pub/sub commands, which the server answers without a shard. Unlike in Redis
+// Cluster, every node accepts those for shard channels too, because messages go to all nodes.
 func channelSpecs() []*command.Spec {
 	const flags = anyState
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {

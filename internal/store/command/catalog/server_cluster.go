@@ -15,7 +15,8 @@ var _ = clusterCommands.Add(
 	command.ServerSpec("asking", 1, connectionFlags, "", "3.0.0", "O(1)",
 		"Has no effect; no node ever answers ASK"))
 
-// clusterSubcommands are the subcommands of CLUSTER, and those of Redis that operators may try.
+// clusterSubcommands returns the rows for the subcommands of CLUSTER: those that describe the topology to clients, and
+// refusals for the Redis Cluster administration commands that operators may try.
 func clusterSubcommands() []*command.Spec {
 	specs := []*command.Spec{
 		command.ServerSpec("info", 2, anyState, "", "3.0.0", "O(1)", "Returns the state of the cluster"),
@@ -55,6 +56,8 @@ func clusterSubcommands() []*command.Spec {
 	return append(specs, refusedClusterSubcommands()...)
 }
 
+// refusedClusterSubcommands returns rows for the subcommands that administer a Redis Cluster by hand. They exist so
+// that the error names the alternative, instead of reporting an unknown subcommand.
 func refusedClusterSubcommands() (specs []*command.Spec) {
 	for _, name := range []string{
 		"addslots", "addslotsrange", "bumpepoch", "delslots", "delslotsrange", "failover", "flushslots", "forget",

@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/katakv/katakv/internal/store/command"
 
-// observing are the flags of commands that only return information about the node.
+// observing are the flags of administration commands that also work while the node starts or the cluster is
+// unavailable.
 const observing = command.SpecAdmin | anyState
 
 // observingSpecs are the commands with which operators monitor a node.
@@ -89,7 +90,8 @@ func memorySpecs() []*command.Spec {
 	}
 }
 
-// debugSpecs are the subcommands of DEBUG that do no harm, and those that people may try.
+// debugSpecs returns the rows for the subcommands of DEBUG, which the tests of client libraries use. The harmless ones
+// are supported. The others have rows only so that their error explains the refusal.
 func debugSpecs() []*command.Spec {
 	specs := []*command.Spec{
 		command.ServerSpec("sleep", 3, observing, "seconds", "2.2.13", "O(1)",

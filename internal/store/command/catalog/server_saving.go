@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/katakv/katakv/internal/store/command"
 
-// savingSpecs are the commands about persistence and replication.
+// savingSpecs returns the rows for Redis's persistence and replication commands. KataKV syncs and replicates every
+// write itself, so each of them either returns at once or is refused with a message that names the alternative.
 func savingSpecs() []*command.Spec {
 	const (
 		role = "the cluster chooses leaders and copies data by itself; see `katakv drain`, `katakv move` and " +

@@ -12,23 +12,23 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// FeedAppend adds entries to a stream that the cluster fills with changes. The stream itself holds the position up to
-// which it has them. So however many nodes write it at a time, and however often an append is sent, each change is
-// added once.
+// FeedAppend adds entries to a CDC stream: a Redis stream that the cluster fills with changes. The stream also stores
+// its position in the change log, and the append is a compare-and-swap on that position. So each change is added once,
+// even if several nodes write the stream or an append is retried.
 type FeedAppend struct {
 	Database uint8 // an internal number: see package slot
 	Key      []byte
-	// After is the position that the stream must have for the append to take effect; empty: the key is free.
+	// After is the position that the stream must have for the append to take effect; empty for a new stream.
 	After []byte
-	// Position is the one that the stream has afterwards. If it is empty, nothing is written: the reply says where the
-	// stream is.
+	// Position is the stream's position after the append. If it is empty, nothing is written, and the reply only
+	// reports the current position.
 	Position  []byte
 	KeepBytes int64
 	Entries   FeedEntries
 }
 
-// FeedEntries holds entries of a stream: for each the number of its texts, then these, names and values in turn, each
-// after its length. Numbers are uvarints.
+// FeedEntries holds encoded stream entries. Each is the number of its strings, then those strings: alternating field
+// names and values, each after its length. Numbers are uvarints.
 type FeedEntries []byte
 
 // Append returns the entries with another one.
@@ -40,7 +40,8 @@ func (l FeedEntries) Append(fields ...[]byte) FeedEntries {
 	return l
 }
 
-// Each calls visit for each entry, whose fields alias the list. It returns false if the list is malformed.
+// Each decodes the stream entries and calls visit with the alternating field names and values of each, which alias the
+// list. It returns false if the list is malformed.
 func (l FeedEntries) Each(visit func(fields [][]byte)) bool {
 	for rest := []byte(l); len(rest) > 0; {
 		n, after, ok := command.TakeUvarint(rest)
@@ -81,6 +82,9 @@ var _ = Commands.AddInternal(&command.Spec{
 	Exec: appendFeed,
 })
 
+// appendFeed executes a [FeedAppend]: it adds change events to a CDC stream, trims the stream to its size limit, and
+// stores the new position in the change log with it. It writes nothing unless the stored position equals the expected
+// one, so retries and competing nodes cannot add a change twice. The reply has the stream's position in either case.
 func appendFeed(tx command.Tx, args [][]byte) command.Reply {
 	key, after, position, entries := args[1], args[2], args[3], FeedEntries(args[5])
 	keep, _ := syntax.ParseInt(args[4])
@@ -92,12 +96,15 @@ func appendFeed(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	f := readFeedState(s.Source())
-	if len(f.position) == 0 && s.LastID() != (stream.ID{}) { // else a reader has created its group in advance
+	// A stream without a position that has had entries belongs to a client. One that has had none is adopted: a reader
+	// has created its consumer group in advance.
+	if len(f.position) == 0 && s.LastID() != (stream.ID{}) {
 		return command.ErrorReply(errFeedKeyTaken)
 	}
 	if len(position) == 0 || !bytes.Equal(f.position, after) {
 		return feedPositionReply(f.position, false)
 	}
+	// Ids must ascend, even if the shard's clock is behind the last id.
 	id := stream.ID{Ms: max(s.LastID().Ms, uint64(tx.Now())), Seq: s.LastID().Seq}
 	entries.Each(func(fields [][]byte) {
 		id.Seq++
@@ -137,7 +144,7 @@ func DecodeFeedPosition(r *command.Reply) (position []byte, appended bool, err e
 	return a[0].Bulk, a[1].Int == 1, nil
 }
 
-// feedSections is into how many sections a stream is divided, to remove the oldest of them at a time.
+// feedSections is the number of sections into which a full CDC stream is divided. Trimming removes whole sections.
 const feedSections = 32
 
 // feedState is what a stream that the cluster fills holds besides its entries:
@@ -155,6 +162,8 @@ type feedSection struct {
 	bytes int64
 }
 
+// readFeedState decodes the bookkeeping that is stored with a CDC stream: its position in the change log, and the last
+// id and size of each section of entries, by which it is trimmed. Empty data, as in a new stream, gives the zero state.
 func readFeedState(data []byte) (f feedState) {
 	position, rest, ok := command.TakeBytes(data, len(data))
 	f.position = position
@@ -180,7 +189,8 @@ func (f *feedState) append(dst []byte) []byte {
 	return dst
 }
 
-// add records an entry of a size, in a stream that may have keep bytes.
+// add counts an entry of size bytes toward the newest section, or starts a new section if that one is full. keep is the
+// stream's size limit in bytes.
 func (f *feedState) add(id stream.ID, size, keep int64) {
 	if n := len(f.sections); n == 0 || f.sections[n-1].bytes+size > keep/feedSections {
 		f.sections = append(f.sections, feedSection{})
@@ -189,8 +199,9 @@ func (f *feedState) add(id stream.ID, size, keep int64) {
 	last.last, last.bytes = id, last.bytes+size
 }
 
-// trim forgets the oldest sections, until the others have keep bytes at most. It returns an id below the first entry
-// that stays, and above all others; 0-0 if all stay.
+// trim drops the oldest sections (runs of entries) of a CDC stream from the bookkeeping, until the others have at most
+// keep bytes or only one is left. It returns the id just after the last dropped entry, to which the caller trims the
+// stream as with XTRIM MINID; 0-0 if nothing was dropped.
 func (f *feedState) trim(keep int64) (first stream.ID) {
 	size := int64(0)
 	for _, s := range f.sections {

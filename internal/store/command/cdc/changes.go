@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// CrossShard identifies a transaction that has write commands for several shards. The zero value stands for none.
+// CrossShard identifies a transaction that has write commands for several shards. The zero value means none.
 type CrossShard struct {
 	ID     txn.ID
 	Shards int
@@ -32,8 +32,8 @@ const (
 	KeyExpired
 	// KeysFlushed means that all keys of a database are deleted, or those in Slots.
 	KeysFlushed
-	// ShardSplit means that the shard has given some of its slots to Child. Their further changes are in that shard's
-	// history, from the next index on.
+	// ShardSplit means that the shard has moved some of its slots to Child. Their further changes are in that shard's
+	// change log, starting at the next index.
 	ShardSplit
 	// ParticipantApplied follows a shard's changes of a cross-shard transaction, also if there are none.
 	ParticipantApplied
@@ -66,8 +66,7 @@ type KeyChange struct {
 	Value    []byte
 	HasValue bool
 
-	// Dump is what DUMP returned for the key behind the change, if the query asks for that and the log entry has all of
-	// the value.
+	// Dump is the key's DUMP payload after the change, if the query asks for it and the log entry has the whole value.
 	Dump []byte
 	// Partly says that Elements are all that has changed of a large hash, set or sorted set, besides its expiry.
 	Partly   bool
@@ -92,21 +91,21 @@ type ElementChange struct {
 // Query asks a shard for changes of keys from its history. Any replica can answer.
 type Query struct {
 	Shard katakv.ShardID
-	// From is the first log index that is wanted. Zero asks for no changes, but where the next one will be.
+	// From is the first log index that is wanted. Zero returns no changes, only the index that the next one will have.
 	From katakv.Index
 	// Timelines makes the shard check Timeline, and end the page with the timeline of From. It needs feature level 11.
 	Timelines bool
 	// Timeline is the one on which the reader has come to From; zero: not known.
 	Timeline katakv.TimelineID
-	// Locate, with Timelines, asks for no changes, but for the timeline of the entry at From.
+	// Locate, with Timelines, returns no changes, only the timeline of the entry at From.
 	Locate bool
 	// MaxBytes is the size from which a page is full. A page never divides the changes of a log entry.
 	MaxBytes int
-	// Prefix is that of the wanted keys.
+	// Prefix selects the keys that begin with it.
 	Prefix []byte
-	// Database is the wanted one, as clients number them; AllDatabases: each of them.
+	// Database selects one database, as clients number them, or AllDatabases.
 	Database uint8
-	// Type is that of the wanted values; TypeNone: all types. Deletions do not say what was deleted: all are wanted.
+	// Type selects the values of one type; TypeNone selects all. Deletions do not record a type, so they always match.
 	Type command.Type
 	// Values asks for the values of short strings.
 	Values bool
@@ -124,17 +123,19 @@ type Query struct {
 // AllDatabases is the Database of a query for the changes of all databases.
 const AllDatabases = 0xff
 
-// Wants reports whether a change is one of those that the query asks for.
+// Wants reports whether a change passes the CDC query's filters by type, database and key prefix. A shard split always
+// passes, because the reader must follow the new shard. A flush has no key, so the prefix does not apply to it.
 func (q *Query) Wants(c *KeyChange) bool {
 	if c.Effect == ShardSplit || c.Effect == ParticipantApplied {
 		return c.Effect == ShardSplit || q.Applied
 	}
 	ofType := c.Effect != KeySet || q.Type == command.TypeNone || q.Type == c.Type
+	// The modulo maps the internal database slot.Single to 0, as clients number it.
 	return ofType && (q.Database == AllDatabases || q.Database == c.Database%slot.Single) &&
 		(c.Effect == KeysFlushed || string(c.Key[:min(len(c.Key), len(q.Prefix))]) == string(q.Prefix))
 }
 
-// What the query asks for, beside changes.
+// The bits of a query's options.
 const (
 	queryValues = 1 << iota
 	queryElements
@@ -144,7 +145,8 @@ const (
 	queryApplied
 )
 
-// Operation returns the query as an operation.
+// Operation encodes the CDC query as an internal command for the shard, with the boolean options in one bit mask. A
+// query with Timelines uses a command of its own, which nodes below feature level 11 do not know.
 func (q *Query) Operation() command.Operation {
 	values := uint64(0)
 	for flag, wanted := range map[uint64]bool{
@@ -177,6 +179,8 @@ var _ = Commands.AddInternal(&command.Spec{
 	FeatureLevel: feature.Timelines, Options: checkChangesQuery, Exec: readChanges,
 })
 
+// checkChangesQuery validates the arguments of a [Query.Operation]. The first six are numbers of at least zero, and the
+// seventh is the key prefix. The optional timeline id is encoded as a signed number, and may be negative.
 func checkChangesQuery(args [][]byte) *katakv.Error {
 	for _, arg := range args[1:7] {
 		if n, ok := syntax.ParseInt(arg); !ok || n < 0 {
@@ -191,6 +195,8 @@ func checkChangesQuery(args [][]byte) *katakv.Error {
 	return nil
 }
 
+// readChanges decodes the arguments of a [Query.Operation], and returns a page of the shard's change log. The key
+// prefix is the only argument that is not a number; its place in n is unused.
 func readChanges(tx command.Tx, args [][]byte) command.Reply {
 	var n [argTimeline + 1]int64
 	for i := 1; i < len(args); i++ {
@@ -207,8 +213,8 @@ func readChanges(tx command.Tx, args [][]byte) command.Reply {
 
 // Page is the answer to a [Query].
 type Page struct {
-	// Kept is false if the shard does not have all changes from the wanted index on any more. For a query that asks for
-	// no changes, it is false if the shard cannot say yet what was asked.
+	// Kept is false if the shard no longer has all changes from the wanted index onward. For a query that asks for no
+	// changes, it is false if the shard cannot answer yet.
 	Kept bool
 	// Foreign is set if the replica's log does not lead to the query's index and timeline. Either the replica lags, or
 	// the timeline was abandoned: a strong read decides.
@@ -217,7 +223,7 @@ type Page struct {
 	Next katakv.Index
 	// Timeline is that of all entries of the page. Without any, it is that of the entry before Next.
 	Timeline katakv.TimelineID
-	// Slots are those of the shard behind its last change.
+	// Slots are the shard's slots after its last change.
 	Slots   slot.Range
 	Changes KeyChanges
 }
@@ -236,7 +242,8 @@ func (p *Page) Reply(q *Query) command.Reply {
 	return r
 }
 
-// DecodePage decodes the reply to a [Query]. Any other reply is an error that wraps [command.ErrMalformed].
+// DecodePage decodes a shard's reply to a CDC [Query]: five elements, or seven if the query has Timelines; see
+// [Page.Reply]. Any other reply is an error that wraps [command.ErrMalformed].
 func DecodePage(r *command.Reply) (Page, error) {
 	a := r.Array
 	timelines := len(a) == 7 && a[5].Kind == command.ReplyInt && a[6].Kind == command.ReplyInt
@@ -269,7 +276,8 @@ func DecodePage(r *command.Reply) (Page, error) {
 // Keys and values follow their length. All numbers are uvarints.
 type KeyChanges []byte
 
-// Append returns the changes with another one.
+// Append encodes a CDC change at the end of the list, and returns the extended list. A key that was set carries at most
+// one description of its value: the first that c has of dump, string value, edits and changed elements.
 func (l KeyChanges) Append(c *KeyChange) KeyChanges {
 	start := len(l)
 	l = binary.AppendUvarint(append(l, byte(c.Effect), c.Database), uint64(c.Index))
@@ -314,6 +322,8 @@ const (
 
 const hasCrossShard = 0x80
 
+// appendElements encodes the changed elements of a large collection. A byte after each name is 1 for a deletion, or 0
+// if the value and the expiry time follow.
 func (l KeyChanges) appendElements(elements []ElementChange) KeyChanges {
 	l = binary.AppendUvarint(append(l, hasElements), uint64(len(elements)))
 	for i := range elements {
@@ -344,7 +354,8 @@ func (l KeyChanges) Each(visit func(*KeyChange) bool) error {
 	return nil
 }
 
-// Next returns the first change, which aliases the list, and the rest. Errors wrap [command.ErrMalformed].
+// Next decodes the first CDC change, which aliases the list, and returns the rest of the list. The high bit of the
+// first byte says that the change belongs to a cross-shard transaction. Errors wrap [command.ErrMalformed].
 func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 	if len(l) < 2 || l[0]&^hasCrossShard == 0 || l[0]&^hasCrossShard >= byte(keyEffectCount) {
 		return c, nil, command.Malformed("change in %d bytes", len(l))
@@ -375,7 +386,8 @@ func (l KeyChanges) Next() (c KeyChange, rest KeyChanges, err error) {
 	return c, d.Data, nil
 }
 
-// takeSet decodes the rest of a change with the effect KeySet.
+// takeSet decodes the rest of a CDC change with the effect KeySet: the key's attributes, then a tag that says which
+// description of the value follows, if any. Errors are left in d.Failed.
 func (c *KeyChange) takeSet(d *codec.Decoder) {
 	text := func() []byte { return d.BytesUpTo(katakv.MaxValueBytes) }
 	c.Key, c.Revision, c.Type = text(), katakv.Revision(d.Uint64()), command.DecodeType(d)

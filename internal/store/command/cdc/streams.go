@@ -58,6 +58,8 @@ func ParseFeedStreams(text string, database uint8) ([]FeedStream, error) {
 	return streams, nil
 }
 
+// parseFeedStream parses one CDC stream of the setting feed-streams, such as "orders?prefix=order:&keep=1GiB". The name
+// is the stream's key, "keep" is its size limit, and the other parameters select the changes.
 func parseFeedStream(text string) (FeedStream, error) {
 	name, rest, _ := strings.Cut(text, "?")
 	key, err := url.PathUnescape(name)
@@ -88,7 +90,8 @@ func parseFeedStream(text string) (FeedStream, error) {
 	return s, nil
 }
 
-// parseKeep reads a size such as 512MiB.
+// parseKeep parses the size limit of a CDC stream, such as 512MiB, into bytes. It rejects sizes below minFeedBytes,
+// with which readers would constantly lose entries.
 func parseKeep(text string) (int64, error) {
 	number, unit := text, int64(1)
 	for i, suffix := range [...]string{"KiB", "MiB", "GiB", "TiB"} {
@@ -103,8 +106,9 @@ func parseKeep(text string) (int64, error) {
 	return n * unit, nil
 }
 
-// Set sets what a parameter of a feed says, if it is one of those for all kinds of feeds. wrong says what is wrong with
-// the value, or is empty.
+// Set applies one URL parameter, such as prefix=order:, to the CDC query. These parameters are common to the HTTP
+// change feed and to CDC streams; known is false for any other name. wrong tells the user what is wrong with the value,
+// or is empty.
 func (q *Query) Set(name, value string) (known bool, wrong string) {
 	switch name {
 	case "prefix":
@@ -148,18 +152,21 @@ func FeedStreamOf(streams []FeedStream, database uint8, key []byte) *FeedStream 
 	return nil
 }
 
-// forReaders are the writes that a client makes when it reads a stream.
+// forReaders lists the write commands that consumer groups need to read a stream.
 var forReaders = command.ByCommand(map[string]string{
 	"reads": "xack xclaim xautoclaim xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy " +
 		"xgroup|setid",
 })
 
-// ChangesFeed returns an error if the operation would change one of the streams that the cluster fills, other than a
-// reader may. Commands in scripts and transactions must be checked one by one: these do not name their database.
+// ChangesFeed returns an error if the operation would modify a CDC stream, which only the cluster may write. The
+// commands of consumer groups, such as XACK, are allowed. Scripts and transactions pass: their commands must be checked
+// one by one. database is a parameter because those commands do not name theirs.
 func ChangesFeed(op *command.Operation, database uint8, streams []FeedStream) *katakv.Error {
 	if len(streams) == 0 || !op.Writes() || op.MayHaveScripts() || forReaders[op.Spec.FullName()] != "" {
 		return nil
 	}
+	// The ACL permissions distinguish the keys that a command writes from those that it only reads, such as COPY's
+	// source.
 	needs, others := op.Spec.KeyNeeds(op.Args)
 	for i := range op.NumKeys() {
 		if s := FeedStreamOf(streams, database, op.Key(i)); s != nil && needs&command.NeedsWrite != 0 {

@@ -37,7 +37,9 @@ type Verdict struct {
 	Complete bool
 }
 
-// Verdict compares the checksums. The majority is one of all voters, including those that have not reported yet.
+// Verdict compares the checksums that the voters of a shard have reported, to find replicas that have diverged. A
+// checksum needs a majority of all voters, including those that have not reported yet. Without such a majority, no
+// replica is blamed.
 func (a *AuditReport) Verdict() Verdict {
 	votes, most := make(map[uint64]int, len(a.Sums)), 0
 	for _, s := range a.Sums {
@@ -109,7 +111,8 @@ func (a *AuditReport) Reply() command.Reply {
 	return reply
 }
 
-// DecodeAuditReport decodes the reply to [AskAuditReport]. Any other reply is an error that wraps
+// DecodeAuditReport decodes a shard leader's reply to [AskAuditReport]; see [AuditReport.Reply]. The fifth element is
+// present only if some replicas have damaged search indexes. Any other reply is an error that wraps
 // [command.ErrMalformed].
 func DecodeAuditReport(r *command.Reply) (AuditReport, error) {
 	if r.Kind != command.ReplyArray || len(r.Array) < 4 || r.Array[0].Kind != command.ReplyInt || r.Array[0].Int < 0 {

@@ -80,8 +80,8 @@ var _ = Commands.AddInternal(&command.Spec{
 	Exec: func(tx command.Tx, args [][]byte) command.Reply { return tx.(Shard).Fetch(args[1], args[2]) },
 })
 
-// A command such as BLPOP can wait for lists in several slots only if somebody else does so for it: the node that was
-// asked. It waits for each key by an operation that takes nothing, and then sends commands that do not wait.
+// No single shard can block a command such as BLPOP on keys in several slots, so the client's node does. It waits for
+// each key with an operation that pops nothing, and then sends non-blocking commands.
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "awaitelements", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
@@ -108,8 +108,8 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 })
 
-// AwaitElements returns the operation that waits until a key holds a collection of some type. Its reply is nil if none
-// was there in time. Zero means without limit.
+// AwaitElements returns the operation that blocks until a key holds a collection of the given type, and pops nothing.
+// Its reply is nil after the timeout. A zero timeout means no limit, so others are rounded up to a millisecond.
 func AwaitElements(key []byte, of command.Type, timeout time.Duration) command.Operation {
 	return command.New("awaitelements", key, strconv.AppendInt(nil, int64(of), 10),
 		strconv.AppendInt(nil, (timeout+time.Millisecond-1).Milliseconds(), 10))

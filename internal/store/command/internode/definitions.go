@@ -30,14 +30,15 @@ func definitionsOperation(name string, args ...[]byte) command.Operation {
 // DefinitionsStamp returns the operation whose reply is the stamp.
 func DefinitionsStamp() command.Operation { return definitionsOperation("hget", stampField) }
 
-// ReadDefinitions returns the operation that updates a copy which has a stamp. The reply is an array of the current
-// stamp, 1 if all fields follow or 0 if only the changed ones do, and then names and values. A deleted field is empty.
+// ReadDefinitions returns the operation that refreshes a node's copy of the index definitions. stamp is the version of
+// that copy. The reply is an array of the current stamp, 1 if all fields follow or 0 if only the changed ones do, and
+// then names and values. A deleted field is empty.
 func ReadDefinitions(stamp []byte) command.Operation {
 	return definitionsOperation("readdefinitions", stamp)
 }
 
-// WriteDefinitions returns the operation that sets or deletes fields if the hash has a stamp, and gives it the next
-// one. The reply is 0 if it has another stamp.
+// WriteDefinitions returns the operation that sets or deletes index definitions, as a compare-and-swap of the hash's
+// version from stamp to next. The reply is 0 if the hash has another stamp.
 func WriteDefinitions(stamp, next []byte, pairs [][]byte) command.Operation {
 	return definitionsOperation("writedefinitions", append([][]byte{stamp, next}, pairs...)...)
 }
@@ -50,6 +51,9 @@ var _ = Commands.AddInternal(&command.Spec{
 	FeatureLevel: feature.Search, Exec: writeDefinitions,
 })
 
+// readDefinitions executes [ReadDefinitions], with which a node refreshes its copy of the search index definitions.
+// args[2] is the stamp (version) of that copy. The reply has the current stamp and the fields that have changed since.
+// If the list of recent changes does not reach back that far, it has all fields, and its second element is 1.
 func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
 	h := collection.OpenMap(tx.Collection(args[1], command.TypeHash))
 	stamp, _ := h.Get(stampField)
@@ -75,7 +79,9 @@ func readDefinitions(tx command.Tx, args [][]byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
-// changedSince returns the fields that have changed since the hash had a stamp, if the list reaches back that far.
+// changedSince returns the index definitions that have changed since the version stamp. changes lists the recent
+// changes, newest first, each as the stamp before it and the names of its fields. known is false if the list does not
+// reach back to stamp.
 func changedSince(changes, stamp []byte) (names [][]byte, known bool) {
 	for list := (codec.Decoder{Data: changes}); len(list.Data) > 0 && !known; {
 		change := codec.Decoder{Data: list.BytesUpTo(maxChangeBytes)}
@@ -87,6 +93,10 @@ func changedSince(changes, stamp []byte) (names [][]byte, known bool) {
 	return names, known
 }
 
+// writeDefinitions executes [WriteDefinitions]: a compare-and-swap of the search index definitions. If their stamp
+// (version) is args[2], it sets the stamp to args[3], writes the pairs of name and value, and returns 1. An empty value
+// deletes a field. It also prepends the names to a bounded list of recent changes, so that nodes can read only what has
+// changed.
 func writeDefinitions(tx command.Tx, args [][]byte) command.Reply {
 	h := collection.OpenMap(tx.Collection(args[1], command.TypeHash))
 	if stamp, _ := h.Get(stampField); !bytes.Equal(stamp, args[2]) {
@@ -103,7 +113,8 @@ func writeDefinitions(tx command.Tx, args [][]byte) command.Reply {
 	}
 	older, _ := h.Get(changeField)
 	changes := append(command.AppendBytes(nil, change), older...)
-	if h.Set(changeField, changes[:min(len(changes), maxChangeBytes)]); h.Len() == 2 { // no definition is left
+	// If only the two bookkeeping fields are left, there is no definition, and the key must disappear.
+	if h.Set(changeField, changes[:min(len(changes), maxChangeBytes)]); h.Len() == 2 {
 		h.Delete(stampField)
 		h.Delete(changeField)
 	}

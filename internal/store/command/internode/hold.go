@@ -7,8 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// HoldWrites returns the operation that makes the leader of a shard propose nothing for a moment. It is answered with
-// the index of the last entry in the leader's log, once that entry is applied. See docs/decisions/0045.
+// HoldWrites returns the operation that briefly pauses the proposals of a shard's leader, for a restore point. It is
+// answered with the index of the last entry in the leader's log, once that entry is applied. See docs/decisions/0045.
 func HoldWrites(shard katakv.ShardID) command.Operation {
 	return command.New("holdwrites", syntax.Number(shard))
 }

@@ -79,7 +79,9 @@ func (p *Page) Reply() command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
-// DecodePage decodes the reply to a [Scan]. Any other reply is an error that wraps [command.ErrMalformed].
+// DecodePage decodes a shard's reply to a [Scan], one page of a key listing. After the header come three elements for
+// each record. One further element, if present, holds the expiry times of all records, in eight bytes each. Any other
+// reply is an error that wraps [command.ErrMalformed].
 func DecodePage(r *command.Reply) (Page, error) {
 	a := r.Array
 	if r.Kind != command.ReplyArray || len(a) < pageHeader || (len(a)-pageHeader)%3 > 1 ||
@@ -109,7 +111,8 @@ func DecodePage(r *command.Reply) (Page, error) {
 	return page, nil
 }
 
-// decodeValue decodes the value of a record in a page into record. It returns false if the reply is no such value.
+// decodeValue decodes the value of one key in a listing into record: a bulk for a string, or an array of type and
+// element count for a collection. It returns false for any other reply.
 func decodeValue(r *command.Reply, record *kata.Record) bool {
 	a := r.Array
 	switch {

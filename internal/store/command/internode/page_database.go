@@ -21,16 +21,18 @@ const (
 
 var pageOrder = crc32.MakeTable(crc32.Castagnoli)
 
-// Behind returns the [Scan].Start of a page that begins after the key.
+// Behind returns the [Scan].Start that resumes a listing after the key. In database 0 that is the next possible key.
+// Other databases are in hash order, so there it is the key itself, after a marker byte.
 func Behind(database uint8, key []byte) []byte {
 	if database == 0 {
 		return append(bytes.Clone(key), 0)
 	}
-	return append([]byte{0}, key...) // the first byte tells the empty key from none
+	return append([]byte{0}, key...) // the marker distinguishes the empty key from no cursor
 }
 
-// databasePage returns a page of a database other than 0. It reads briefly at first, and without that limit only if all
-// that was read has expired: otherwise the next page would begin where this one did.
+// databasePage returns one page of a key listing of a database other than 0, whose keys are in one slot, in the order
+// of their CRC-32C. The first walk is brief: it reads a limited number of keys. If all of those have expired, the next
+// page would begin where this one did, so it walks again without the limit, up to the first live key.
 func databasePage(tx command.Tx, s Scan) command.Reply {
 	home := slot.In(tx.Database(), nil)
 	if s.Slot != home {
@@ -50,6 +52,7 @@ func databasePage(tx command.Tx, s Scan) command.Reply {
 		next = tx.Walk(w, p.visit)
 	}
 	page := Page{Next: next, Records: p.records, Expiry: s.Expiry}
+	// The walk has stopped before the end of the slot.
 	if next == 0 {
 		page.Next, page.Start = int(home), s.Start
 		if p.last != nil {
@@ -79,7 +82,11 @@ type pager struct {
 	last    []byte // the key that was seen last, wanted or not
 }
 
+// visit adds a key with the wanted prefix to the page of a listing, and returns false once the page is full. Only a
+// string's value counts toward the size, because a collection is listed without its elements. A walk that is not brief
+// has no read limit, so it ends after one key, which is enough to advance the cursor.
 func (p *pager) visit(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+	// The walk resumes at a hash, so it repeats the keys with that hash that the previous page has covered.
 	if p.continued && crc32.Checksum(key, pageOrder) == p.hash && bytes.Compare(key, p.after) <= 0 {
 		return true
 	}

@@ -37,6 +37,7 @@ var barrierSpec = &command.Spec{
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		for _, arg := range args[2:] {
 			at, _ := syntax.ParseInt(arg)
+			// Called for its side effect: a time that has passed is recorded in the Raft log.
 			tx.TimeReached(at)
 		}
 		return command.IntReply(tx.Now())
@@ -47,7 +48,8 @@ var _ = Commands.AddInternal(searchSpec, barrierSpec)
 
 var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
 
-// Operation returns the operation, which may share a batch only with other searches.
+// Operation encodes the search as an internal command for the shard that owns s.Slot; see [SearchOf]. It may share a
+// batch only with other searches, because the node's indexes answer it, not the shard's state machine.
 func (s Search) Operation() command.Operation {
 	head := make([]byte, 1, 1+2*binary.MaxVarintLen64)
 	if s.Clocked {

@@ -59,6 +59,9 @@ func SnapshotStepOf(op *command.Operation) (SnapshotStep, bool) {
 	return parseSnapshotStep(op.Args)
 }
 
+// parseSnapshotStep decodes and validates the arguments of a [SnapshotStep.Operation], one round of a consistent
+// snapshot of all shards. They follow the command's name and the shard. The freeze is bounded by [MaxFreeze], so that
+// the writes that it delays do not time out.
 func parseSnapshotStep(args [][]byte) (SnapshotStep, bool) {
 	var values [4]int64
 	for i := range values {

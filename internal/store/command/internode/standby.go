@@ -51,7 +51,9 @@ func (s *StandbyStep) Append(batch []byte) []byte {
 	return command.AppendBytes(binary.BigEndian.AppendUint16(batch, uint16(s.Slots.Last)), s.Data)
 }
 
-// TakeStandbyStep decodes the first step of a batch, which it aliases. Errors wrap [command.ErrMalformed].
+// TakeStandbyStep decodes the first step of a batch of changes that a primary cluster has sent to its standby, and
+// returns the rest. The step aliases the batch. The data of a StandbyEndCopy must be one byte, a database number.
+// Errors wrap [command.ErrMalformed].
 func TakeStandbyStep(batch []byte) (s StandbyStep, rest []byte, err error) {
 	const headBytes = 5
 	if len(batch) < headBytes {
@@ -153,6 +155,8 @@ type StandbyShard interface {
 	ApplyStandby(a StandbyApply) command.Reply
 }
 
+// checkStandbyApply validates the arguments of a [StandbyApply.Operation]: the first and last slot, the batch number
+// and the promote flag. The encoded steps that follow are decoded only when they are applied.
 func checkStandbyApply(args [][]byte) *katakv.Error {
 	for _, arg := range args[3:5] {
 		if n, ok := syntax.ParseInt(arg); !ok || n < 0 {
@@ -165,6 +169,8 @@ func checkStandbyApply(args [][]byte) *katakv.Error {
 	return syntax.CheckSlot(2)(args)
 }
 
+// standbyApply decodes a [StandbyApply.Operation], and lets the standby's shard apply the primary cluster's changes in
+// it. The steps may be longer than one argument may be, so they arrive in chunks and are joined again.
 func standbyApply(tx command.Tx, args [][]byte) command.Reply {
 	shard, ok := tx.(StandbyShard)
 	if !ok {
@@ -195,6 +201,9 @@ func StandbyStore(guard StandbyRecord, records []StandbyRecord) command.Operatio
 	return op
 }
 
+// standbyStore executes [StandbyStore], the compare-and-swap with which a standby cluster saves its replication state.
+// If the key args[1] holds args[2], it writes the remaining pairs of key and value and returns 1. Otherwise another
+// writer was first, and it returns 0. An empty value means an absent key, both in the comparison and in the writes.
 func standbyStore(tx command.Tx, args [][]byte) command.Reply {
 	var guard []byte
 	if info := tx.Find(args[1]); info.Found() {

@@ -30,7 +30,8 @@ func AwaitShardStatus(shard katakv.ShardID, configured katakv.Epoch) command.Ope
 	return command.New("shardstatus", syntax.Number(shard), syntax.Number(configured))
 }
 
-// Satisfies reports whether the status is the one for which the operation question waits.
+// Satisfies reports whether the leader can answer a status request now. An [AskShardStatus] has no epoch argument, and
+// never waits. An [AwaitShardStatus] is a long poll, until its epoch is configured and every learner is ready.
 func (s *ShardStatus) Satisfies(question *command.Operation) bool {
 	if len(question.Args) == 2 {
 		return true

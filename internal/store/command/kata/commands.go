@@ -9,6 +9,8 @@ var Commands = command.Family{Group: command.GroupKata}
 var _ = Commands.Add(command.ContainerSpec("kata", command.SpecLoading|command.SpecStale, sinceRedis,
 	"Groups the commands that Redis does not have", kataSubcommands()...))
 
+// kataSubcommands returns the rows for the subcommands of KATA that the server answers without a shard. Those that
+// shards execute are added next to their code.
 func kataSubcommands() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("consistency", -2, command.SpecLoading|command.SpecStale|command.SpecFast,

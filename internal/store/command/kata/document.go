@@ -47,6 +47,8 @@ func DeleteDocument(key []byte, path string, c Condition) command.Operation {
 	return command.New("kata|json.del", append([][]byte{key, []byte(path)}, c.words()...)...)
 }
 
+// documentWrite returns a KATA JSON.SET or KATA JSON.MERGE with a condition and an expiry. These commands keep the TTL
+// by default, so the zero Expiry, which means never, must be sent as PERSIST.
 func documentWrite(name string, c Condition, e Expiry, args ...[]byte) command.Operation {
 	expiry := e.Words()
 	if expiry == nil {
@@ -55,7 +57,8 @@ func documentWrite(name string, c Condition, e Expiry, args ...[]byte) command.O
 	return command.New(name, slices.Concat(args, c.words(), expiry)...)
 }
 
-// callDocument executes a JSON command on a key.
+// callDocument executes the plain JSON command in args, on behalf of its KATA variant. v describes the key. It checks
+// the type itself, so that the error names the command that reads the key's actual type.
 func callDocument(tx command.Tx, v command.KeyInfo, args [][]byte) command.Reply {
 	if v.Found() && v.Type != json.ID {
 		return wrongType(v.Type)
@@ -73,6 +76,9 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the revision of a document, and what JSON.GET and PEXPIRETIME return",
 })
 
+// getDocument executes KATA JSON.GET. It returns the key's revision, the result of JSON.GET, and the expiry time, or -1
+// for none. A nil or error reply of JSON.GET is passed on. args[1], the subcommand, is also the name of the JSON
+// command.
 func getDocument(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	text := callDocument(tx, v, [][]byte{args[1], args[2], []byte(syntax.DocumentPath(string(args[3])))})
@@ -86,6 +92,7 @@ func getDocument(tx command.Tx, args [][]byte) command.Reply {
 
 var _ = Commands.Add(writeDocumentSpec("json.set"), writeDocumentSpec("json.merge"))
 
+// writeDocumentSpec returns the row of KATA JSON.SET or KATA JSON.MERGE. name is the JSON command that it wraps.
 func writeDocumentSpec(name string) *command.Spec {
 	return &command.Spec{
 		Name: "kata|" + name, Arity: -5, Flags: command.SpecWrite | command.SpecDenyOOM,
@@ -98,7 +105,8 @@ func writeDocumentSpec(name string) *command.Spec {
 	}
 }
 
-// parseWriteDocument parses the options of KATA SET, except that KEEPTTL is the default and PERSIST overrides it.
+// parseWriteDocument parses the condition and expiry of KATA JSON.SET and KATA JSON.MERGE. They are the options of KATA
+// SET, except that KEEPTTL is the default, and a final PERSIST removes the TTL.
 func parseWriteDocument(args [][]byte) (setRecordOptions, *katakv.Error) {
 	persist := len(args) > 5 && syntax.EqualFold(args[len(args)-1], "persist")
 	if persist {
@@ -112,6 +120,9 @@ func parseWriteDocument(args [][]byte) (setRecordOptions, *katakv.Error) {
 	return o, err
 }
 
+// writeDocument executes KATA JSON.SET and KATA JSON.MERGE: if the condition on the key's revision holds, it runs the
+// JSON command of the same name, and then changes the TTL as requested. The reply says whether it wrote, and has the
+// key's current revision.
 func writeDocument(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseWriteDocument(args)
 	expireAt, err := o.expiry.At(tx, args[1])
@@ -149,6 +160,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Runs JSON.DEL if the condition holds; returns whether it deleted anything, and the document's revision",
 })
 
+// deleteDocument executes KATA JSON.DEL: it runs JSON.DEL if the condition on the key's revision holds. The reply says
+// whether anything was deleted, and has the key's current revision, which is zero if the whole document is gone.
 func deleteDocument(tx command.Tx, args [][]byte) command.Reply {
 	c, _ := parseCondition(args[4:])
 	v := tx.Find(args[2])

@@ -19,6 +19,9 @@ var _ = Commands.Add(&command.Spec{
 	Summary:    "Lets each shard execute a command for its own keys: that is faster, but not atomic",
 })
 
+// parseEach parses KATA EACH command [argument ...], and returns the inner command's operation with PerShard set: each
+// shard executes its fragment independently, which is faster but not atomic. Only commands whose replies can be joined
+// from fragments are allowed.
 func parseEach(args [][]byte) (command.Operation, *katakv.Error) {
 	spec, err := command.Resolve(args[eachCommandAt:])
 	if err != nil {
@@ -33,14 +36,15 @@ func parseEach(args [][]byte) (command.Operation, *katakv.Error) {
 	return op, err
 }
 
-// mayFollowPrefix reports whether KATA ONCE and the other prefixes may stand before a command. They may before a plain
-// command on keys, and before KATA EACH.
+// mayFollowPrefix reports whether a command may be the inner command of a prefix such as KATA ONCE. That holds for a
+// plain command on keys, and for KATA EACH.
 func mayFollowPrefix(s *command.Spec) bool {
 	return s.RunsOnShards() && s.HasKeys() && (s.CommandAt == 0 || s.FullName() == "kata|each")
 }
 
-// prefixRefusal returns the error for a command that may not follow a prefix. rule says what may, and name is the first
-// word of the command as it was sent.
+// prefixRefusal returns the error for an inner command that a prefix such as KATA ONCE does not accept. rule says which
+// commands it accepts, and name is the first word of the inner command as it was sent. If the inner command is a prefix
+// too, the error gives the required order.
 func prefixRefusal(rule string, inner *command.Spec, name []byte) *katakv.Error {
 	switch {
 	case inner.CommandAt > 0:
@@ -59,8 +63,9 @@ const (
 	inFirstKey = inCommandAt + 1
 )
 
-// ParseIn parses KATA IN database command [argument ...]. It returns the database and the inner command, whose
-// arguments alias args.
+// ParseIn parses KATA IN database command [argument ...], which runs one command in a database without SELECT. It
+// returns the database and the inner command, whose arguments alias args. It accepts commands that shards execute and
+// searches, but neither FUNCTION, which has a database of its own, nor another KATA IN.
 func ParseIn(args [][]byte) (database uint8, spec *command.Spec, rest [][]byte, err *katakv.Error) {
 	n, ok := syntax.ParseInt(args[inCommandAt-1])
 	if !ok || !command.DatabaseExists(n) {
@@ -86,6 +91,7 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Executes one command in a database, 0 to 15, on either port; one on a whole database is about all of it",
 })
 
+// parseIn parses KATA IN and returns the operation of the inner command, in the given database.
 func parseIn(args [][]byte) (command.Operation, *katakv.Error) {
 	database, spec, rest, err := ParseIn(args)
 	if err != nil {
@@ -104,7 +110,7 @@ var _ = Commands.Add(&command.Spec{
 })
 
 // parseJourney parses KATA JOURNEY command [argument ...] and returns the operation of the inner command, which may be
-// KATA ONCE.
+// KATA ONCE. The request trace that the prefix asks for is not part of the operation.
 func parseJourney(args [][]byte) (command.Operation, *katakv.Error) {
 	args = args[journeyCommandAt:]
 	spec, err := command.Resolve(args)
@@ -126,7 +132,9 @@ var _ = Commands.Add(&command.Spec{
 		"request id",
 })
 
-// parseOnce reads KATA ONCE id command [argument ...].
+// parseOnce parses KATA ONCE id command [argument ...], and returns the inner command's operation with the request id,
+// which makes retries idempotent. A command that changes no key is safe to repeat, so its id is checked but not
+// attached.
 func parseOnce(args [][]byte) (command.Operation, *katakv.Error) {
 	spec, err := command.Resolve(args[onceCommandAt:])
 	if err != nil {
@@ -159,8 +167,8 @@ type With struct {
 	Token []byte
 }
 
-// ParseWith parses the consistency and token of KATA WITH. args is the whole command, with the right number of
-// arguments.
+// ParseWith parses the read consistency and the session token that KATA WITH sets for one command. "default" keeps the
+// connection's consistency. args is the whole command, with the right number of arguments.
 func ParseWith(args [][]byte) (With, *katakv.Error) {
 	w := With{Token: args[withCommandAt-1]}
 	words := args[withCommandAt-2]
@@ -184,7 +192,8 @@ var _ = Commands.Add(&command.Spec{
 		"served",
 })
 
-// parseWith parses KATA WITH consistency token command [argument ...] and returns the operation of the inner command.
+// parseWith parses KATA WITH consistency token command [argument ...] and returns the operation of the inner command,
+// which may be KATA ONCE. Consistency and token are not part of the operation: see [ParseWith].
 func parseWith(args [][]byte) (command.Operation, *katakv.Error) {
 	spec, err := command.Resolve(args[withCommandAt:])
 	if err != nil {

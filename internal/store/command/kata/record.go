@@ -48,8 +48,8 @@ func (c Condition) words() [][]byte {
 	return nil
 }
 
-// parseCondition parses the arguments after the key or value. Anything unknown is an error, because a write that
-// ignored its condition could overwrite what the client wants to keep.
+// parseCondition parses the optional condition of a KATA write: IF revision, IF ABSENT or IF PRESENT. Anything unknown
+// is an error, because a write that ignored its condition could overwrite what the client wants to keep.
 func parseCondition(args [][]byte) (Condition, *katakv.Error) {
 	if len(args) == 0 {
 		return Condition{}, nil
@@ -86,6 +86,8 @@ type setRecordOptions struct {
 
 func (o *setRecordOptions) needsOld() bool { return o.keepTTL || !o.condition.Always() }
 
+// parseSetRecord parses the options of KATA SET key value: an optional IF condition, then an optional expiry or
+// KEEPTTL, in that order. args is the whole command.
 func parseSetRecord(args [][]byte) (o setRecordOptions, err *katakv.Error) {
 	rest := args[4:]
 	if len(rest) > 1 && syntax.EqualFold(rest[0], "if") {
@@ -115,6 +117,8 @@ func checkSetRecord(args [][]byte) *katakv.Error {
 	return err
 }
 
+// checkDeleteRecord validates the condition of KATA DEL. A deletion IF ABSENT makes no sense, so that word gets the
+// error of any other invalid revision.
 func checkDeleteRecord(args [][]byte) *katakv.Error {
 	c, err := parseCondition(args[3:])
 	if err == nil && c.Absent {
@@ -135,11 +139,11 @@ func GetRecord(key []byte, level katakv.FeatureLevel) command.Operation {
 
 // Expiry says when a key expires after a write. The zero value means never.
 type Expiry struct {
-	// In is how long it stays, by the shard's clock, rounded up to a millisecond.
+	// In is the TTL, by the shard's clock, rounded up to a millisecond.
 	In time.Duration
-	// At is when it expires, rounded down to a millisecond.
+	// At is when the key expires, rounded down to a millisecond.
 	At time.Time
-	// Keep lets it expire when it would have without the write.
+	// Keep keeps the key's current TTL.
 	Keep bool
 }
 
@@ -178,6 +182,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the revision of a key's record, its value and, optionally, what PEXPIRETIME returns",
 })
 
+// getRecord executes KATA GET. It returns a string's revision, which a later conditional write can name, and its value;
+// nil if the key is absent. With the option PEXPIRETIME, the expiry time follows, or -1 for none, as in Redis.
 func getRecord(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	switch {
@@ -221,7 +227,8 @@ var _ = Commands.Add(&command.Spec{
 		"revision that the record has now",
 })
 
-// setRecord reads the key only if there is a condition or the expiry is to be kept.
+// setRecord executes KATA SET: it sets a string if the condition on the key's revision holds. The reply says whether it
+// wrote, and has the key's current revision. It reads the old record only if there is a condition or KEEPTTL.
 func setRecord(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseSetRecord(args)
 	expireAt, err := o.expiry.At(tx, setRecordName)
@@ -239,7 +246,7 @@ func setRecord(tx command.Tx, args [][]byte) command.Reply {
 	}
 	revision := tx.Set(args[2], args[3], expireAt)
 	command.NotifySet(tx, args[2], o.expiry.Option != nil, expireAt)
-	if expireAt != 0 && expireAt <= tx.Now() { // it leaves no key
+	if expireAt != 0 && expireAt <= tx.Now() { // the key has expired already, and an absent key has revision 0
 		revision = 0
 	}
 	return Change{Applied: true, Revision: revision}.Reply()
@@ -251,8 +258,11 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Deletes a key if the condition holds; returns whether it did, and the revision that the record has now",
 })
 
+// deleteRecord executes KATA DEL: it deletes a key if the condition on its revision holds. The reply says whether it
+// did, and otherwise has the key's current revision.
 func deleteRecord(tx command.Tx, args [][]byte) command.Reply {
 	c, _ := parseCondition(args[3:])
+	// Unlike Find, Exists works on a corrupt record, so that such a key can still be deleted.
 	if c.Always() {
 		if !tx.Exists(args[2]) {
 			return Change{}.Reply()

@@ -20,8 +20,9 @@ var _ = Commands.Add(&command.Spec{
 		"the others",
 })
 
-// parseWholeTransaction parses KATA TRANSACTION. It does not check that all keys are in one slot, because that depends
-// on the database; see [txn.Of].
+// parseWholeTransaction parses KATA TRANSACTION, which does the work of WATCH, MULTI and EXEC in one command. After a
+// key for routing come the watched keys with their expected revisions, then the commands, each after its number of
+// arguments. It does not check that all keys are in one slot, because that depends on the database; see [txn.Of].
 func parseWholeTransaction(args [][]byte) (command.Operation, *katakv.Error) {
 	watched, rest, ok := syntax.TakeNumber(args[transactionFirstKey+1:])
 	if !ok || watched > len(rest)/2 {

@@ -18,6 +18,8 @@ var _ = Commands.Add(&command.Spec{
 		"a string, and what PEXPIRETIME returns",
 })
 
+// describe executes KATA TYPE. It returns a key's type, revision, size and expiry time without reading the value, or
+// nil if the key is absent. As in PEXPIRETIME, -1 means no expiry.
 func describe(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	if !v.Found() {
@@ -61,7 +63,8 @@ func DumpRecord(database uint8, key []byte) command.Operation {
 	return op
 }
 
-// DecodeDumpedRecord decodes the reply to [DumpRecord]. The record's value is the payload of DUMP.
+// DecodeDumpedRecord decodes the reply to [DumpRecord], a transaction of KATA TYPE and DUMP. The record's value is the
+// payload of DUMP. refusal is the error of the transaction or of DUMP, or reports a malformed reply.
 func DecodeDumpedRecord(r *command.Reply) (record Record, exists bool, refusal *katakv.Error) {
 	switch {
 	case r.Kind == command.ReplyError:

@@ -64,6 +64,7 @@ type copyOptions struct {
 	database int64
 }
 
+// parseCopy parses the options DB and REPLACE of COPY source destination. args is the whole command.
 func parseCopy(args [][]byte) (copyOptions, *katakv.Error) {
 	o := copyOptions{database: -1}
 	for i := 3; i < len(args); i++ {
@@ -99,6 +100,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Copies the value of a key to another one, with its time to live, if that is absent or REPLACE is given",
 })
 
+// copyKey executes COPY within one database. It returns 0 if the source is absent, or if the destination exists and
+// REPLACE is not given. It refuses a copy to another database, which may be on another shard: see [Transfer].
 func copyKey(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseCopy(args)
 	switch {

@@ -18,8 +18,8 @@ func home(tx command.Tx) (katakv.Slot, *katakv.Error) {
 	return slot.In(tx.Database(), nil), nil
 }
 
-// homeOf returns the slot that contains all keys of the command's database that match the pattern, or an error if there
-// is no such slot. A nil pattern matches every key.
+// homeOf returns the slot that contains all keys of the command's database that match the pattern, for KEYS and SCAN. A
+// nil pattern matches every key. It returns an error if there is no such slot, or if the operation may not use it.
 func homeOf(tx command.Tx, pattern []byte) (katakv.Slot, *katakv.Error) {
 	at, ok := onlySlot(tx.Database(), pattern)
 	if ok && (tx.Database() != 0 || at == tx.OperationSlot() || tx.Reach() != command.OneSlot) {
@@ -28,8 +28,9 @@ func homeOf(tx command.Tx, pattern []byte) (katakv.Slot, *katakv.Error) {
 	return 0, errSpreadPattern
 }
 
-// KeyOfListedSlot returns a key that lies in the same slot as all keys that KEYS or SCAN looks for in database 0, so
-// that the operation is sent to its shard. It returns nil if they may lie in several slots.
+// KeyOfListedSlot returns a key by which to route a transaction that has KEYS or SCAN on database 0, but no keys. If
+// the pattern begins with a hash tag, as {user1}:* does, all matching keys share a slot with its literal prefix, which
+// is returned. The result is nil if they may lie in several slots, and for other commands.
 func KeyOfListedSlot(op *command.Operation) []byte {
 	var pattern []byte
 	switch op.Spec.Name {
@@ -61,6 +62,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Counts keys: of the slots this node leads on the cluster port, of all on the plain port",
 })
 
+// databaseSize executes DBSIZE. A script or transaction that may use several shards collects the counts through a
+// listing. Otherwise it counts the keys in the database's only slot, and fails for the sharded database 0.
 func databaseSize(tx command.Tx, _ [][]byte) command.Reply {
 	if l, ok := newListing(tx, nil); ok {
 		n, err := l.size()
@@ -90,6 +93,9 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the keys that match a pattern, up to a size limit; use SCAN for more",
 })
 
+// keys executes KEYS. A script or transaction that may use several shards collects the keys through a listing.
+// Otherwise all matching keys must be in one slot, which it walks. A result that exceeds the limit of a reply is an
+// error.
 func keys(tx command.Tx, args [][]byte) command.Reply {
 	if l, ok := newListing(tx, args[1]); ok {
 		found, err := l.keys(args[1])
@@ -106,8 +112,8 @@ func keys(tx command.Tx, args [][]byte) command.Reply {
 	return page.Keys.reply()
 }
 
-// listKeys returns up to maxKeys keys that match a pattern. maxBytes is what is left of MaxListedBytes for them; more
-// is an error.
+// listKeys walks a range of slots and returns up to maxKeys keys that match a pattern, for KEYS. maxBytes is what is
+// left of MaxListedBytes for them; more is an error. The pattern's literal prefix lets the walk skip other keys.
 func listKeys(tx command.Tx, w command.Walk, pattern []byte, maxBytes, maxKeys int) (page KeyPage, err *katakv.Error) {
 	w.Prefix, _ = syntax.LiteralPrefix(pattern)
 	next := tx.Walk(w, func(_ katakv.Slot, key []byte, _ command.KeyInfo) bool {
@@ -156,6 +162,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Deletes all keys of the database, on all nodes",
 })
 
+// flushDatabase executes FLUSHDB. A script or transaction that may use several shards deletes the keys through a
+// listing. Otherwise it flushes the database's only slot, and fails for the sharded database 0.
 func flushDatabase(tx command.Tx, _ [][]byte) command.Reply {
 	if l, ok := newListing(tx, nil); ok {
 		return command.ReplyUnless(l.flush(), command.OKReply())
@@ -204,7 +212,7 @@ func DecodeKeyPage(r *command.Reply) (KeyPage, error) {
 // take about a hundred bytes more.
 type KeyList []byte
 
-// All returns the keys, which alias the list.
+// All yields the keys, which alias the list. It stops at a truncated key.
 func (l KeyList) All() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := []byte(l); len(rest) > 0; {

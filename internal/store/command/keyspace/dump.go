@@ -17,6 +17,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns a value for RESTORE, in the oldest format of Redis that keeps all of it",
 })
 
+// dump executes DUMP: it returns the key's value in Redis's RDB serialization, for RESTORE, or nil if the key is
+// absent.
 func dump(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[1])
 	if !v.Found() {
@@ -35,7 +37,8 @@ const maxRestoredElements = katakv.MaxValueBytes / 8
 // restoreOptions are the options of RESTORE, after key, ttl and value.
 type restoreOptions struct{ replace, absolute bool }
 
-// parseRestore checks IDLETIME and FREQ, too, but ignores them: they tell Redis which keys to evict first.
+// parseRestore parses the options of RESTORE. IDLETIME and FREQ, which exclude each other, are checked as in Redis and
+// then ignored: they only set Redis's eviction statistics.
 func parseRestore(args [][]byte) (o restoreOptions, err *katakv.Error) {
 	idle, frequency := false, false
 	for i := 4; i < len(args); i++ {
@@ -90,6 +93,7 @@ func restoredType(of rdb.Type, module string) *command.DataType {
 	return nil
 }
 
+// payloadLevel returns the feature level that a RESTORE needs: that of the data type in its payload.
 func payloadLevel(args [][]byte) katakv.FeatureLevel {
 	if d := restoredType(rdb.TypeOf(args[3])); d != nil {
 		return d.FeatureLevel()
@@ -105,7 +109,9 @@ func parsePayload(payload []byte, maxBytes int) (rdb.Value, *katakv.Error) {
 	return rdb.ParseUpTo(payload, maxBytes, maxRestoredElements)
 }
 
-// restore checks its arguments in Redis's order: first whether the key exists.
+// restore executes RESTORE: it stores the value of a DUMP payload under a key, with an optional TTL. Errors come in
+// Redis's order: an existing key without REPLACE, then the TTL, then the payload. A value that has expired already, by
+// its TTL or by those of all its hash fields, is not stored, but still deletes the key that it replaces.
 func restore(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseRestore(args)
 	exists := tx.Exists(args[1])
@@ -124,7 +130,8 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 	if err != nil {
 		return command.ErrorReply(err)
 	}
-	// An older leader may have to apply the transaction that this one prepares.
+	// This command may be part of a prepared transaction, which a leader of an older release may have to apply. That
+	// leader could not decode the payload.
 	if level := tx.FeatureLevel(); level < feature.TemplateHashes && rdb.HoldsTemplateHash(args[3]) {
 		return command.ErrorReply(command.FeatureLevelError("a template hash", feature.TemplateHashes, level))
 	}
@@ -136,7 +143,9 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 		expireAt += tx.Present()
 	}
 	expired := expireAt != 0 && expireAt <= tx.Now() || value.Expire(tx.Now())
-	if exists && !expired { // it is replaced by another one, not changed
+	// The key is replaced, not modified, so it counts as new. The store emits that event only for a key that was
+	// absent.
+	if exists && !expired {
 		tx.Event(keyevent.New, "new", args[1])
 	}
 	switch {
@@ -150,7 +159,8 @@ func restore(tx command.Tx, args [][]byte) command.Reply {
 	return command.OKReply()
 }
 
-// putRestored gives a key the value of a payload.
+// putRestored stores a decoded DUMP payload under a key, with an expiry time; 0 means never. Setting a string replaces
+// any value, but a collection must be restored into an empty store, so an existing key is deleted first.
 func putRestored(tx command.Tx, key []byte, value *rdb.Value, exists bool, expireAt int64) {
 	t := restoredType(value.Type, value.Module).ID
 	if t == command.TypeString {

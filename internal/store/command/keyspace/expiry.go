@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// timeFormat says how a command represents a time: in units of unit milliseconds, since 1970 or from now on.
+// timeFormat says how a command represents a time: in multiples of unit milliseconds, relative to now if fromNow is
+// set, and otherwise since 1970.
 type timeFormat struct {
 	unit    int64
 	fromNow bool
@@ -20,6 +21,7 @@ type timeFormat struct {
 // expires after all others.
 type expireOptions struct{ nx, xx, gt, lt bool }
 
+// parseExpireOptions parses the conditions NX, XX, GT and LT of EXPIRE and its variants, with Redis's error messages.
 func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
 	for _, arg := range args {
 		switch {
@@ -32,7 +34,7 @@ func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
 		case syntax.EqualFold(arg, "lt"):
 			o.lt = true
 		default:
-			text, _, _ := bytes.Cut(arg, []byte{0}) // as Redis shows it
+			text, _, _ := bytes.Cut(arg, []byte{0}) // Redis prints it as a C string
 			return o, syntax.Invalidf("Unsupported option %s", syntax.Printable(text))
 		}
 	}
@@ -45,7 +47,8 @@ func parseExpireOptions(args [][]byte) (o expireOptions, err *katakv.Error) {
 	return o, nil
 }
 
-// hold reports whether the conditions allow the expiry to change from old to next.
+// hold reports whether the conditions of EXPIRE allow the expiry time to change from old to next. An old of 0 means no
+// expiry, which GT and LT treat as later than any time.
 func (o expireOptions) hold(old, next int64) bool {
 	switch {
 	case o.nx && old != 0, o.xx && old == 0:
@@ -58,6 +61,8 @@ func (o expireOptions) hold(old, next int64) bool {
 	return true
 }
 
+// checkExpire validates the arguments of EXPIRE and its variants in Redis's order: the conditions, then the time, which
+// must not overflow when it is converted to milliseconds.
 func checkExpire(args [][]byte, m timeFormat) *katakv.Error {
 	if _, err := parseExpireOptions(args[3:]); err != nil {
 		return err
@@ -95,7 +100,8 @@ func expireSpec(name, argument, since, summary string, m timeFormat) *command.Sp
 	}
 }
 
-// expire sets when a key expires, or deletes it if that time has passed. checkExpire has accepted the arguments.
+// expire executes EXPIRE and its variants: it sets when a key expires, or deletes the key if that time has passed. It
+// returns 0 if the key is absent or a condition fails. checkExpire has accepted the arguments.
 func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
 	at, _ := syntax.ParseInt(args[2])
 	at *= m.unit
@@ -107,7 +113,8 @@ func expire(tx command.Tx, args [][]byte, m timeFormat) command.Reply {
 	}
 	o, _ := parseExpireOptions(args[3:])
 	over := at <= tx.Now()
-	if over && o == (expireOptions{}) { // it is deleted, whatever it holds
+	// An unconditional deletion uses Exists, which unlike Find also works on a corrupt record.
+	if over && o == (expireOptions{}) {
 		if !tx.Exists(args[1]) {
 			return command.IntReply(0)
 		}
@@ -146,6 +153,8 @@ func ttlSpec(name, since, summary string, m timeFormat) *command.Spec {
 	}
 }
 
+// ttl executes TTL, PTTL, EXPIRETIME and PEXPIRETIME. As in Redis, it returns -2 for an absent key and -1 for a key
+// without expiry.
 func ttl(tx command.Tx, key []byte, m timeFormat) command.Reply {
 	v := tx.Find(key)
 	switch {
@@ -158,7 +167,7 @@ func ttl(tx command.Tx, key []byte, m timeFormat) command.Reply {
 	if m.fromNow {
 		at = max(at-tx.Present(), 0)
 	}
-	if m.unit > 1 { // rounded, as in Redis; the highest number must not overflow
+	if m.unit > 1 { // round to the nearest second, as Redis does; adding half a unit first could overflow
 		return command.IntReply(at/m.unit + at%m.unit*2/m.unit)
 	}
 	return command.IntReply(at)

@@ -33,6 +33,9 @@ var _ = Commands.AddInternal(&command.Spec{
 //	next slot, keys, expires, TTL sum (the bits of a float64), records read, { name, type, length }*
 const keyCountsHead, bigKeyFields = 5, 3
 
+// execKeyCounts executes [KeyCountsRange]. It returns the shard's key statistics for a range of slots: the numbers of
+// keys and of keys with a TTL, and the biggest keys. The reply starts with the slot after those that it covers. The TTL
+// sum is a float, and is sent as its bits.
 func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
 	c, next := tx.KeyCounts(walkOf(args))
 	fields := []command.Reply{
@@ -47,8 +50,9 @@ func execKeyCounts(tx command.Tx, args [][]byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: fields}
 }
 
-// DecodeKeyCounts decodes the reply to [KeyCountsRange], or that to [CountRange], which only has the number of keys.
-// next is the slot after those that it covers.
+// DecodeKeyCounts decodes a shard's key statistics from the reply to [KeyCountsRange]. It also accepts the reply to
+// [CountRange], which callers send at lower feature levels, and which only has the number of keys. next is the slot
+// after those that the reply covers.
 func DecodeKeyCounts(r *command.Reply) (c keycounts.Result, next int, err error) {
 	a := r.Array
 	switch {
@@ -82,6 +86,8 @@ var _ = Commands.AddInternal(&command.Spec{
 // slotCountBytes is the length of a slot (u16) with its number of keys (u64). A page lists these in place of keys.
 const slotCountBytes = 2 + 8
 
+// countSlots executes [CountSlots]: it counts the shard's keys in each slot of a range. The reply reuses the format of
+// a [KeyPage], with a pair of slot and count in place of each key. Empty slots are left out.
 func countSlots(tx command.Tx, args [][]byte) command.Reply {
 	counts := make([]uint64, katakv.SlotCount)
 	page := KeyPage{Next: uint64(tx.Walk(walkOf(args), func(s katakv.Slot, _ []byte, _ command.KeyInfo) bool {

@@ -29,11 +29,11 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Deletes keys, as DEL does",
 })
 
-// Del executes DEL.
+// Del executes DEL and UNLINK, and returns how many keys it deleted.
 func Del(tx command.Tx, args [][]byte) command.Reply {
 	n := int64(0)
 	for _, key := range args[1:] {
-		if tx.Exists(key) { // a key that is named again is gone by then
+		if tx.Exists(key) { // false for a key that is named a second time
 			tx.Delete(key)
 			command.NotifyDeleted(tx, key)
 			n++

@@ -44,7 +44,9 @@ type Migration struct {
 var errMigrateKeys = syntax.Invalidf(
 	"When using MIGRATE KEYS option, the key argument must be set to the empty string")
 
-// ParseMigration parses MIGRATE. args must have passed [command.Spec.CheckArity].
+// ParseMigration parses MIGRATE host port key destination-db timeout [option ...]. args must have passed
+// [command.Spec.CheckArity]. As in Redis, a timeout of zero or less means one second, and the option KEYS replaces the
+// single key.
 func ParseMigration(args [][]byte) (m Migration, err *katakv.Error) {
 	if err := m.parseOptions(args); err != nil {
 		return m, err
@@ -68,6 +70,8 @@ func ParseMigration(args [][]byte) (m Migration, err *katakv.Error) {
 // maxMigrateTimeout bounds how long a connection waits for another server that does not answer.
 const maxMigrateTimeout = time.Hour
 
+// parseOptions parses the options of MIGRATE into m. KEYS ends them: all further arguments are keys. It also records
+// the range of arguments that contains credentials, so that they can be redacted, even if a later option is invalid.
 func (m *Migration) parseOptions(args [][]byte) *katakv.Error {
 	secrets := func(from, to int) {
 		if m.SecretsTo == 0 {

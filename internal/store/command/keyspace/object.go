@@ -28,6 +28,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the encoding that Redis would use for the value, such as embstr or listpack",
 })
 
+// objectEncoding executes OBJECT ENCODING. It returns the encoding that Redis would use for the value, for
+// compatibility. The result says nothing about how KataKV stores the value.
 func objectEncoding(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	switch {
@@ -84,6 +86,8 @@ func objectIdleTime(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(idle / 1000)
 }
 
+// objectFrequency executes OBJECT FREQ: it returns the key's LFU counter. A shard without access statistics returns an
+// error that the client's node recognizes with [LacksAccessStats].
 func objectFrequency(tx command.Tx, args [][]byte) command.Reply {
 	if !tx.Find(args[2]).Found() {
 		return command.Reply{}
@@ -95,6 +99,7 @@ func objectFrequency(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(int64(frequency))
 }
 
+// checkMemoryUsage validates the options of MEMORY USAGE key. SAMPLES may be repeated, and must not be negative.
 func checkMemoryUsage(args [][]byte) *katakv.Error {
 	for i := 3; i < len(args); i += 2 {
 		if !syntax.EqualFold(args[i], "samples") || i+1 == len(args) {
@@ -120,7 +125,8 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns the size of a key and its value in bytes; an estimate for a large collection",
 })
 
-// memoryUsage returns the stored size, because keys take no memory permanently.
+// memoryUsage executes MEMORY USAGE. It returns the stored size of a key and its value, because keys take no memory
+// permanently. The size of a collection is estimated from samples; the last SAMPLES option says how many.
 func memoryUsage(tx command.Tx, args [][]byte) command.Reply {
 	v := tx.Find(args[2])
 	if !v.Found() {

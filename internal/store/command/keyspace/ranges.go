@@ -46,8 +46,9 @@ var _ = Commands.AddInternal(&command.Spec{
 	Exec:    func(tx command.Tx, args [][]byte) command.Reply { return scanShardPage(tx, args, false) },
 })
 
-// checkNumbers returns a check that the arguments at the positions are numbers of at least zero. Those at positions 1
-// and 2 must be slots.
+// checkNumbers returns a [command.Spec.Options] function for the internal commands on a range of slots. It checks that
+// the arguments at the positions are numbers of at least zero. Those at positions 1 and 2, the range, must be valid
+// slots.
 func checkNumbers(positions ...int) func(args [][]byte) *katakv.Error {
 	return func(args [][]byte) *katakv.Error {
 		for _, at := range positions {
@@ -78,7 +79,7 @@ func ListRange(r slot.Range, pattern []byte, bytes, most int) command.Operation 
 		syntax.Number(uint64(most)))
 }
 
-// Flushes returns the arguments of [FlushRange] if that has made the operation.
+// Flushes decodes a [FlushRange]: its slots, and whether it flushes all databases. ok is false for other operations.
 func Flushes(op *command.Operation) (r slot.Range, all, ok bool) {
 	if op.Spec.Name != "flushkeys" {
 		return r, false, false

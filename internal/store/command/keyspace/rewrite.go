@@ -10,10 +10,10 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Rewrite returns the operation that gives a key a value that was made elsewhere, of copies of keys: see package
-// executor. payload is what DUMP returns; nil: the key is deleted. It expires at expireAt, in milliseconds since 1970;
-// zero: never. events tell what was done to the key. If the payload cannot be stored, nothing of the transaction takes
-// effect: another of its commands may delete the original.
+// Rewrite returns the operation that stores a whole value that the cross-shard executor has computed from copies of
+// keys. payload is in the format of DUMP; nil deletes the key. expireAt is in milliseconds since 1970; zero means
+// never. events are the keyspace events to emit for the key. If the payload cannot be stored, the whole transaction is
+// refused, because another of its commands may delete the original.
 func Rewrite(key, payload []byte, expireAt int64, events []keyevent.Event) command.Operation {
 	args := [][]byte{key, strconv.AppendInt(nil, expireAt, 10), payload}
 	for _, e := range events {
@@ -38,6 +38,9 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 })
 
+// rewrite executes [Rewrite]: it replaces a key by a DUMP payload that the cross-shard executor has computed, and emits
+// the keyspace events in the remaining arguments. An empty or expired payload deletes the key. An invalid payload
+// refuses the whole transaction, because another of its commands may delete the original value.
 func rewrite(tx command.Tx, args [][]byte) command.Reply {
 	key, payload, existed := args[1], args[3], tx.Exists(args[1])
 	expireAt, _ := syntax.ParseInt(args[2])
@@ -57,7 +60,7 @@ func rewrite(tx command.Tx, args [][]byte) command.Reply {
 	}
 	for i := 4; i < len(args); i += 2 {
 		class, _ := syntax.ParseInt(args[i])
-		if existed || class != int64(keyevent.New) { // else it was told when the key was written
+		if existed || class != int64(keyevent.New) { // writing an absent key has emitted "new" already
 			tx.Event(keyevent.Classes(class), string(args[i+1]), key)
 		}
 	}

@@ -54,10 +54,11 @@ func (o *ScanOptions) selects(key []byte, v command.KeyInfo) bool {
 	return (len(o.Type) == 0 || v.Type.HasName(o.Type)) && syntax.Matches(o.Pattern, key)
 }
 
-// ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
+// ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]. It accepts the cursors that Redis's strtoul
+// does: an empty one is 0, and a negative one wraps around.
 func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 	o.Count = defaultCount
-	digits, negative := bytes.CutPrefix(args[1], []byte("-")) // as C's strtoul takes it
+	digits, negative := bytes.CutPrefix(args[1], []byte("-"))
 	if !negative {
 		digits = bytes.TrimPrefix(digits, []byte("+"))
 	}
@@ -76,7 +77,7 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 			o.Pattern = rest[1]
 		case syntax.EqualFold(rest[0], "type"):
 			if o.Type = rest[1]; len(o.Type) == 0 {
-				o.Type = []byte(command.TypeNone.String()) // no key has it
+				o.Type = []byte(command.TypeNone.String()) // matches no key, whereas an empty Type would match all
 			}
 		case syntax.EqualFold(rest[0], "count"):
 			n, err := syntax.ParseAtLeast(rest[1], 1, syntax.ErrSyntax)
@@ -91,9 +92,9 @@ func ParseScan(args [][]byte) (o ScanOptions, err *katakv.Error) {
 	return o, nil
 }
 
-// ScanRange returns the operation that scans from the cursor up to slot last. With brief it reads only as much as takes
-// little time. If such a scan returns its own cursor, because a group of keys is too large for it, repeat it without
-// brief.
+// ScanRange returns the internal command that reads one shard's page of a SCAN, from the cursor up to slot last. With
+// brief, the shard reads a limited number of keys. If such a scan returns its own cursor, the keys that must be read
+// together exceed that limit: repeat it without brief.
 func (o *ScanOptions) ScanRange(last katakv.Slot, brief bool) command.Operation {
 	name := map[bool]string{true: "scankeys", false: "scanslot"}[brief]
 	pattern := o.Pattern
@@ -105,7 +106,8 @@ func (o *ScanOptions) ScanRange(last katakv.Slot, brief bool) command.Operation 
 		syntax.Number(uint64(o.Count)), pattern, o.Type)
 }
 
-// scanShardPage executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards.
+// scanShardPage executes an operation of [ScanOptions.ScanRange]: one shard's page of a SCAN over all shards. The
+// cursor arrives as the first slot and a hash. brief limits how many keys are read.
 func scanShardPage(tx command.Tx, args [][]byte, brief bool) command.Reply {
 	w := walkOf(args)
 	hash, _ := syntax.ParseInt(args[3])
@@ -126,14 +128,16 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns some keys, and the cursor for the next ones; 0 ends the scan",
 })
 
-// scan executes SCAN in a script or transaction. In a database other than 0, clients get only the CRC-32C as the
-// cursor.
+// scan executes SCAN in a script or transaction. If that may use several shards, it collects the keys through a
+// listing. Otherwise all matching keys must be in one slot, which it walks. Internally a cursor is a slot and a
+// CRC-32C, but in a database other than 0, which has only one slot, clients see only the CRC-32C.
 func scan(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := ParseScan(args)
 	if o.Pattern == nil {
 		o.Pattern = []byte("*")
 	}
 	l, sharded := newListing(tx, o.Pattern)
+	// Convert the client's cursor to an internal one. In database 0, skip the slots before the first that can match.
 	switch first := ScanCursor(int(l.slots.First), 0); {
 	case tx.Database() == 0:
 		o.Cursor = max(o.Cursor, first)
@@ -155,6 +159,7 @@ func scan(tx command.Tx, args [][]byte) command.Reply {
 	page := KeyPage{Next: ScanEnd}
 	if ScanSlot(o.Cursor) == at {
 		w := command.Walk{First: at, Last: at, Hash: uint32(o.Cursor), Brief: true}
+		// If the limited (brief) walk cannot advance the cursor, repeat it without the limit.
 		if page, err = o.page(tx, w); err == nil && page.Next == o.Cursor {
 			w.Brief = false
 			page, err = o.page(tx, w)
@@ -172,7 +177,8 @@ func scan(tx command.Tx, args [][]byte) command.Reply {
 	}
 }
 
-// ClientCursor formats a cursor for the client: 0 at the end, and without the slot in a database other than 0.
+// ClientCursor formats an internal SCAN cursor, which is a slot and a hash, for the client. The end of the scan becomes
+// 0. A database other than 0 has only one slot, so its cursor is only the hash, and any other slot means the end.
 func ClientCursor(database uint8, cursor uint64) []byte {
 	switch {
 	case database == 0 && cursor >= ScanEnd, database != 0 && ScanSlot(cursor) != slot.In(database, nil):
@@ -189,6 +195,9 @@ var _ = Commands.Add(&command.Spec{
 	Summary: "Returns a random key, or nil if the database is empty",
 })
 
+// randomKey executes RANDOMKEY. A script or transaction that may use several shards uses a listing. Otherwise the
+// database must have a single slot, whose keys are in hash order: it returns the first key at or after a random hash,
+// and wraps around to hash 0 if there is none.
 func randomKey(tx command.Tx, _ [][]byte) command.Reply {
 	if l, ok := newListing(tx, nil); ok {
 		key, err := l.randomKey()
@@ -237,7 +246,9 @@ type candidate struct {
 	key  []byte
 }
 
-// page returns the page that begins at the cursor.
+// page returns the page of a SCAN that begins at the cursor, and the cursor of the next page. Keys are collected in
+// groups that must be read completely before any of them is returned: in database 0 a whole slot, which is not stored
+// in cursor order, and otherwise the keys with one hash.
 func (o *ScanOptions) page(tx command.Tx, w command.Walk) (KeyPage, *katakv.Error) {
 	s := scanner{ScanOptions: o, unordered: tx.Database() == 0}
 	w.Prefix, _ = syntax.LiteralPrefix(o.Pattern)
@@ -249,13 +260,15 @@ func (o *ScanOptions) page(tx command.Tx, w command.Walk) (KeyPage, *katakv.Erro
 		if !s.full {
 			s.page.Next = ScanCursor(next, 0)
 		}
-	default: // it would have taken longer: what it has not read whole comes next time
+	default: // the walk has reached its read limit: the next page starts again with the incomplete group
 		s.page.Next = max(s.group, o.Cursor)
 	}
 	return s.page, s.err
 }
 
-// visit processes a key, and reports whether the walk should go on.
+// visit collects one key for a page of a SCAN, and reports whether the walk should continue. Keys are buffered in
+// groups: in database 0 a whole slot, which is not stored in hash order, and otherwise the keys with one hash. The
+// first key of a new group moves the previous group to the page.
 func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief bool) bool {
 	hash := crc32.Checksum(key, castagnoli)
 	group := ScanCursor(int(at), hash)
@@ -274,6 +287,8 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 		return true
 	}
 	s.found = append(s.found, candidate{hash, bytes.Clone(key)})
+	// Bound the memory for a large slot by leaving its higher hashes to later pages. Keys with one hash share a cursor
+	// and cannot be divided, so too many of those are an error.
 	if s.bytes += len(key); s.bytes > 2*maxScanBytes && s.unordered {
 		s.dropHighHashes()
 	}
@@ -286,8 +301,8 @@ func (s *scanner) visit(at katakv.Slot, key []byte, v command.KeyInfo, brief boo
 var errCollisions = katakv.Errorf(katakv.CodeTooLarge,
 	"keys with the same CRC-32C take more than %d MiB: SCAN cannot tell them apart", MaxListedBytes>>20)
 
-// endGroup ends a group of keys, and reports whether the page has capacity for the next one. Without brief, a page has
-// only one group.
+// endGroup moves the buffered group of keys to the SCAN page, and reports whether the page has capacity for the group
+// at the cursor next. Without brief, the walk has no read limit, so the page ends after one group.
 func (s *scanner) endGroup(next uint64, brief bool) bool {
 	s.closeGroup()
 	if !s.full && (int(s.page.Count) >= s.Count || len(s.page.Keys) >= maxScanBytes || !brief) {
@@ -296,9 +311,12 @@ func (s *scanner) endGroup(next uint64, brief bool) bool {
 	return !s.full
 }
 
-// closeGroup adds the keys of the group to the page in the order of their hashes, and stops when there are enough.
+// closeGroup adds the buffered keys (one slot of database 0, or one hash elsewhere) to the SCAN page in hash order,
+// until the page has enough. It never stops between keys with the same hash, which share a cursor. If keys are left
+// over, the page is full, and the next cursor is the first hash that was left out.
 func (s *scanner) closeGroup() {
 	s.sort()
+	// Each page of a slot reads the whole slot again, so a page takes a minimum share of it, whatever COUNT says.
 	most := max(s.Count, s.seen/maxSlotPages)
 	for i := range s.found {
 		another := i > 0 && s.found[i].hash != s.found[i-1].hash
@@ -313,7 +331,9 @@ func (s *scanner) closeGroup() {
 	}
 }
 
-// dropHighHashes drops the keys with the higher hashes from found, to limit its memory. Later pages return them.
+// dropHighHashes bounds the memory of a SCAN that buffers a large slot: it keeps about one page of the keys with the
+// lowest hashes, and lowers hashLimit so that later pages return the others. Keys with the same hash share a cursor,
+// and stay together.
 func (s *scanner) dropHighHashes() {
 	s.sort()
 	for i, size := 0, 0; i < len(s.found); i++ {

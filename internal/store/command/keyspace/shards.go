@@ -28,7 +28,8 @@ const maxScanShards = 16
 var errNotAnswered = katakv.Errorf(katakv.CodeInternal, "a shard has not answered yet")
 
 // newListing returns a listing of the keys that may match a pattern; nil matches all. It returns false if the command
-// must walk through its own shard instead. On a shard, the listing's first question moves the operation to a workspace.
+// must walk its own shard instead. If the operation still runs on a shard, the listing's first request refuses it, and
+// the node repeats it on a workspace.
 func newListing(tx command.Tx, pattern []byte) (listing, bool) {
 	if only, ok := onlySlot(tx.Database(), pattern); ok {
 		return listing{tx, slot.Range{First: only, Last: only}}, tx.Reach() == command.AllShards
@@ -45,6 +46,9 @@ func onlySlot(database uint8, pattern []byte) (katakv.Slot, bool) {
 	return only, known && pattern != nil
 }
 
+// ask returns one shard's page of keys, for a cross-shard script or transaction. If the reply has not been fetched yet,
+// it returns errNotAnswered: this run is discarded, and repeated once the reply has arrived. A shard's error refuses
+// the whole operation, except for a result that is too large, which fails only the command.
 func (l listing) ask(op command.Operation) (KeyPage, *katakv.Error) {
 	op.DB = l.tx.Database()
 	reply, answered := l.tx.Ask(op)
@@ -64,8 +68,10 @@ func (l listing) ask(op command.Operation) (KeyPage, *katakv.Error) {
 	return page, nil
 }
 
-// askAll asks every shard for its part of the slots, and joins the answers. A question must not depend on the keys in
-// earlier answers, which may expire between runs: each run would ask a new one.
+// askAll sends a request to each shard in the listing's slots, in slot order, and joins the pages of keys. Each reply
+// says at which slot the next request starts. The script is run again for each missing reply, and finds earlier replies
+// by their requests. So a request must not depend on the keys in earlier replies, which may expire between runs: each
+// run would send a new one.
 func (l listing) askAll(operationFor func(rest slot.Range) command.Operation) (all KeyPage, err *katakv.Error) {
 	for next := uint64(l.slots.First); next <= uint64(l.slots.Last); {
 		page, err := l.ask(operationFor(slot.Range{First: katakv.Slot(next), Last: l.slots.Last}))
@@ -83,8 +89,9 @@ func (l listing) askAll(operationFor func(rest slot.Range) command.Operation) (a
 	return all, nil
 }
 
-// correct returns the listed keys without those that the workspace has written, and then the written keys that exist
-// and are wanted.
+// correct lets a cross-shard script see its own writes in a list of keys from the shards, which do not have those
+// writes yet. It returns the listed keys that the workspace has not written, then the written keys that exist and are
+// wanted.
 func (l listing) correct(listed KeyList, wanted func(key []byte, v command.KeyInfo) bool) (keys [][]byte) {
 	var created [][]byte
 	written := make(map[string]bool)
@@ -101,7 +108,8 @@ func (l listing) correct(listed KeyList, wanted func(key []byte, v command.KeyIn
 	return append(keys, created...)
 }
 
-// keys returns the keys that match a pattern.
+// keys executes KEYS for a cross-shard script or transaction: it returns the matching keys of all shards, corrected by
+// the workspace's own writes.
 func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 	page, err := l.askAll(func(rest slot.Range) command.Operation {
 		return ListRange(rest, pattern, katakv.MaxReplyBytes, math.MaxInt)
@@ -115,6 +123,8 @@ func (l listing) keys(pattern []byte) ([][]byte, *katakv.Error) {
 	return l.correct(page.Keys, func(key []byte, _ command.KeyInfo) bool { return syntax.Matches(pattern, key) }), nil
 }
 
+// size returns the number of keys on all shards, plus those that the workspace has created, minus those that it has
+// deleted.
 func (l listing) size() (int64, *katakv.Error) {
 	page, err := l.askAll(CountRange)
 	l.tx.WrittenKeys(func(_ []byte, existed bool, now command.KeyInfo) {
@@ -123,11 +133,14 @@ func (l listing) size() (int64, *katakv.Error) {
 	return max(page.Count, 0), err
 }
 
-// scan returns the keys from the cursor of o on, which includes the slot, and the cursor of the next page.
+// scan returns one page of a SCAN for a cross-shard script or transaction, and the cursor of the next page. o.Cursor
+// includes the slot. It reads shard after shard until it has enough keys or maxScanShards replies. Keys that the
+// workspace has written are included if their cursors lie in the page's range.
 func (l listing) scan(o ScanOptions) (keys [][]byte, next uint64, err *katakv.Error) {
 	from, end := o.Cursor, ScanCursor(int(l.slots.Last)+1, 0)
 	var listed KeyList
 	for asked := 0; o.Cursor < end && asked < maxScanShards && o.Count > 0 && len(listed) < maxScanBytes; asked++ {
+		// Try a scan with a read limit first, and one without only if that cannot advance the cursor.
 		page, err := l.ask(o.ScanRange(l.slots.Last, true))
 		if err == nil && page.Next == o.Cursor {
 			page, err = l.ask(o.ScanRange(l.slots.Last, false))
@@ -147,7 +160,8 @@ func (l listing) scan(o ScanOptions) (keys [][]byte, next uint64, err *katakv.Er
 	return keys, o.Cursor, nil
 }
 
-// randomKey returns one of the keys that follow a random position, or nil.
+// randomKey executes RANDOMKEY for a cross-shard script or transaction. It scans from a random cursor, wraps around to
+// the start if no key follows, and picks a key of the first page that has any. It returns nil if the database is empty.
 func (l listing) randomKey() ([]byte, *katakv.Error) {
 	first := ScanCursor(int(l.slots.First), 0)
 	for _, cursor := range []uint64{first + l.tx.Random()%ScanCursor(l.slots.Len(), 0), first} {
@@ -169,7 +183,8 @@ func pickKey(tx command.Tx, keys [][]byte) []byte {
 	return keys[tx.Random()%uint64(len(keys))]
 }
 
-// flush deletes the keys one by one, so that the transaction locks and validates them like any others.
+// flush executes FLUSHDB for a cross-shard script or transaction. It lists the keys and deletes them one by one, so
+// that the transaction locks and validates them like any others.
 func (l listing) flush() *katakv.Error {
 	keys, err := l.keys([]byte("*"))
 	for _, key := range keys {

@@ -46,6 +46,8 @@ func SwappedDatabases(op *command.Operation) (first, second uint8, ok bool) {
 
 var _ = Commands.AddInternal(transferSpec(copyToName, command.SpecDenyOOM, false), transferSpec(moveToName, 0, true))
 
+// transferSpec returns the row of the internal command that copies or moves a key to another database; see [Transfer].
+// Its arguments are the source key, the target database by its internal number, the target key, and "1" for REPLACE.
 func transferSpec(name string, flags command.SpecFlags, move bool) *command.Spec {
 	exec := func(tx command.Tx, args [][]byte) command.Reply {
 		database, ok := syntax.ParseInt(args[2])
@@ -59,7 +61,9 @@ func transferSpec(name string, flags command.SpecFlags, move bool) *command.Spec
 	}
 }
 
-// transfer copies or moves the key from to the key to in another database.
+// transfer copies or moves a key to another database, for COPY with DB and for MOVE, and emits Redis's keyspace events
+// in each database. It returns 0 if the source is absent, or if the target exists and replace is not set. The databases
+// may be on different shards, so it works only in the cross-shard executor.
 func transfer(tx command.Tx, from []byte, database uint8, to []byte, move, replace bool) command.Reply {
 	if tx.Reach() != command.AllShards {
 		return command.ErrorReply(errOtherDatabase)

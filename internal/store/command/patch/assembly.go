@@ -15,7 +15,8 @@ type Assembly struct {
 	store assembled
 }
 
-// Add adds the next encoded [Chunk] of a collection. It copies the data.
+// Add adds the next encoded [Chunk] of a collection from a backup, for an RDB export. A first chunk starts a new
+// collection, and later ones must have the same type. It copies the data.
 func (a *Assembly) Add(chunk []byte) error {
 	p, err := DecodeChunk(bytes.Clone(chunk))
 	switch {
@@ -30,8 +31,8 @@ func (a *Assembly) Add(chunk []byte) error {
 	return nil
 }
 
-// Dump returns the complete collection as DUMP does, and empties the assembly. It leaves out hash fields that have
-// expired at now, in milliseconds since 1970, and returns nil if no field remains.
+// Dump returns the DUMP payload of the collection whose chunks were added, and empties the assembly. It leaves out hash
+// fields that have expired at now, in milliseconds since 1970, and returns nil if no field remains.
 func (a *Assembly) Dump(now int64) ([]byte, error) {
 	kind, store := a.kind, a.store
 	*a, store.now = Assembly{}, now
@@ -144,8 +145,8 @@ func (s *assembled) ClearSubkeys() { s.refuseWrite() }
 
 func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }
 
-// DumpSmall returns what DUMP returned at a time, in milliseconds since 1970, for a collection whose
-// elements are all in its head, or nil if the head is damaged.
+// DumpSmall returns the DUMP payload of a collection whose elements are all in its head, for CDC, or nil if the head is
+// corrupt. It leaves out hash fields that have expired at now, in milliseconds since 1970.
 func DumpSmall(t command.Type, size int, head []byte, now int64) []byte {
 	s := &assembled{size: size, head: head, now: now}
 	payload := t.DataType().Dump(s).Payload()

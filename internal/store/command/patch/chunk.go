@@ -45,8 +45,9 @@ func (p *Chunk) Append(dst []byte) []byte {
 	return append(command.AppendBytes(dst, p.Head), p.Subkeys...)
 }
 
-// DecodeChunk decodes a chunk, which aliases data. It checks the format only, not whether the elements are those of a
-// valid collection.
+// DecodeChunk decodes a chunk of a collection from a backup; see [Chunk]. The result aliases data. It checks the
+// format, including that of the subkeys, but not whether the elements are those of a valid collection. Only a type such
+// as the stream may have no elements.
 func DecodeChunk(data []byte) (*Chunk, error) {
 	if len(data) < 2 || !command.IsCollection(int64(data[0])) || data[1] > chunkFirst|chunkLast {
 		return nil, command.Malformed("corrupt collection chunk")
@@ -63,7 +64,8 @@ func DecodeChunk(data []byte) (*Chunk, error) {
 	return p, nil
 }
 
-// ChunkLevel returns the [command.HeadLevel] of an encoded chunk; zero if it is malformed.
+// ChunkLevel returns the feature level that a cluster needs to restore an encoded chunk of a backup; see
+// [command.HeadLevel]. It returns zero if the chunk is malformed.
 func ChunkLevel(chunk []byte) katakv.FeatureLevel {
 	if len(chunk) == 0 || !command.IsCollection(int64(chunk[0])) {
 		return 0

@@ -31,7 +31,8 @@ func (p *Patch) Append(dst []byte) []byte {
 	return p.appendBody(command.AppendBytes(append(dst, p.DB), p.Key))
 }
 
-// Bytes returns the approximate size of the encoded patch.
+// Bytes estimates the size of the encoded patch without encoding it. header and perItem allow for the numbers and
+// length prefixes.
 func (p *Patch) Bytes() int {
 	const header, perItem = 32, 8
 	n := header + len(p.Key) + len(p.Head) + len(p.Edits)
@@ -47,6 +48,8 @@ func (p *Patch) Bytes() int {
 	return n
 }
 
+// appendBody encodes a key patch without its database and key, which an operation carries separately: the kind, the
+// keyspace events, and the fields of that kind.
 func (p *Patch) appendBody(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(p.Kind)), uint64(len(p.Events)))
 	for _, e := range p.Events {
@@ -65,6 +68,9 @@ func (p *Patch) appendBody(dst []byte) []byte {
 	return dst
 }
 
+// appendValue encodes the new record of a key patch that replaces or updates a value, and then its subkey changes. The
+// form byte marks a long string, which is stored in chunks, or a list or stream with edits for CDC. The subkey changes
+// have no count: they extend to the end of the patch.
 func (p *Patch) appendValue(dst []byte) []byte {
 	form := byte(patchPlain)
 	if p.Long {
@@ -96,7 +102,8 @@ func Parse(data []byte) (Patch, error) {
 	return p, nil
 }
 
-// takeBody decodes the body of a patch whose database and key are set, and reports whether it is valid.
+// takeBody decodes the body of a key patch (kind, keyspace events and the fields of that kind) into p, whose database
+// and key are set. It reports whether the body is valid and has no trailing bytes.
 func (p *Patch) takeBody(body []byte) bool {
 	d := codec.Decoder{Data: body}
 	p.Kind = Kind(d.Uvarint(uint64(KindNotify)))
@@ -120,6 +127,9 @@ func (p *Patch) takeBody(body []byte) bool {
 	return valid && !d.Failed && len(d.Data) == 0
 }
 
+// takeValue decodes the record and the subkey changes of a key patch that replaces or updates a value, and reports
+// whether they are consistent. A long string has no head, and only sets subkeys, its chunks. A short string is all
+// head, so it can only be replaced. A range deletion must not be empty.
 func (p *Patch) takeValue(d *codec.Decoder) bool {
 	p.Type = command.DecodeType(d)
 	form := d.Uvarint(patchEdited)
@@ -149,8 +159,8 @@ func (p *Patch) takeValue(d *codec.Decoder) bool {
 	return p.Type != command.TypeNone
 }
 
-// takeRenames accepts only renames in which no key is the source or the target twice: two records would then share
-// their subkeys.
+// takeRenames decodes the simultaneous renames of a key patch, and reports whether they are valid. All keys must be in
+// the patch's slot. No key may be a source twice or a target twice: two records would then share their subkeys.
 func (p *Patch) takeRenames(d *codec.Decoder) bool {
 	sources, targets := make(map[string]bool), make(map[string]bool)
 	for len(d.Data) > 0 {

@@ -137,6 +137,9 @@ func newPatchSpec(name string, flags command.SpecFlags) *command.Spec {
 	}
 }
 
+// applyPatch executes a [Patch.Operation]: it applies the changes of one key that were computed elsewhere, and returns
+// the key's new revision. A long body arrives in several arguments, which are joined again. A flush is not valid here,
+// because it is sent as another command.
 func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 	body := args[2]
 	if len(args) > 3 {
@@ -151,7 +154,9 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 	return command.RevisionReply(tx.(Shard).ApplyPatch(&p))
 }
 
-// FeatureLevel returns the level that a cluster needs to apply the patch.
+// FeatureLevel returns the level that a cluster needs to apply the patch. Index definitions, newer types and range
+// deletions of subkeys need more than patches as such. A range deletion in an append-only type does not: older releases
+// handle it, because the deleted names are never used again.
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	if p.DB == slot.Indexes {
 		return feature.Search

@@ -31,6 +31,8 @@ var _ = Commands.Add(command.ContainerSpec("script", 0, "2.6.0", "Groups the com
 	},
 })
 
+// scriptSubcommands returns the rows for the subcommands of SCRIPT, which the server answers itself. HELP works at
+// every feature level.
 func scriptSubcommands() []*command.Spec {
 	row := func(name string, arity int, syntax, complexity, summary string) *command.Spec {
 		return &command.Spec{
@@ -79,6 +81,8 @@ var _ = Commands.Add(
 		command.SpecReadOnly, checkNamedScript, noScript),
 )
 
+// scriptSpec returns the row of EVAL, EVALSHA, FCALL or a read-only variant. source is the name of the first argument
+// in the documented syntax: "script", "sha1" or "function".
 func scriptSpec(name, source, since, summary string, flags command.SpecFlags, check func(args [][]byte) *katakv.Error,
 	exec command.Func,
 ) *command.Spec {
@@ -93,6 +97,7 @@ func scriptSpec(name, source, since, summary string, flags command.SpecFlags, ch
 	return s
 }
 
+// declaredFlags returns the flags that the script or function of an EVAL declares, or none if it does not compile.
 func declaredFlags(args [][]byte) command.ScriptFlags {
 	p, err := newProgram(args[scriptSource])
 	if err != nil {
@@ -113,6 +118,7 @@ func checkNamedScript(args [][]byte) *katakv.Error {
 	return checkScript(args)
 }
 
+// checkScript validates the numkeys argument of EVAL and its variants, with Redis's errors.
 func checkScript(args [][]byte) *katakv.Error {
 	n, ok := syntax.ParseInt(args[scriptCount])
 	switch {
@@ -136,7 +142,9 @@ const (
 	ByFunction // the name of a function in a library
 )
 
-// ScriptOf returns how the operation names its script, or nil for a command without a script.
+// ScriptOf returns the argument that identifies the operation's script, and whether that is the source, a SHA-1 or a
+// function's name. The client's node must replace the latter two by the source. name is nil for a command without a
+// script.
 func ScriptOf(op *command.Operation) (name []byte, by ScriptBy) {
 	if !op.Spec.Flags.Has(command.SpecScript) || len(op.Args) <= scriptSource {
 		return nil, by
@@ -178,7 +186,7 @@ func CheckSource(source []byte) *katakv.Error {
 }
 
 // EmptyWrite returns an operation that changes nothing, but that the shard of key refuses whenever it would refuse a
-// write. denyOOM makes a full database refuse it too.
+// write. denyOOM makes a full database refuse it too. It is an empty script whose shebang declares that it may write.
 func EmptyWrite(key []byte, denyOOM bool) command.Operation {
 	source := "#!lua flags=allow-oom\n"
 	if denyOOM {

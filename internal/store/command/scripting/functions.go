@@ -22,6 +22,8 @@ var _ = Commands.Add(
 	functionSpec("fcall_ro", "Calls a read-only function", command.SpecReadOnly),
 )
 
+// functionSpec returns the row of FCALL or FCALL_RO. The client's node turns a call of a known function into an EVAL
+// with the library's source, so Exec only ever reports an unknown function.
 func functionSpec(name, summary string, flags command.SpecFlags) *command.Spec {
 	s := scriptSpec(name, "function", "7.0.0", summary, flags, checkFunctionCall,
 		// nodes replace the name by the library
@@ -37,8 +39,8 @@ func checkFunctionCall(args [][]byte) *katakv.Error {
 	return checkScript(args)
 }
 
-// FunctionsLease is how long a node may call functions of libraries since it began to read them. Each change of a
-// library is acknowledged after that time, so that afterwards no node calls the old one.
+// FunctionsLease is how long a node may use its cached function libraries, from the start of the read that fetched
+// them. A change of a library is acknowledged only after that time, so that afterwards no node calls the old one.
 const FunctionsLease = 20 * time.Millisecond
 
 // StoredFunctions returns an operation on the internal database that holds the libraries of functions.
@@ -48,7 +50,8 @@ func StoredFunctions(name string, args ...[]byte) command.Operation {
 	return op
 }
 
-// Libraries decodes the reply to FUNCTION DUMP, which is what the internal database holds.
+// Libraries decodes and compiles the function libraries in a FUNCTION DUMP payload, which is also the format in which
+// they are stored. Two libraries or functions with the same name are an error.
 func Libraries(dump []byte) (script.Libraries, *katakv.Error) {
 	sources, err := rdb.ParseFunctions(dump, script.MaxSourceBytes)
 	if err != nil {

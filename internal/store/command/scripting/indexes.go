@@ -33,7 +33,9 @@ var (
 		"FT.INFO in a script needs the index name as a key, an argument or a quoted string", maxAllIndexesBytes>>10)
 )
 
-// SourceNeedsIndexes reports whether a script or library contains the name of FT.INFO.
+// SourceNeedsIndexes reports whether a script or library contains "ft.info", in any case. Such a script may call
+// FT.INFO, so the client's node must attach the search index definitions to it. It searches for the dot, which has no
+// case, and compares only the text around each one.
 func SourceNeedsIndexes(source []byte) bool {
 	const dotAt = len("ft")
 	for at := dotAt; at < len(source); at++ {
@@ -64,7 +66,10 @@ type IndexCatalog interface {
 	Excerpt(wanted func(name string) bool) schema.Excerpt
 }
 
-// WithIndexes returns a script with the result of reading the index definitions. op must have its source.
+// WithIndexes returns a copy of an EVAL with the search index definitions attached to its source, for FT.INFO: a
+// running script cannot wait for the shard that stores them. If they are large, it attaches only those that the script
+// names. If reading them has failed with err, it attaches the error, which FT.INFO then returns. op must have the
+// script's source, not its hash.
 func WithIndexes(op *command.Operation, c IndexCatalog, err *katakv.Error) command.Operation {
 	source, _ := script.DetachIndexes(op.Args[scriptSource])
 	var attachment []byte
@@ -86,7 +91,8 @@ func WithIndexes(op *command.Operation, c IndexCatalog, err *katakv.Error) comma
 	return next
 }
 
-// scriptWords yields the keys and arguments of a script, and the parts of its source between any two quotes.
+// scriptWords yields the strings that a script may use as index names: its keys and arguments, and the parts of its
+// source between any two quotes.
 func scriptWords(source []byte, args [][]byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		if !slices.ContainsFunc(args, func(arg []byte) bool { return !yield(arg) }) {
@@ -95,7 +101,8 @@ func scriptWords(source []byte, args [][]byte) iter.Seq[[]byte] {
 	}
 }
 
-// indexInfo is FT.INFO, without the fields that only the shards know.
+// indexInfo executes FT.INFO in a script, from the index definitions that the client's node has attached to the source;
+// see [WithIndexes]. The reply lacks the statistics that only the shards know.
 func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
 	source, attachment := script.DetachIndexes(r.args[scriptSource])
 	if len(attachment) == 0 {
@@ -109,6 +116,8 @@ func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
 		}
 		return command.ErrorReply(errIndexesNotAttached)
 	case namedIndexes:
+		// Only the indexes that the script names are attached. Any other may exist, and must not be reported as
+		// unknown.
 		if !containsWord(scriptWords(source, r.args[scriptKeys:]), args[1]) {
 			return command.ErrorReply(errIndexNotNamed)
 		}
@@ -124,7 +133,7 @@ func (r *scriptRun) indexInfo(args [][]byte) command.Reply {
 			return command.ErrorReply(err)
 		}
 	}
-	r.replyDepth = command.MaxReplyDepth // the attachment proves the feature level
+	r.replyDepth = command.MaxReplyDepth // an attachment needs a feature level at which nodes decode deep replies
 	return ix.DefinitionReply(r.protocol)
 }
 

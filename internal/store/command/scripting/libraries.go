@@ -30,6 +30,8 @@ var (
 		maxLibrariesBytes)
 )
 
+// librarySpec returns the row of a subcommand of FUNCTION. Its Exec reads and compiles all stored libraries, which are
+// in one key of an internal database, and passes them to exec.
 func librarySpec(name, syntax string, arity int, flags command.SpecFlags, summary string,
 	check func([][]byte) *katakv.Error,
 	exec func(tx command.Tx, args [][]byte, all script.Libraries) command.Reply,
@@ -89,7 +91,7 @@ func dumpLibraries(all script.Libraries) []byte {
 	return rdb.SealFunctions(sources)
 }
 
-// invalid returns an error that has Redis's words already.
+// invalid returns err as an error reply, with its text unchanged because that is in Redis's words already.
 func invalid(err error) command.Reply {
 	var own *katakv.Error
 	if !errors.As(err, &own) {
@@ -107,6 +109,9 @@ func checkFunctionLoad(args [][]byte) *katakv.Error {
 	return nil
 }
 
+// functionLoad executes FUNCTION LOAD [REPLACE]: it compiles a library, stores it with the others, and returns its
+// name. A name that is in use is reported before the source is compiled. Any option is REPLACE: checkFunctionLoad
+// accepts no other.
 func functionLoad(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
 	source, replace := string(args[len(args)-1]), len(args) > 3
 	name, err := script.LibraryName(source)
@@ -158,6 +163,8 @@ func checkFunctionRestore(args [][]byte) *katakv.Error {
 	return nil
 }
 
+// functionRestore executes FUNCTION RESTORE: it adds the libraries of a FUNCTION DUMP payload. FLUSH first drops all
+// stored libraries, and REPLACE overwrites those with the same names. By default (APPEND) such a name is an error.
 func functionRestore(tx command.Tx, args [][]byte, all script.Libraries) command.Reply {
 	added, problem := Libraries(args[2])
 	if problem != nil {
@@ -183,6 +190,7 @@ type listOptions struct {
 	withCode bool
 }
 
+// parseFunctionList parses the options of FUNCTION LIST. Each may be given once.
 func parseFunctionList(args [][]byte) (o listOptions, err *katakv.Error) {
 	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
 		switch {
@@ -201,6 +209,8 @@ func parseFunctionList(args [][]byte) (o listOptions, err *katakv.Error) {
 	return o, nil
 }
 
+// functionList executes FUNCTION LIST: it describes the libraries and their functions in Redis's format. The pattern
+// for library names ignores case.
 func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Reply {
 	o, _ := parseFunctionList(args)
 	reply := command.Reply{Kind: command.ReplyArray}
@@ -223,6 +233,7 @@ func functionList(_ command.Tx, args [][]byte, all script.Libraries) command.Rep
 	return reply
 }
 
+// describeFunction returns the entry of one function in FUNCTION LIST. A missing description is nil.
 func describeFunction(f *script.Function) command.Reply {
 	description, flags := command.Reply{}, command.Reply{Kind: command.ReplySet}
 	if f.Description != nil {
@@ -236,7 +247,8 @@ func describeFunction(f *script.Function) command.Reply {
 	}}
 }
 
-// functionStats knows of no running function: one that takes long blocks its core, until its own limits end it.
+// functionStats executes FUNCTION STATS: it returns the numbers of libraries and functions. running_script is always
+// nil: a function blocks its core until it returns or reaches its limits, so this command never sees one running.
 func functionStats(_ command.Tx, _ [][]byte, all script.Libraries) command.Reply {
 	return command.Reply{Kind: command.ReplyMap, Array: []command.Reply{
 		text("running_script"),

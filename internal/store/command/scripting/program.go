@@ -26,6 +26,9 @@ type program struct {
 
 var errReadOnlyScript = syntax.Invalidf("Can not execute a script with write flag using *_ro command.")
 
+// newProgram compiles the source argument of an EVAL. The client's node may have extended that argument: attached
+// search index definitions are ignored here, and an FCALL arrives as the function's name with the source of its
+// library.
 func newProgram(source []byte) (program, error) {
 	source, _ = script.DetachIndexes(source)
 	if name, library, ok := script.SplitCall(source); ok {
@@ -40,7 +43,8 @@ func newProgram(source []byte) (program, error) {
 	}}, nil
 }
 
-// functionProgram returns a call of a function.
+// functionProgram returns the program for an FCALL: it compiles the library in source, and finds the named function
+// with its declared flags. An empty source means that the function is unknown.
 func functionProgram(name, source string) (program, error) {
 	if source == "" {
 		return program{}, errNoFunction
@@ -66,7 +70,9 @@ func findFunction(functions []script.Function, name string) *script.Function {
 	return &functions[at]
 }
 
-// run executes the program. The library of a function is executed first, which creates the function anew.
+// run executes a script or function in the Lua state of r, and returns its results. A script gets keys and arguments as
+// the globals KEYS and ARGV, and a function as parameters. A function's library is executed first in every run, which
+// creates the function anew in this state.
 func (p *program) run(r *scriptRun) ([]lua.Value, error) {
 	s := r.state
 	tables := func() (keys, arguments lua.Value) { return textTable(s, r.keys), textTable(s, r.argv) }
@@ -89,6 +95,7 @@ func (p *program) names() (name, chunk string) {
 	return p.function.Name, script.LibraryChunkName
 }
 
+// textTable returns texts as a Lua array of strings, for KEYS and ARGV. The strings share one allocation.
 func textTable(s *lua.State, texts [][]byte) lua.Value {
 	t, all := s.NewSequence(len(texts)), joinTexts(texts)
 	for i, text := range texts {
@@ -112,8 +119,8 @@ func joinTexts(texts [][]byte) string {
 	return all.String()
 }
 
-// globals returns the global variables of the script: Lua's and Redis's libraries, and KEYS and ARGV, which are nil in
-// functions.
+// globals returns the global variables for a run: Lua's and Redis's libraries, and KEYS and ARGV, which are nil in
+// functions. The table is built once for each pooled Lua state. Scripts cannot change it, so later runs reuse it.
 func (r *scriptRun) globals(keys, arguments lua.Value) *lua.Table {
 	r.state.Host, r.state.Random = r, r.random
 	if r.globalTable == nil {
@@ -121,6 +128,7 @@ func (r *scriptRun) globals(keys, arguments lua.Value) *lua.Table {
 		r.globalTable.Set(nil, nameGlobals, lua.TableValue(r.globalTable))
 		r.globalTable.Protect()
 	}
+	// Every run is charged for the table, so that its limits do not depend on whether the state was used before.
 	r.state.Adopt(r.globalTable)
 	r.setArguments(keys, arguments)
 	return r.globalTable
@@ -133,7 +141,9 @@ func (r *scriptRun) setArguments(keys, arguments lua.Value) {
 
 var nameKeys, nameArguments, nameGlobals = lua.Constant("KEYS"), lua.Constant("ARGV"), lua.Constant("_G")
 
-// error converts the error of a failed script into the one that the client gets.
+// error converts the error of a failed script into the one that the client gets, with the script's name and line in
+// Redis's format. An error that Lua did not raise means that the script has exceeded a limit. A raised value is a
+// string, or a table with the field err. A known prefix such as WRONGTYPE restores the error's code.
 func (p *program) error(state *lua.State, err error) *katakv.Error {
 	var raised *lua.Error
 	if !errors.As(err, &raised) {

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/keyspace"
 )
 
-// maxScriptReadsBytes limits the undeclared keys that one script reports: some thousand. Half of what is remembered
-// with a request id remains for the reply itself.
+// maxScriptReadsBytes limits the undeclared keys that one script reports: a few thousand. They are part of the reply,
+// so they may take only half of what is stored with a request id.
 const maxScriptReadsBytes = katakv.MaxRememberedReplyBytes / 2
 
 // Reads are the keys that scripts have read without declaring them. They travel in a [command.ReplyPublishing], as
@@ -20,7 +20,9 @@ type Reads struct {
 	Truncated bool
 }
 
-// ReadsOf returns the reads in the reply to a script or a transaction, or nil if there are none.
+// ReadsOf returns the undeclared keys that scripts have read, for client-side caching, or nil if there are none. r is
+// the reply to a script, or to a transaction, whose scripts are merged. The keys are the last pair of a
+// [command.ReplyPublishing]: an integer in place of a channel, then the list, or nil if there were too many.
 // [command.Reply.TakePublished] removes them.
 func ReadsOf(r *command.Reply) (reads *Reads) {
 	replies := []command.Reply{*r}
@@ -48,7 +50,8 @@ type ReadRecorder struct {
 	reads Reads
 }
 
-// NewReadRecorder returns a recorder for a script that is op, or a command of it.
+// NewReadRecorder returns a recorder for the undeclared keys that a script reads. op is the script, or the transaction
+// that contains it. If it is the script, its declared keys are marked as known, so that they are not reported.
 func NewReadRecorder(op *command.Operation) *ReadRecorder {
 	r := &ReadRecorder{known: make(map[string]bool)}
 	if op.Spec.Flags.Has(command.SpecScript) {
@@ -59,7 +62,8 @@ func NewReadRecorder(op *command.Operation) *ReadRecorder {
 	return r
 }
 
-// Record records the keys of a command that the script calls. As in Redis, only read-only commands count.
+// Record records the keys of a command that the script calls, each once, so that client-side caching can track them. As
+// in Redis, only read-only commands count. It stops once the list exceeds maxScriptReadsBytes.
 func (r *ReadRecorder) Record(op *command.Operation) {
 	for i := 0; i < op.NumKeys() && !op.Writes() && !r.reads.Truncated; i++ {
 		if key := op.Key(i); !r.known[string(key)] {
@@ -70,7 +74,9 @@ func (r *ReadRecorder) Record(op *command.Operation) {
 	}
 }
 
-// AddTo returns the reply of the script with the recorded reads.
+// AddTo attaches the undeclared keys that a script has read to its reply, for client-side caching; see [ReadsOf]. They
+// travel like a published message, with the integer 0 in place of the channel, and nil in place of a truncated list. An
+// error that must abort the transaction is not wrapped, so that it is still recognized.
 func (r *ReadRecorder) AddTo(reply command.Reply) command.Reply {
 	if len(r.reads.Keys) == 0 || reply.HitsLimitation() {
 		return reply

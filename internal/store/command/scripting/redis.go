@@ -19,9 +19,12 @@ var scriptGlobals *lua.Table
 // An init function avoids an initialisation cycle: the globals call commands, and the table of commands contains EVAL.
 func init() { scriptGlobals, scriptStates.StringMethods = newScriptGlobals() }
 
+// newScriptGlobals builds the Lua environment of scripts: the standard libraries, the redis library, and a pcall that
+// behaves like Redis's. methods are those of strings. Both tables are frozen, because all scripts share them.
 func newScriptGlobals() (globals, methods *lua.Table) {
 	globals, methods = lua.Libraries()
 	script.AddLibraries(globals)
+	// redis.call raises a table with the field err. The replacement for pcall returns the text in that field instead.
 	pcall := globals.Field("pcall")
 	globals.SetField("pcall", lua.NewFunction("pcall", func(s *lua.State, arguments []lua.Value) []lua.Value {
 		results := s.Call(pcall, arguments)
@@ -109,7 +112,9 @@ var redisFunctions = map[string]lua.Native{
 
 func raise(s *lua.State, text string) { script.Raise(s, text) }
 
-// redisReply returns a table that a script can return as an error or a status.
+// redisReply implements redis.error_reply and redis.status_reply: it returns a table whose field "err" or "ok" holds
+// the text. An error loses a leading "-". Its first word is the error code, so a single word gets the code ERR, as in
+// Redis.
 func redisReply(s *lua.State, arguments []lua.Value, field string) []lua.Value {
 	text, ok := "", false
 	if len(arguments) == 1 {
@@ -128,7 +133,9 @@ func redisReply(s *lua.State, arguments []lua.Value, field string) []lua.Value {
 	return s.Return(lua.TableValue(t))
 }
 
-// arguments converts the arguments of redis.call into those of a command. The list is valid until the next call.
+// arguments converts the Lua arguments of redis.call into those of a command, and charges them to the script's memory
+// limit. Only strings and numbers are allowed. Numbers get 17 significant digits, which preserve every float64. The
+// list is reused, and valid until the next call.
 func (r *scriptRun) arguments(s *lua.State, arguments []lua.Value) ([][]byte, *katakv.Error) {
 	if len(arguments) == 0 {
 		return nil, errScriptNothing
@@ -156,7 +163,9 @@ const (
 	spareBytes = 512
 )
 
-// copyText returns the bytes of a text, which nothing overwrites later.
+// copyText copies a Lua string for use as a command's argument. The log entry may refer to the copy, so it is never
+// overwritten. Short strings are cut from a shared buffer to save allocations; a used-up buffer is replaced, not
+// reused.
 func (r *scriptRun) copyText(text string) []byte {
 	if len(text) > spareBytes/4 || text == "" {
 		return []byte(text)
@@ -170,7 +179,8 @@ func (r *scriptRun) copyText(text string) []byte {
 	return copied
 }
 
-// callRedis implements redis.call, and redis.pcall if protected is set, which returns errors instead of raising them.
+// callRedis implements redis.call: it executes a command for a script, and converts the reply to a Lua value. An error
+// reply is raised as a Lua error, unless protected is set for redis.pcall, which returns it.
 func callRedis(s *lua.State, arguments []lua.Value, protected bool) []lua.Value {
 	r := s.Host.(*scriptRun)
 	s.Spend(scriptCallSteps)
@@ -199,7 +209,9 @@ var (
 		"this script can only use the database of its client: run one script for each database")
 )
 
-// call checks and executes a command that the script calls.
+// call executes a command that a script calls through redis.call. It resolves renamed commands and checks the user's
+// ACL rules. A few server commands, such as TIME and SELECT, are emulated. Of the others it allows those that a
+// transaction may contain, except scripts.
 func (r *scriptRun) call(args [][]byte) command.Reply {
 	if !r.authorize.translate(args) {
 		return command.ErrorReply(errScriptUnknown)
@@ -223,7 +235,9 @@ func (r *scriptRun) call(args [][]byte) command.Reply {
 	return r.callShard(spec, r.database, args)
 }
 
-// callShard executes a command on data. A blocking command does not wait, as in a transaction.
+// callShard executes a data command for a script, within the script's transaction. It first checks that the script may
+// write, that the arguments are within the size limits, and that a script confined to one slot stays there. A blocking
+// command does not wait, as in a transaction.
 func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte) command.Reply {
 	if database != r.tx.Database() && r.tx.Reach() == command.OneSlot {
 		return command.ErrorReply(errScriptDatabase)
@@ -247,8 +261,12 @@ func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte)
 	}
 	reply, ok := r.run(op)
 	if !ok {
+		// The whole operation is refused. A Go panic, which execute recovers, ends the script without a Lua error that
+		// it could catch.
 		panic(errTransactionRefused)
 	}
+	// As in Redis, a full database does not stop a script halfway: after its first accepted write, all writes are
+	// allowed.
 	if op.Writes() && (reply.Kind != command.ReplyError || reply.Err.Code != katakv.CodeFull) {
 		r.allowOOM = true
 	}
@@ -257,7 +275,8 @@ func (r *scriptRun) callShard(spec *command.Spec, database uint8, args [][]byte)
 	return reply
 }
 
-// scriptCommand returns the row of the command that a script calls. Its errors are in Redis's words.
+// scriptCommand returns the row of the command or subcommand that a script calls, and checks the number of arguments.
+// It is [command.Resolve] with the errors that Redis gives to scripts.
 func scriptCommand(args [][]byte) (*command.Spec, *katakv.Error) {
 	spec, ok := command.Lookup(args[0])
 	if !ok {

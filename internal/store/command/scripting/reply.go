@@ -20,8 +20,9 @@ var (
 // envelopeDepth is how many levels of a reply may surround the result of a script, as in a transaction.
 const envelopeDepth = 3
 
-// decodableDepth returns how deep a reply all nodes can decode. A read-only script does not know the feature level, but
-// a reply with the content of a stream or document proves that the cluster has the level of that type.
+// decodableDepth returns the nesting depth of replies that all nodes are known to decode, given the reply to one
+// command of a script. It limits the script's result. A read-only script does not know the feature level, but a reply
+// with the content of a stream or JSON document proves that the cluster has the level of that type.
 func decodableDepth(group command.Group, reply *command.Reply) int {
 	switch {
 	case group == command.GroupStream && len(reply.Array) > 0:
@@ -35,8 +36,9 @@ func decodableDepth(group command.Group, reply *command.Reply) int {
 
 var errDeepReply = &katakv.Error{Code: katakv.CodeScript, Message: "ERR reached lua stack limit"}
 
-// luaToReply converts a script's result into a reply. As in Redis, numbers lose their fraction, and an array ends at
-// its first nil.
+// luaToReply converts a script's result into a reply. As in Redis, numbers lose their fraction, an array ends at its
+// first nil, and booleans become 1 and nil unless the script has chosen RESP3. depth is the number of tables around v.
+// The conversion is charged to the script's limits, because tables may contain themselves or each other many times.
 func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	s.Spend(1)
 	if text, ok := v.AsString(); ok {
@@ -58,6 +60,7 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 	if t == nil {
 		return command.Reply{}
 	}
+	// The reply may be forwarded, so it must not be nested deeper than the oldest node can decode.
 	if depth+envelopeDepth == max(s.Host.(*scriptRun).replyDepth, command.OldReplyDepth) {
 		return command.ErrorReply(errDeepReply)
 	}
@@ -78,7 +81,9 @@ func luaToReply(s *lua.State, v lua.Value, depth int) command.Reply {
 // replyCost is the memory that an element of a reply takes, including the spare capacity of its array.
 const replyCost = 192
 
-// taggedReply converts a table with a field such as err, ok or map, which says what kind of reply it represents.
+// taggedReply converts a Lua table that represents a reply other than an array, by Redis's convention: a field such as
+// err, ok or map holds the value. Big numbers and verbatim strings become bulk strings. It returns false for any other
+// table.
 func taggedReply(s *lua.State, t *lua.Table, depth int) (command.Reply, bool) {
 	if text, ok := t.Get(nameErr).AsString(); ok {
 		return command.ErrorReply(&katakv.Error{Code: katakv.CodeScript, Message: oneLine(text)}), true
@@ -105,7 +110,8 @@ func taggedReply(s *lua.State, t *lua.Table, depth int) (command.Reply, bool) {
 	return command.Reply{}, false
 }
 
-// tableToReply returns the keys of a table, each followed by its value if kind is ReplyMap.
+// tableToReply converts the Lua table in a script's {map=...} or {set=...} result: it returns the keys, each followed
+// by its value if kind is ReplyMap. Each entry is charged to the script's memory limit.
 func tableToReply(s *lua.State, t *lua.Table, kind command.ReplyKind, depth int) command.Reply {
 	reply := command.Reply{Kind: kind}
 	for key, value, _ := t.Next(lua.Nil); !key.IsNil(); key, value, _ = t.Next(key) {
@@ -118,7 +124,9 @@ func tableToReply(s *lua.State, t *lua.Table, kind command.ReplyKind, depth int)
 	return reply
 }
 
-// replyToLua converts a reply into the value that a script gets, with the types of the given version of RESP.
+// replyToLua converts the reply to redis.call into a Lua value, by Redis's rules for the RESP version that the script
+// has chosen. Statuses and errors become tables with the field ok or err, and in RESP3 so do doubles, maps and sets,
+// with fields of those names. In RESP2 nil becomes false, because a Lua nil would end an array.
 func replyToLua(s *lua.State, r *command.Reply, protocol int) lua.Value {
 	field := func(name, v lua.Value) lua.Value {
 		t := s.NewTable(0, 1)
@@ -176,6 +184,8 @@ func replyToLua(s *lua.State, r *command.Reply, protocol int) lua.Value {
 	return arrayToLua(s, r, protocol)
 }
 
+// arrayToLua converts an array-like reply into a Lua array for a script. Replies that store pairs in one flat list are
+// nested into an array of pairs where a client of that RESP version would get them so.
 func arrayToLua(s *lua.State, r *command.Reply, protocol int) lua.Value {
 	if r.Kind == command.ReplyPairs && protocol > 2 || r.Kind == command.ReplyPairMap {
 		t := s.NewSequence(len(r.Array) / 2)

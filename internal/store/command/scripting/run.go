@@ -89,6 +89,8 @@ type scriptMemory struct {
 // errTransactionRefused stops a script after one of its commands was refused by the transaction.
 var errTransactionRefused = errors.New("the transaction was refused")
 
+// runScript executes EVAL, or EVAL_RO if readOnly is set; EVALSHA and FCALL arrive in that form too. It runs the script
+// atomically in a pooled Lua state, under the user's ACL rules. If the script fails, its writes are rolled back.
 func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	p, err := newProgram(args[scriptSource])
 	if err != nil {
@@ -113,6 +115,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 		tx: tx, authorize: authorize, readOnly: readOnly || p.ReadOnly, allowOOM: p.AllowOOM, protocol: 2,
 		slot: tx.OperationSlot(), database: tx.Database(),
 	}
+	// These function values allocate, so they are created once for each pooled state.
 	if r.attempt == nil {
 		r.attempt, r.random = r.execute, func() uint64 { return r.tx.Random() }
 	}
@@ -122,7 +125,9 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	return reply
 }
 
-// end drops the references of a run, so that the pool keeps no data alive.
+// end resets a scriptRun before it returns to the pool. It keeps the reusable memory, but drops all references to the
+// script's keys, arguments and transaction, so that the pool keeps no data alive. An unusually long argument list is
+// dropped too.
 func (r *scriptRun) end() {
 	args := r.op.Args[:cap(r.op.Args)]
 	if len(args) > usualArguments {
@@ -136,7 +141,10 @@ func (r *scriptRun) end() {
 	*r = scriptRun{scriptMemory: r.scriptMemory}
 }
 
-// execute runs the script. It returns the reply, and whether the script's writes are to be kept.
+// execute runs the script within [command.Tx]'s Attempt, whose function run executes its commands. It returns the
+// reply, and whether the script's writes are to be kept. Published messages are attached to the reply, for the client's
+// node to send. The panic errTransactionRefused stops a script whose whole operation was refused; the reply is then
+// ignored.
 func (r *scriptRun) execute(run func(*command.Operation) (command.Reply, bool)) (reply command.Reply, keepWrites bool) {
 	defer func() {
 		switch v := recover(); v {

@@ -34,8 +34,8 @@ var scriptServerCommands = map[string]func(r *scriptRun, args [][]byte) command.
 	"spublish": (*scriptRun).publish,
 }
 
-// scriptInfo answers INFO with the fields by which scripts choose their commands. All others describe a node, and a
-// script may run on any.
+// scriptInfo answers INFO in a script with only redis_version, by which scripts choose their commands. All other fields
+// describe one node, and a script may run on any. The reply is empty if the requested sections exclude "server".
 func scriptInfo(_ *scriptRun, args [][]byte) command.Reply {
 	hasServer := func(name []byte) bool {
 		return syntax.EqualFold(name, "server") || syntax.EqualFold(name, "default") || syntax.EqualFold(name, "all") ||
@@ -47,6 +47,10 @@ func scriptInfo(_ *scriptRun, args [][]byte) command.Reply {
 	return command.BulkReply([]byte("# Server\r\nredis_version:" + script.RedisVersion + "\r\n"))
 }
 
+// selectDatabase executes SELECT in a script: it sets the internal number of the database for the script's further
+// commands. The client's database 0 is either the sharded database or slot.Single, and only the client's node knows
+// which. So a script that selects 0 from another database, and may use several slots, is refused on a shard and
+// repeated in the cross-shard executor.
 func (r *scriptRun) selectDatabase(args [][]byte) command.Reply {
 	n, ok := syntax.ParseInt(args[1])
 	switch {
@@ -65,7 +69,8 @@ func (r *scriptRun) selectDatabase(args [][]byte) command.Reply {
 	return command.OKReply()
 }
 
-// flushAll executes FLUSHALL as a FLUSHDB of each database.
+// flushAll executes FLUSHALL in a script as a FLUSHDB of each database, up to the first error. Databases are in
+// different slots, so a script that is confined to one slot cannot call it.
 func (r *scriptRun) flushAll(args [][]byte) command.Reply {
 	if r.tx.Reach() == command.OneSlot {
 		return command.ErrorReply(errScriptNever)
@@ -81,8 +86,9 @@ func (r *scriptRun) flushAll(args [][]byte) command.Reply {
 // the 8,000 values that a script can unpack.
 const maxScanDoublings, maxWidenedCount = 16, 4096
 
-// widenScan doubles the COUNT of each further SCAN on a workspace. There, each page costs a request to a shard and a
-// new run of the script, so a loop over small pages would take quadratic time.
+// widenScan returns the arguments of a SCAN in a cross-shard script, with COUNT doubled for each earlier SCAN of the
+// script. On a workspace, each page costs a request to a shard and a new run of the script, so a loop over small pages
+// would take quadratic time. The appended COUNT overrides the script's own.
 func (r *scriptRun) widenScan(args [][]byte) [][]byte {
 	o, err := keyspace.ParseScan(args)
 	doublings := min(r.scans, maxScanDoublings)
@@ -102,7 +108,8 @@ var (
 		"a channel name is limited to %d bytes, and a message to %d", katakv.MaxKeyBytes, katakv.MaxValueBytes)
 )
 
-// publish is PUBLISH and SPUBLISH. The client's node sends the messages once the script has taken effect.
+// publish executes PUBLISH and SPUBLISH in a script, and returns the number of subscribers. It only buffers the
+// message, which travels in the script's reply: the client's node sends it once the script has taken effect.
 func (r *scriptRun) publish(args [][]byte) command.Reply {
 	channel, sharded := command.BulkReply(args[1]), syntax.EqualFold(args[0], "spublish")
 	switch {
@@ -116,6 +123,7 @@ func (r *scriptRun) publish(args [][]byte) command.Reply {
 		return command.ErrorReply(command.FeatureLevelError("SPUBLISH in a script", feature.ScriptShardChannels,
 			r.tx.FeatureLevel()))
 	case sharded:
+		// In the reply, this kind marks a shard channel.
 		channel.Kind = command.ReplyStatus
 	}
 	r.published = append(r.published, channel, command.BulkReply(args[2]))
