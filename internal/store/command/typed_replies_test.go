@@ -31,6 +31,7 @@ func TestTypedReplies(t *testing.T) {
 	}
 	want := internode.Page{Next: 99, Start: []byte("s"), Records: []kata.Record{
 		{Key: []byte("a"), Revision: 1, Value: []byte("x")}, {Key: []byte{}, Revision: 2, Value: []byte{}},
+		{Key: []byte("empty stream"), Revision: 3, Type: command.TypeStream},
 	}}
 	page := want.Reply()
 	if got, err := internode.DecodePage(&page); err != nil || !reflect.DeepEqual(got, want) {

@@ -121,7 +121,7 @@ func decodeValue(r *command.Reply, record *kata.Record) bool {
 		return true
 	case r.Kind != command.ReplyArray || len(a) != 2 || a[0].Kind != command.ReplyInt ||
 		a[1].Kind != command.ReplyInt ||
-		!command.IsCollection(a[0].Int) || a[1].Int < 1:
+		!command.IsCollection(a[0].Int) || a[1].Int < 0: // a stream may be empty
 		return false
 	}
 	record.Type, record.Elements = command.Type(a[0].Int), int(a[1].Int)
