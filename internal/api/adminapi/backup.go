@@ -55,7 +55,9 @@ type BackupClient struct {
 	SharedRate bool
 }
 
-// Look implements backup.Source and backup.Target.
+// Look returns what a backup or restore must know about the cluster: its settings, the shards that each node leads, and
+// the addresses of the nodes that accept requests. It fails if a data shard has no known leader. It implements
+// backup.Source and backup.Target.
 func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -80,6 +82,7 @@ func (c BackupClient) Look(ctx context.Context) (*backup.Cluster, error) {
 	}
 	for i := range view.Shards {
 		s := &view.Shards[i]
+		// The meta shard has no slots, and so no keys to back up.
 		if s.Slots == nil {
 			continue
 		}
@@ -100,7 +103,8 @@ func (c BackupClient) Open(ctx context.Context, address string, shards []katakv.
 	return openShards(ctx, address+"/v1/backup?", shards, c.Rate)
 }
 
-// TakeSnapshot implements backup.SnapshotSource.
+// TakeSnapshot asks the node to take a consistent snapshot of all shards, which [BackupClient.OpenSnapshot] then reads.
+// It implements backup.SnapshotSource.
 func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout+c.Timeout)
 	defer cancel()
@@ -111,18 +115,21 @@ func (c BackupClient) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error
 	return snapshot, nil
 }
 
-// OpenSnapshot implements backup.SnapshotSource.
+// OpenSnapshot streams shards of a snapshot from the node at address. nodes is the number of nodes that send the
+// snapshot, for SharedRate. It implements backup.SnapshotSource.
 func (c BackupClient) OpenSnapshot(
 	ctx context.Context, address string, id internode.SnapshotID, shards []katakv.ShardID, nodes int,
 ) (io.ReadCloser, error) {
 	rate := c.Rate
 	if c.SharedRate && rate > 0 {
+		// At least 1, because zero would select the node's default limit.
 		rate = max(rate/int64(nodes), 1)
 	}
 	return openShards(ctx, fmt.Sprintf("%s/v1/snapshot/shards?id=%d&", address, id), shards, rate)
 }
 
-// openShards completes the query of url, and returns the body of the answer.
+// openShards requests the backup stream of the shards from a node, and returns the response body. url must end in "?"
+// or "&". rate limits the stream, in bytes per second; zero leaves the limit to the node.
 func openShards(ctx context.Context, url string, shards []katakv.ShardID, rate int64) (io.ReadCloser, error) {
 	names := make([]string, len(shards))
 	for i, id := range shards {
@@ -139,7 +146,9 @@ func openShards(ctx context.Context, url string, shards []katakv.ShardID, rate i
 	return response.Body, nil
 }
 
-// Extras implements backup.Source.
+// Extras fetches what a backup contains besides keys: users and scripts. If the node is too old or denies the
+// permission, the reason is returned in LeftOut instead of an error, so that the keys are still backed up. It
+// implements backup.Source.
 func (c BackupClient) Extras(ctx context.Context) (*backup.Extras, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -151,7 +160,8 @@ func (c BackupClient) Extras(ctx context.Context) (*backup.Extras, error) {
 	return extras, markFinal(err)
 }
 
-// WriteExtras implements backup.Target.
+// WriteExtras restores the users and scripts of a backup. If the node is too old or denies the permission, the reason
+// is returned in LeftOut instead of an error, so that the keys are still restored. It implements backup.Target.
 func (c BackupClient) WriteExtras(
 	ctx context.Context, extras *backup.Extras,
 ) (written backup.ExtrasWritten, err error) {
@@ -185,7 +195,8 @@ func extrasRefusal(err error) string {
 	return ""
 }
 
-// Count implements backup.Target. It takes long if there are many keys.
+// Count returns the number of keys in each non-empty database. It has no timeout, because counting many keys takes
+// long. It implements backup.Target.
 func (c BackupClient) Count(ctx context.Context) (map[uint8]int64, error) {
 	var answer Databases
 	err := c.atResponsiveNode(ctx, func(ctx context.Context, address string) error {
@@ -201,7 +212,8 @@ func (c BackupClient) Count(ctx context.Context) (map[uint8]int64, error) {
 	return keys, nil
 }
 
-// Write implements backup.Target.
+// Write sends one frame of a backup (a batch of records) to the node at address, which restores it. choice may select
+// one source database and its target. The request is canceled if the node hangs. It implements backup.Target.
 func (c BackupClient) Write(
 	ctx context.Context, address string, frame backup.Frame, choice backup.Choice,
 ) (written backup.Written, err error) {
@@ -218,7 +230,8 @@ func (c BackupClient) Write(
 	return written, markFinal(err)
 }
 
-// markFinal turns an error that would repeat into a backup.FinalError.
+// markFinal wraps an error in a backup.FinalError if a retry cannot succeed: the node has answered with an error status
+// below 500, or with 501. A 404 means that the node's version has no backup routes.
 func markFinal(err error) error {
 	var refused *refusedError
 	switch {

@@ -38,8 +38,8 @@ type ClusterView struct {
 	ArchivedUntil time.Time `json:"archivedUntil,omitzero"`
 	// ArchiveVerified is when the archive was last verified, up to a minute late; missing: not known.
 	ArchiveVerified time.Time `json:"archiveVerified,omitzero"`
-	// FollowedUntil is up to when this cluster has everything of the one that it follows by the setting follow;
-	// missing: it still copies keys. FollowProblem says why it does not go on.
+	// FollowedUntil is the time up to which a standby has replicated all writes of its primary cluster; missing: the
+	// initial copy of the keys is still running. FollowProblem says why replication has stopped.
 	FollowedUntil time.Time `json:"followedUntil,omitzero"`
 	FollowProblem string    `json:"followProblem,omitempty"`
 	// FollowLeftOut says what a standby does not replicate, and why.

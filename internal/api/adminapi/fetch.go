@@ -108,18 +108,19 @@ type refusedError struct {
 func (e *refusedError) Error() string { return e.message }
 
 // Refused reports whether a node refused a request of [Fetch], [Change] or [BeginAudit] because of the user.
-// wantsPassword says that the request was not signed in.
+// wantsPassword says that the request was not authenticated (401), as opposed to not permitted (403).
 func Refused(err error) (refused, wantsPassword bool) {
 	e, ok := errors.AsType[*refusedError](err)
 	wantsPassword = ok && e.status == http.StatusUnauthorized
 	return wantsPassword || ok && e.status == http.StatusForbidden, wantsPassword
 }
 
-// deferredBody is sent only once the node asks for it. Otherwise it could wait in the socket of a paused node, and be
-// applied long after the client has given up.
+// deferredBody is a request body that is sent only after the node has answered "100 Continue". Otherwise the body could
+// wait in the socket of a paused node, and be applied long after the client has given up.
 type deferredBody struct{ *bytes.Reader }
 
-// request sends a request and returns the answer. The caller closes its body. An error answer becomes a *refusedError.
+// request sends an HTTP request to a node, with the TLS settings and credentials in ctx. url has no scheme. The caller
+// must close the response body. A status other than 200 becomes a *refusedError.
 func request(ctx context.Context, client *http.Client, method, url string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+url, body)
 	if err != nil {
@@ -135,6 +136,7 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 		if errors.As(err, &wrapped) {
 			err = wrapped.Unwrap()
 		}
+		// After a timeout or cancellation, the hint about a wrong port would mislead.
 		if ctx.Err() != nil {
 			return nil, err
 		}
@@ -149,7 +151,8 @@ func request(ctx context.Context, client *http.Client, method, url string, body 
 	return nil, ResponseError(response)
 }
 
-// ResponseError reads the error from a response whose status is not 200.
+// ResponseError converts a response whose status is not 200 into an error with the node's message. A body without such
+// a message suggests that the server is not a KataKV node, and the error says so.
 func ResponseError(response *http.Response) error {
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	if err != nil {

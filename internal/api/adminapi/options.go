@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// ClientOptions say how this program connects to the HTTP ports of nodes: with TLS unless that is nil, and signed in
-// unless User and Password are empty.
+// ClientOptions say how this program connects to the HTTP ports of nodes: with TLS unless that is nil, and
+// authenticated unless User and Password are empty.
 type ClientOptions struct {
 	TLS            *tls.Config
 	User, Password string
@@ -33,7 +33,8 @@ func WithClientOptions(ctx context.Context, access ClientOptions) context.Contex
 		&sharedClients{ClientOptions: access, clients: make(map[*http.Client]*http.Client)})
 }
 
-// applyClientOptions prepares the request by the options in its context, and returns the client to send it with.
+// applyClientOptions adds the credentials from the request's context to the request, and returns the client to send it
+// with. With TLS that is a copy of client, which is cached so that later requests reuse its connections.
 func applyClientOptions(request *http.Request, client *http.Client) *http.Client {
 	access, ok := request.Context().Value(clientOptionsKey{}).(*sharedClients)
 	if !ok {

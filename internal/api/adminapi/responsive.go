@@ -18,13 +18,15 @@ const (
 
 var errUnresponsive = errors.New("the node has stopped responding")
 
-// whileResponsive runs a request that may take long, and cancels it with errUnresponsive if the node hangs.
+// whileResponsive runs a request that may take long, and meanwhile probes the node's /healthz. If a probe times out,
+// the node hangs: the request is canceled, and the result is errUnresponsive.
 func whileResponsive(ctx context.Context, address string, call func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		for clock.SleepUnless(ctx.Done(), ProbeInterval) {
 			probe, done := context.WithTimeout(ctx, probeTimeout)
+			// Only a timeout indicates a hang. If the node has crashed, the request fails by itself.
 			if Fetch(probe, address, "/healthz", &struct{}{}) != nil && probe.Err() != nil {
 				cancel(errUnresponsive)
 			}
@@ -38,7 +40,8 @@ func whileResponsive(ctx context.Context, address string, call func(context.Cont
 	return err
 }
 
-// atResponsiveNode sends an idempotent request to the first node that does not hang.
+// atResponsiveNode sends an idempotent request to Address, and then to each of the Fallbacks for as long as the
+// previous node hangs. Any other error is returned without a retry.
 func (c BackupClient) atResponsiveNode(ctx context.Context, call func(context.Context, string) error) (err error) {
 	for i, address := range append([]string{c.Address}, c.Fallbacks...) {
 		if i > 0 && address == c.Address {

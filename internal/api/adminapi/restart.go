@@ -8,9 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// RestartBlockers returns why no further node may be stopped yet: shards without a leader, nodes that do not answer,
-// replicas that lack the latest writes or their search indexes, or are on dead nodes. It returns "" if there is no such
-// reason.
+// RestartBlockers returns why a rolling restart must not stop the next node yet, or "" if it may. The reasons are
+// shards without a leader, unreachable nodes, replicas that lack the latest writes or their search indexes, and shards
+// that have no voter to spare because of dead nodes.
 func (v *ClusterView) RestartBlockers() string {
 	var silent, lagging, reindexing, reasons []string
 	dead := map[katakv.NodeID]bool{}
@@ -45,7 +45,9 @@ func (v *ClusterView) RestartBlockers() string {
 	return strings.Join(reasons, "; ")
 }
 
-// lostItsMargin reports whether a shard has voters on dead nodes, and needs all its others for a quorum.
+// lostItsMargin reports whether a shard has voters on dead nodes, and would lack a quorum if one more voter stopped.
+// Shards without dead voters do not count: one with a single replica never has a voter to spare, so waiting would not
+// help.
 func lostItsMargin(replicas []placement.Replica, dead map[katakv.NodeID]bool) bool {
 	voters, live := 0, 0
 	for _, r := range replicas {

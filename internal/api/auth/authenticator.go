@@ -42,7 +42,7 @@ const (
 	MinBearerBytes = 32
 )
 
-// Errors of signing in. They do not reveal whether the user exists.
+// Errors of authentication. They do not reveal whether the user exists.
 var (
 	ErrWrong = errors.New("invalid username-password pair or user is disabled.") //nolint:staticcheck // Redis's words
 	ErrBusy  = errors.New("too many wrong passwords from this address: try again in a few seconds")
@@ -87,7 +87,7 @@ func New(logger *slog.Logger) *Authenticator {
 }
 
 // Users returns the users of a cluster map. m is nil on a node that has no map yet: then there is only the default
-// user, who may do everything.
+// user, who may do everything. The result is cached until the map changes.
 func (a *Authenticator) Users(m *placement.Map) *Users {
 	known := a.users.Load()
 	if known != nil && known.clusterMap == m {
@@ -99,6 +99,7 @@ func (a *Authenticator) Users(m *placement.Map) *Users {
 		return known
 	}
 	next := newUsers(m, known, a.Renames)
+	// A caller that still holds an older map must not replace the cached users of a newer one.
 	if known == nil || known.clusterMap == nil || m != nil && m.Epoch >= known.clusterMap.Epoch {
 		a.users.Store(next)
 	}
@@ -133,14 +134,16 @@ func (a *Authenticator) SignInByBearer(
 	})
 }
 
-// attempt checks one password: try returns the user if it is right. A wrong one is counted, and its answer delayed.
-// known says whether name is that of a user: only then it is logged.
+// attempt checks one password, and throttles guessing. try returns the user if the password is right. Failures are
+// counted by client address and user name, and repeated ones delay the result. known says whether name is that of an
+// existing user: other names are not logged.
 func (a *Authenticator) attempt(
 	ctx context.Context, address, name string, known bool, try func() *access.User,
 ) (*access.User, error) {
 	source := attemptSource{networkOf(address), name[:min(len(name), placement.MaxUserNameBytes)]}
 	a.mu.Lock()
 	failed := a.mu.failures[source]
+	// Reject without checking the password. Otherwise a client could bypass the delay by guessing in parallel.
 	if failed != nil && failed.delayed >= maxDelayed {
 		a.mu.Unlock()
 		return nil, ErrBusy
@@ -172,7 +175,8 @@ func (a *Authenticator) attempt(
 	return nil, ErrWrong
 }
 
-// countFailureLocked counts a wrong password and returns the count of its source.
+// countFailureLocked counts a wrong password of a source (client address and user name), and returns the source's
+// counters, from which the delay is computed. The count restarts after forgetAfter without failures.
 func (a *Authenticator) countFailureLocked(source attemptSource, now time.Duration) *failedAttempts {
 	failed := a.mu.failures[source]
 	if failed == nil {
@@ -190,7 +194,8 @@ func (a *Authenticator) countFailureLocked(source attemptSource, now time.Durati
 	return failed
 }
 
-// evictLocked removes an old source so that a new one fits.
+// evictLocked makes space in the bounded table of authentication failures. It approximates LRU: it samples a few
+// sources, in the random order of map iteration, and removes the one whose last failure is the oldest.
 func (a *Authenticator) evictLocked(now time.Duration) {
 	const looks = 16 // look at so many sources only: a search of all would block other attempts
 	oldest, at, looked := attemptSource{}, now+1, 0
@@ -213,7 +218,9 @@ func (failed *failedAttempts) delay() time.Duration {
 	return backoff.Exponential{First: firstDelay, Max: maxDelay}.Delay(failed.count - undelayedAttempts - 1)
 }
 
-// networkOf returns the address of "host:port", or its /64 network if it is IPv6.
+// networkOf returns the network by which a client's wrong passwords are counted: the IPv4 address in "host:port", or
+// the /64 network of an IPv6 address, because one machine can use any address in it. All invalid addresses share the
+// zero prefix.
 func networkOf(address string) netip.Prefix {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {

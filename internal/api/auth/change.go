@@ -26,7 +26,8 @@ type Cluster interface {
 // Plan returns the changes to make to the current users. It is called again if another change came first.
 type Plan func(*Users) ([]placement.UserChange, error)
 
-// SetUser returns the plan that creates or changes a user by the rules of ACL SETUSER.
+// SetUser returns the plan that creates or changes a user by the rules of ACL SETUSER. The change names the version of
+// the user that it was computed from, so that it cannot overwrite a concurrent change.
 func SetUser(name string, modifiers [][]byte) Plan {
 	return func(users *Users) ([]placement.UserChange, error) {
 		if err := placement.CheckUserName(name); err != nil {
@@ -51,7 +52,8 @@ func (a *Authenticator) Change(ctx context.Context, cluster Cluster, plan Plan, 
 	return a.ChangeWithSettings(ctx, cluster, plan, nil, by...)
 }
 
-// ChangeWithSettings is Change, and changes settings in the same atomic step.
+// ChangeWithSettings commits the planned changes of users, together with settings, as one atomic change of the cluster
+// map. Like [Authenticator.Change], it returns nil only once every reachable node enforces the result.
 func (a *Authenticator) ChangeWithSettings(
 	ctx context.Context, cluster Cluster, plan Plan, settings []placement.Change, by ...any,
 ) error {
@@ -78,14 +80,16 @@ func (a *Authenticator) ChangeWithSettings(
 	return cluster.AwaitEpoch(ctx, result.Epoch)
 }
 
-// checkedChange returns the change of the map for planned users and settings, or why it is refused.
+// checkedChange builds one change of the cluster map from changes of users and settings. It returns an error if a user
+// needs a higher feature level, if the change is invalid, or if no user could manage users afterwards.
 func checkedChange(
 	m *placement.Map, users []placement.UserChange, settings []placement.Change,
 ) (placement.Change, error) {
 	step := &placement.ChangeUsers{TokenKey: make([]byte, placement.TokenKeyBytes)}
-	_, _ = rand.Read(step.TokenKey) // it never fails
+	_, _ = rand.Read(step.TokenKey) // never fails; the map adopts this signing key only if it has none yet
 	// Changes of different users do not conflict, unless a plan depends on users that it leaves unchanged: on their
-	// absence, or on another administrator remaining.
+	// absence, or on another administrator remaining. Such a change is tied to the map's epoch, so that it fails after
+	// any concurrent change.
 	dependsOnOthers := len(users) > 1 || len(m.Users) == 0
 	for _, u := range users {
 		old := m.User(u.Name)
@@ -105,6 +109,7 @@ func checkedChange(
 	if dependsOnOthers {
 		change.Epoch = m.Epoch
 	}
+	// A dry run: Apply returns a new map, and leaves m unchanged.
 	if next, err := m.Apply(change); err == nil && !manageable(next) {
 		return change, errLockedOut
 	} else if err != nil && !errors.Is(err, placement.ErrNoChange) {
@@ -113,7 +118,7 @@ func checkedChange(
 	return change, nil
 }
 
-// manageable reports whether some user can sign in and change users. If there is none, the only way back in is to start
+// manageable reports whether some user can authenticate and change users. If there is none, the only remedy is to start
 // a node with --reset-password-file.
 func manageable(m *placement.Map) bool {
 	return m.User(katakv.DefaultUser) == nil ||

@@ -14,9 +14,9 @@ var ErrRemoteDenied = katakv.Errorf(katakv.CodeNoPermission,
 		"or start the nodes with --insecure-listen (KATAKV_INSECURE_LISTEN=true) in a trusted network")
 
 // DeniesRemote reports whether user is refused to clients on other machines: if a user who may do everything needs no
-// password, anybody who reaches the port could control the cluster. The first refusal is logged.
+// password, any client that reaches the port could control the cluster. The first refusal is logged.
 //
-// The caller asks only for clients that [IsRemote], and only on ports that are protected in this way.
+// Call it only for clients that [IsRemote], and only on ports in protected mode.
 func (a *Authenticator) DeniesRemote(user *access.User, address string) bool {
 	if !user.NeedsNoPassword() || !user.Unrestricted() {
 		return false

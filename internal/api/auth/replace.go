@@ -16,7 +16,7 @@ import (
 func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*access.User, by ...any) error {
 	result, err := mapchange.Commit(ctx, cluster, func(m *placement.Map) (placement.Change, error) {
 		step := &placement.ChangeUsers{Users: replacements(m, users), TokenKey: make([]byte, placement.TokenKeyBytes)}
-		_, _ = rand.Read(step.TokenKey) // it never fails
+		_, _ = rand.Read(step.TokenKey) // never fails; the map adopts this signing key only if it has none yet
 		for _, user := range users {
 			if err := user.CheckFeatureLevel(m.FeatureLevel); err != nil {
 				return placement.Change{}, err
@@ -33,7 +33,8 @@ func (a *Authenticator) Replace(ctx context.Context, cluster Cluster, users []*a
 	return cluster.AwaitEpoch(ctx, result.Epoch)
 }
 
-// replacements returns the changes after which the map has exactly these users.
+// replacements returns the changes after which the cluster map has exactly these users: a removal (a change without a
+// User) for each stored user that is not among them, and a write for each that is.
 func replacements(m *placement.Map, users []*access.User) (changes []placement.UserChange) {
 	for i := range m.Users {
 		stored := &m.Users[i]

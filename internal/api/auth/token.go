@@ -30,7 +30,8 @@ func (u *Users) Token(user *access.User, until time.Time) string {
 // IsToken reports whether a text has the form of a token. Otherwise it is a password.
 func IsToken(text string) bool { return strings.HasPrefix(text, tokenPrefix) }
 
-// FromToken returns the user of a token, or nil if the token is invalid or has expired.
+// FromToken returns the user of a token from [Users.Token], or nil if the token is invalid or has expired. The
+// signature covers the user's version, so any change of the user revokes its tokens.
 func (u *Users) FromToken(token string, now time.Time) *access.User {
 	parts := strings.Split(token, ".")
 	if u.clusterMap == nil || len(u.clusterMap.TokenKey) == 0 || !IsToken(token) || len(parts) != 4 {

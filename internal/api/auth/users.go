@@ -16,7 +16,9 @@ type Users struct {
 	byName     map[string]*access.User
 }
 
-// newUsers returns the users of a map. It reuses those of before that have not changed since.
+// newUsers compiles the ACL rules of the users in a cluster map, which may be nil. It reuses the compiled users of
+// before, the result for an earlier map, if they are unchanged. The default user is added if the map has no record of
+// it.
 func newUsers(m *placement.Map, before *Users, renames *access.Renames) *Users {
 	u := &Users{clusterMap: m, byName: make(map[string]*access.User)}
 	if m == nil || m.User(katakv.DefaultUser) == nil {
@@ -62,7 +64,8 @@ func (u *Users) Current(was *access.User) *access.User {
 	return nil
 }
 
-// byPasswordHash returns the user who has a password with this hash, or nil if several or none have it.
+// byPasswordHash returns the user who has a password with this hash, for a bearer token that names no user. It returns
+// nil if no user has the password, or if several do and it is ambiguous.
 func (u *Users) byPasswordHash(hash string) (found *access.User) {
 	for _, user := range u.all {
 		if user.AcceptsHash(hash) {

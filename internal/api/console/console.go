@@ -32,7 +32,8 @@ var mediaTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// Files returns all files by name.
+// Files returns the embedded files of the web console, sorted by name, with the media types and ETags to serve them
+// with. It panics on an unknown file extension.
 func Files() []File {
 	const dir = "web"
 	entries, err := web.ReadDir(dir)

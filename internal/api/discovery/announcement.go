@@ -43,7 +43,8 @@ func (a Announcement) Encode() string {
 	return values.Encode()
 }
 
-// decode parses the value of [Header]. It ignores unknown fields.
+// decode parses the value of [Header], in which a node lists its client ports. It ignores unknown fields, so that later
+// releases can add some. ok is false if the header is missing or malformed.
 func decode(header string) (a Announcement, ok bool) {
 	values, err := url.ParseQuery(header)
 	if err != nil || values.Get("process") == "" {

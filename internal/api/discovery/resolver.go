@@ -51,7 +51,9 @@ type Result struct {
 	Problem error
 }
 
-// ResolveAll resolves addresses to ports of one kind. If they are already of one accepted kind, none is replaced.
+// ResolveAll probes the addresses that a user gave to a command, and replaces each by the port of the same node or
+// cluster that the command needs. All are resolved to one kind of port. If they are already of one accepted kind, none
+// is replaced.
 func (r Resolver) ResolveAll(ctx context.Context, addresses []string) []Result {
 	answers := make([]answer, len(addresses))
 	each(addresses, func(i int) { answers[i] = r.probe(ctx, addresses[i]) })
@@ -81,7 +83,10 @@ func each(addresses []string, do func(i int)) {
 	group.Wait()
 }
 
-// resolve returns the address of the wanted port, or the given address if there is no better one.
+// resolve returns the address of the wanted kind of port, given the answer a to a probe of the given address. An
+// announced address is used only after it has answered as the same node or cluster: behind a port mapping it may belong
+// to another server, which must not get passwords. Otherwise resolve returns the given address, with an error if that
+// is probably unusable.
 func (r Resolver) resolve(ctx context.Context, given string, a answer, want Port) (string, error) {
 	switch {
 	case a.needsTLS && a.speaksHTTP != (want == HTTP): // the command could not parse the refusal
@@ -110,8 +115,9 @@ func (r Resolver) same(a, b Announcement) bool {
 	return a.Process == b.Process || !r.SameNode && a.ClusterTag != "" && a.ClusterTag == b.ClusterTag
 }
 
-// candidates returns where an announced port may be. The given host comes first, because it is known to be reachable
-// and to match the node's certificate.
+// candidates returns the addresses at which to look for a port that a node has announced: the announced port numbers on
+// the given host, then the announced addresses themselves. The given host comes first, because it is known to be
+// reachable and to match the node's certificate.
 func candidates(given string, announced []string) []string {
 	givenHost, _, _ := net.SplitHostPort(given) // valid: it was dialled
 	var near, far []string
@@ -134,7 +140,9 @@ type answer struct {
 	Announcement
 }
 
-// probe asks an address for its announcement. It reports no errors: the command will meet and report them.
+// probe sends an HTTP request to an address, and returns the list of client ports that a node announces in its
+// response. Redis ports answer this request too. probe reports no errors: the command that uses the address will get
+// and report them.
 func (r Resolver) probe(ctx context.Context, address string) answer {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -153,6 +161,7 @@ func (r Resolver) probe(ctx context.Context, address string) answer {
 	if _, err := io.WriteString(conn, probeRequest); err != nil {
 		return a
 	}
+	// Keep the raw bytes: a Redis port that requires TLS says so in a reply that is not HTTP.
 	var received strings.Builder
 	in := bufio.NewReader(io.TeeReader(io.LimitReader(conn, maxProbeBytes), &received))
 	response, err := http.ReadResponse(in, nil)

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
+// compareNodes logs the membership events between two cluster maps: nodes that were removed, joined or changed their
+// state, and a new Sentinel master.
 func (l *Log) compareNodes(before, now *placement.Map) {
 	for i := range before.Nodes {
 		if id := before.Nodes[i].ID; now.Node(id) == nil {
@@ -38,6 +40,8 @@ func (l *Log) addEach(kind Kind, format string, shards shardsByNode) {
 	}
 }
 
+// compareShards logs the shard splits and replica moves between two cluster maps. A new learner has started copying,
+// and a new voter has finished. Moves are grouped by node, so that a rebalance does not log an event for each shard.
 func (l *Log) compareShards(before, now *placement.Map) {
 	copying, added, removed := shardsByNode{}, shardsByNode{}, shardsByNode{}
 	for i := range now.Shards {
@@ -70,7 +74,8 @@ func (l *Log) compareShards(before, now *placement.Map) {
 	l.addEach(Move, "Node %v dropped its replica of %s", removed)
 }
 
-// compareLeaders relies on shards keeping their positions: they are sorted by id, and never removed.
+// compareLeaders logs an election event for each node that has become the leader of shards. It compares by position,
+// which is safe because shards are sorted by id, and never removed.
 func (l *Log) compareLeaders(before, now *Observation) {
 	elected := shardsByNode{}
 	for i, leader := range now.Leaders {
@@ -81,6 +86,8 @@ func (l *Log) compareLeaders(before, now *Observation) {
 	l.addEach(Election, "Node %v became leader of %s", elected)
 }
 
+// compareProblems logs the problems that were resolved and those that are new. A problem whose kind was present before
+// is logged again only if both its summary and its nodes differ, so that a changing count alone does not flood the log.
 func (l *Log) compareProblems(before, now []problems.Problem) {
 	for _, was := range before {
 		if !slices.ContainsFunc(now, func(p problems.Problem) bool { return p.Kind == was.Kind }) {

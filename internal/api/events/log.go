@@ -53,12 +53,14 @@ type Log struct {
 	counts map[Kind]int
 }
 
-// Observe records what has changed since the previous observation. It keeps o, which must not be modified afterwards.
+// Observe compares the cluster's state with the previous observation, and logs each difference as an event. Problems
+// younger than minProblemAge are ignored. It keeps o, which must not be modified afterwards.
 func (l *Log) Observe(o Observation) {
 	brief := func(p problems.Problem) bool { return o.Time.Sub(p.Since) < minProblemAge }
 	o.Problems = slices.DeleteFunc(slices.Clone(o.Problems), brief)
 	before := l.last
 	l.last = o
+	// The first observation is the baseline: existing nodes and leaders are not events.
 	if before.Map == nil {
 		l.counts = map[Kind]int{}
 		l.add(Node, "Node %v started; its event log begins here", o.Self)
@@ -80,6 +82,8 @@ func (l *Log) Recent() []Event {
 	return recent
 }
 
+// add appends an event with the time of the latest observation. At MaxPerKind it drops the oldest event of the same
+// kind, so that frequent kinds do not displace rare ones.
 func (l *Log) add(kind Kind, format string, args ...any) {
 	if l.counts[kind] < MaxPerKind {
 		l.counts[kind]++

@@ -17,7 +17,9 @@ var irregularNames = map[string]string{
 
 var wordBoundary = regexp.MustCompile(`([a-z])([A-Z0-9])`)
 
-// compareSettings uses reflection, so that a new setting is logged without a change here.
+// compareSettings logs the changes of settings, feature level and users between two cluster maps. It uses reflection,
+// so that a new setting is logged without a change here: the field FooBar is shown as foo-bar, its name in `katakv
+// set`.
 func (l *Log) compareSettings(before, now *placement.Map) {
 	old, current := reflect.ValueOf(before.Settings), reflect.ValueOf(now.Settings)
 	for i := range current.NumField() {

@@ -20,7 +20,8 @@ const ActivityPath = "/v1/activity"
 // slowAfter is the duration from which a request is listed as slow: the default of slowlog-log-slower-than.
 const slowAfter = 10 * time.Millisecond
 
-// summarize answers GET ActivityPath.
+// summarize answers GET /v1/activity with the cluster's hot keys, big keys, busiest clients and slow commands.
+// The user needs the permission for INFO.
 func (x *exchange) summarize() *Problem {
 	if !x.user.MayRun("info") {
 		denied := access.Decision{Reason: access.DeniedCommand, Object: "info"}
@@ -41,7 +42,8 @@ func (x *exchange) summarize() *Problem {
 	return nil
 }
 
-// recordActivity records an executed operation as the equivalent Redis commands.
+// recordActivity reports an executed operation to the activity hub (hot keys, slow commands, MONITOR) as the equivalent
+// Redis commands. The commands of a transaction are sampled one by one, and share its duration equally.
 func (x *exchange) recordActivity(op command.Operation, reply *command.Reply, started time.Time) {
 	hub, now := x.api.config.Activity, clock.Wall()
 	client := activity.Client{Address: x.r.RemoteAddr, Name: "(http)", User: x.user.Name(), Node: x.topology.Self}

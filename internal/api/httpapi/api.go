@@ -78,7 +78,7 @@ var keyMethods = []keyMethod{
 type API struct {
 	config Config
 	memory memoryBudget
-	feeds  chan struct{} // has a token for each feed of changes
+	feeds  chan struct{} // a semaphore: one token for each open change feed
 	cuts   sharedCuts
 
 	mu struct {
@@ -106,6 +106,7 @@ func (a *API) Stop() {
 	if !a.mu.stopping {
 		a.mu.stopping = true
 		close(a.stopped)
+		// Otherwise endRequest closes drained when the last request ends.
 		if a.mu.running == 0 {
 			close(a.drained)
 		}
@@ -153,7 +154,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // readDeadline returns the time until which the client must send more. If no more is expected there is no deadline:
-// when it passed, net/http would take it for the end of the client.
+// net/http would treat its expiry as a disconnect, and cancel the request.
 func (a *API) readDeadline(more bool) time.Time {
 	if !more {
 		return time.Time{}
@@ -161,7 +162,8 @@ func (a *API) readDeadline(more bool) time.Time {
 	return clock.Wall().Add(a.config.Stall)
 }
 
-// route answers a request, or returns the problem to answer with.
+// route dispatches a request to its handler: by method and path for fixed routes, otherwise as a request for the key or
+// JSON document named in the URL. It returns the error to answer with, or nil if the handler has responded.
 func (a *API) route(w http.ResponseWriter, r *http.Request) *Problem {
 	path := r.URL.EscapedPath()
 	switch serve := endpoints[endpoint{r.Method, path}]; {

@@ -12,8 +12,8 @@ import (
 )
 
 // readBody reads a value of at most limit bytes. It allocates memory as bytes arrive, not by Content-Length, but
-// refuses at once if that is over the limit. The memory is added to held, which the caller must shrink when the value
-// is no longer needed.
+// refuses at once if that is over the limit. The memory is added to held, the request's share of the memory budget,
+// which the caller must shrink when the value is no longer needed.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *share) ([]byte, *Problem) {
 	if problem := RefuseForm(r); problem != nil {
 		return nil, problem
@@ -37,6 +37,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, limit int, held *
 			}
 			value = append(make([]byte, 0, capacity), value...)
 		}
+		// Extend the deadline per chunk, not per read, so that a client cannot hold memory by trickling bytes.
 		if len(value) >= due {
 			_ = connection.SetReadDeadline(a.readDeadline(true))
 			due = len(value) + chunkBytes
@@ -66,6 +67,7 @@ func RefuseForm(r *http.Request) *Problem {
 			"with curl's -T FILE or --data-binary @FILE instead of -F", kind))
 }
 
+// bodyFailed converts an error from reading a request body into the response: too large, timed out, or invalid.
 func bodyFailed(err error, limit int) *Problem {
 	var tooLarge *http.MaxBytesError
 	var timeout interface{ Timeout() bool }
@@ -89,6 +91,8 @@ type connectionWriter struct {
 	api *API
 }
 
+// Write sends data in chunks, and renews the write deadline for each. A slow client can thus receive a large value,
+// while one that has stopped reading times out.
 func (c connectionWriter) Write(data []byte) (int, error) {
 	connection := http.NewResponseController(c.w)
 	written := 0

@@ -18,25 +18,28 @@ import (
 const ChangesPath = "/v1/changes"
 
 const (
-	// maxFeeds bounds the feeds of a node. Each asks all shards ten times a second.
+	// maxFeeds bounds the feeds of a node. Each polls all shards ten times a second.
 	maxFeeds = 64
-	// feedPause is how long a feed waits once it has told all changes.
+	// feedPause is how long a feed waits once it has sent all changes.
 	feedPause = 100 * time.Millisecond
 )
 
-// feed tells the changes of all shards from a position on.
+// feed streams the changes of all shards after a position to one HTTP client (CDC).
 type feed struct {
 	changes.Reader
 	exchange *exchange
 	held     share
 	told     time.Duration // when the last position was sent
-	// atomic allows positions only at cuts. beforeCut is set until the latest cut is reached.
+	// atomic allows positions only at cuts: consistent points of all shards, which divide no transaction. beforeCut is
+	// set until the feed has reached the latest cut.
 	atomic, beforeCut bool
 	// unconfirmed is set if changes were sent after the last position.
 	unconfirmed bool
 }
 
-// follow answers with a feed of changes, until the client or this node ends it.
+// follow answers GET /v1/changes: it streams changes (CDC) as lines of JSON, until the client disconnects or the
+// node ends the feed. With follow=false it ends once it has caught up. The first read precedes the status, so
+// that its error can be an HTTP error; a later error becomes the last line.
 func (x *exchange) follow() *Problem {
 	if !x.user.HasFullKeyAccess() && !x.user.MayRun("scan") {
 		return problemOf(katakv.Errorf(katakv.CodeNoPermission,
@@ -63,6 +66,7 @@ func (x *exchange) follow() *Problem {
 	x.w.Header().Set("X-Accel-Buffering", "no") // proxies must not hold lines back
 	x.w.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(connectionWriter{x.w, x.api}, lineBufferBytes)
+	// Send the starting position at once, so that the client can resume even if no change follows.
 	if !f.OneShot {
 		f.writePosition(out)
 	}
@@ -83,7 +87,8 @@ func (x *exchange) follow() *Problem {
 	return nil
 }
 
-// pause waits for new changes. It returns false if the client has gone.
+// pause waits before a change feed polls the shards again. It returns false if the client has disconnected. If the node
+// is stopping it returns true early, so that the next read reports that to the client.
 func (f *feed) pause() bool {
 	timer := clock.NewTimer(feedPause)
 	defer timer.Stop()
@@ -96,7 +101,9 @@ func (f *feed) pause() bool {
 	return true
 }
 
-// read reads the next changes of all shards. more is set if there are further ones already.
+// read loads the next page of changes from each shard into f.Pages, and charges large pages to the memory budget. An
+// atomic feed that has reached its cut (a consistent point of all shards) first takes a new one. more is set if further
+// changes are already available.
 func (f *feed) read() (more bool, problem *Problem) {
 	x := f.exchange
 	problem = f.refusal(x.api.config.Backend.Topology().Map)
@@ -125,6 +132,8 @@ func (f *feed) read() (more bool, problem *Problem) {
 	return more, nil
 }
 
+// problemOfFeed converts an error of the change feed's reader into a response. Any error that is not a [katakv.Error]
+// means that the position is unusable (410 Gone): it was rolled back, or its changes were trimmed.
 func problemOfFeed(err error) *Problem {
 	if refused, ok := errors.AsType[*katakv.Error](err); ok {
 		return problemOf(refused)
@@ -163,7 +172,8 @@ var (
 		"the change feed is disabled: enable it with 'katakv set feed=true'")
 )
 
-// refusal returns why the feed must end, or nil.
+// refusal returns why a change feed must end, or nil: the node is stopping, the feed setting is off, or the client's
+// ACL user has changed. A feed can run indefinitely, so it must not outlive the permissions that it began with.
 func (f *feed) refusal(m *placement.Map) *Problem {
 	select {
 	case <-f.exchange.api.stopped:
@@ -183,7 +193,8 @@ func (f *feed) refusal(m *placement.Map) *Problem {
 	return nil
 }
 
-// Ask implements [changes.Cluster].
+// Ask executes the feed reader's operations on their shards, and returns each reply with the log index that it
+// reflects. It implements [changes.Cluster].
 func (f *feed) Ask(operations []command.Operation, level katakv.Consistency) []changes.Answer {
 	calls := make([]router.Call, len(operations))
 	for i := range operations {
@@ -199,10 +210,12 @@ func (f *feed) Ask(operations []command.Operation, level katakv.Consistency) []c
 	return answers
 }
 
-// beginTries is how often a feed tries to begin: the shards may have heard a moment ago that they are to keep changes.
+// beginTries bounds the attempts to find a feed's starting position. Shards may still be starting their change logs if
+// the feed was only just enabled.
 const beginTries = 30
 
-// awaitBegin calls begin until it succeeds, for some seconds.
+// awaitBegin sets a new feed's starting position. It retries TRYAGAIN errors for some seconds, because shards may still
+// be starting their change logs if the feed was only just enabled.
 func (f *feed) awaitBegin() (problem *Problem) {
 	for range beginTries {
 		problem = f.begin()
@@ -213,7 +226,9 @@ func (f *feed) awaitBegin() (problem *Problem) {
 	return problem
 }
 
-// begin sets the position behind everything that was written until now.
+// begin sets a new feed's position to the current end of all change logs, so that the client gets only later changes.
+// An atomic feed then moves to a new cut, a consistent point of all shards, so that it does not begin inside a
+// cross-shard transaction.
 func (f *feed) begin() *Problem {
 	m := f.exchange.api.config.Backend.Topology().Map
 	if problem := f.refusal(m); problem != nil {

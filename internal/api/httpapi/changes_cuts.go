@@ -23,7 +23,9 @@ type sharedCuts struct {
 
 var errFeedCanceled = katakv.Errorf(katakv.CodeTryAgain, "the request was canceled")
 
-// next returns a cut that was taken after the call began.
+// next returns a cut (a consistent point of all shards) that was taken after the call began, so that it includes all
+// writes acknowledged until then. Each cut briefly pauses writes, so concurrent feeds share one, and cuts are at least
+// minCutInterval apart.
 func (s *sharedCuts) next(ctx context.Context, take func(context.Context) (cuts.Cut, error)) (cuts.Cut, error) {
 	if take == nil {
 		return cuts.Cut{}, katakv.Errorf(katakv.CodeInvalid, "this node does not serve atomic feeds")
@@ -35,6 +37,7 @@ func (s *sharedCuts) next(ctx context.Context, take func(context.Context) (cuts.
 	case <-ctx.Done():
 		return cuts.Cut{}, errFeedCanceled
 	}
+	// Another feed has taken a recent enough cut while this one waited for the lock.
 	if s.began > called {
 		return s.cut, s.err
 	}
@@ -47,7 +50,7 @@ func (s *sharedCuts) next(ctx context.Context, take func(context.Context) (cuts.
 	return s.cut, s.err
 }
 
-// nextCut makes an atomic feed continue to a new cut.
+// nextCut takes a new cut, a consistent point of all shards, and lets an atomic feed read up to it.
 func (f *feed) nextCut() (cuts.Cut, *Problem) {
 	api := f.exchange.api
 	cut, err := api.cuts.next(f.exchange.r.Context(), api.config.DrainedCut)

@@ -6,11 +6,12 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
-// writeCommands writes the commands that repeat a change of a list or stream, each word in Base64.
+// writeCommands adds the field "commands" to a CDC event: the Redis commands that replay a change of a list or stream,
+// with each argument in Base64.
 func writeCommands(out *bufio.Writer, c *cdc.KeyChange) {
 	commands, ok := c.Edits.Commands(c.Key)
 	if !ok {
-		return // the reader then reads the whole value
+		return // without the field, the client reads the whole value
 	}
 	_, _ = out.WriteString(`,"commands":[`)
 	for i, words := range commands {
@@ -28,7 +29,7 @@ func writeCommands(out *bufio.Writer, c *cdc.KeyChange) {
 	_ = out.WriteByte(']')
 }
 
-// writeChanged writes which elements of a large collection have changed:
+// writeChanged adds to a CDC event the elements of a large hash, set or sorted set that have changed:
 //
 //	,"changed":[{"field":"colour","value":"red"},{"field":"size","deleted":true}]
 func writeChanged(out *bufio.Writer, c *cdc.KeyChange) {
@@ -44,6 +45,7 @@ func writeChanged(out *bufio.Writer, c *cdc.KeyChange) {
 		switch {
 		case e.Deleted:
 			_, _ = out.WriteString(`,"deleted":true`)
+		// A member of a set has no value.
 		case len(components) == 1:
 		case components[1] == "score":
 			_, _ = out.WriteString(`,"score":` + score(e.Value))

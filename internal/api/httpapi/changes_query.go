@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/cdc"
 )
 
-// newFeed returns the feed that the parameters ask for.
+// newFeed builds a change feed from the parameters of GET /v1/changes, and checks that the user's permissions and the
+// feature level allow them. The feed resumes at the position in "after", or else starts with the next change.
 func (x *exchange) newFeed() (*feed, *Problem) {
 	f := &feed{exchange: x, held: share{memory: &x.api.memory}, told: clock.Monotonic()}
 	f.Checked, f.Query.Database = f.told, cdc.AllDatabases
@@ -55,7 +56,8 @@ func (x *exchange) newFeed() (*feed, *Problem) {
 	return f, nil
 }
 
-// set sets what a parameter says. It returns what is wrong with it, or "".
+// set applies one query parameter of GET /v1/changes to the feed. It returns what is wrong with the parameter, or "".
+// The filters belong to f.Query, and newFeed parses "after".
 func (f *feed) set(name, value string) (wrong string) {
 	known, wrong := f.Query.Set(name, value)
 	switch {

@@ -17,15 +17,17 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/json"
 )
 
-// write writes the changes that were read, one a line, and then the position behind them:
+// write sends the changes in f.Pages that the user may see, one per line, and then the position from which the client
+// can resume after them:
 //
 //	{"event":"set","transaction":"3-12","database":0,"key":"user:1","revision":"12-0","value":"Alice"}
 //	{"event":"deleted","transaction":"3-13","database":0,"key":"user:1"}
 //	{"event":"flushed","transaction":"3-14","database":0,"slots":[0,4095]}
 //	{"position":"gQEA..."}
 //
-// Without changes it writes the position now and then, as a sign of life. more says that the shards have further ones.
-// ended is set if the client wants no others than those that were told.
+// Without changes it writes the position periodically, as a heartbeat. An atomic feed writes positions only at cuts,
+// which are consistent across shards. more says that the shards have further changes. ended is set once a feed with
+// follow=false has caught up.
 func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem) {
 	user := f.exchange.user
 	for i := range f.Pages {
@@ -34,6 +36,7 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 			switch {
 			case c.Effect == cdc.ShardSplit:
 				changes.Split(f.Position, c)
+			// With dumps=true, only the databases of the plain port are reported.
 			case c.Effect != cdc.ParticipantApplied && f.Query.Dumps && f.hidden(c.Database):
 			case c.Effect == cdc.KeysFlushed, c.Effect == cdc.ParticipantApplied,
 				user.HasFullKeyAccess(), user.MayRead(c.Key):
@@ -63,7 +66,8 @@ func (f *feed) write(out *bufio.Writer, more bool) (ended bool, problem *Problem
 
 func (f *feed) positionDue() bool { return clock.Monotonic()-f.told >= changes.CheckInterval }
 
-// hidden reports whether plain ports do not show a database, but another database 0.
+// hidden reports whether a database is the one of the two databases 0 that plain ports do not show: the sharded one or
+// the single-slot one (slot.Single), depending on the setting plain-database-0.
 func (f *feed) hidden(database uint8) bool {
 	shown := uint8(0)
 	if f.exchange.api.config.Backend.Topology().Map.Settings.PlainDatabase0 == placement.DatabaseSingle {
@@ -77,6 +81,8 @@ func (f *feed) writePosition(out *bufio.Writer) {
 	f.told, f.unconfirmed = clock.Monotonic(), false
 }
 
+// writeChange writes one CDC event as a line of JSON. Its field "transaction" is the shard and the log index, which
+// changes that took effect together have in common.
 func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyChange) (problem *Problem) {
 	if c.Effect == cdc.KeySet && c.Type == json.ID && isOldKeyCopy(f.exchange.r) {
 		return problemOf(errOldKeyCopy)
@@ -91,6 +97,7 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyCh
 		_, _ = out.Write(append(start, "}\n"...))
 		return nil
 	}
+	// slot.Single is the internal number of the plain port's own database 0. It is shown as 0, with "single".
 	_, _ = out.Write(strconv.AppendUint(append(start, `,"database":`...), uint64(c.Database%slot.Single), 10))
 	if c.Database == slot.Single {
 		_, _ = out.WriteString(`,"single":true`)
@@ -100,6 +107,7 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyCh
 		_ = out.WriteByte(',')
 		problem = f.writeKey(out, c)
 	case cdc.KeysFlushed:
+		// Only database 0 is sharded, so that a shard flushes just a range of its slots.
 		if c.Database == 0 {
 			_, _ = fmt.Fprintf(out, `,"slots":[%d,%d]`, c.Slots.First, c.Slots.Last)
 		}
@@ -111,7 +119,9 @@ func (f *feed) writeChange(out *bufio.Writer, shard katakv.ShardID, c *cdc.KeyCh
 	return problem
 }
 
-// writeKey writes a key that was set, and its value if that is asked for.
+// writeKey writes the fields of a CDC "set" event: the key's attributes and, as far as the client has asked for them,
+// its DUMP payload, changed elements or value. A value that the change does not contain is read from the key's current
+// state. The result is an error only if that read fails temporarily, so that the client resumes and retries.
 func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	record := kata.Record{Key: c.Key, Revision: c.Revision, ExpireAt: c.ExpireAt, Type: c.Type, Elements: c.Size}
 	writeAttributes(out, &record)
@@ -121,6 +131,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 		writeBase64(out, c.Dump)
 		_ = out.WriteByte('"')
 		return nil
+	// A user who may not read JSON documents gets the event without the value.
 	case c.Type == json.ID && f.exchange.checkAccess(kata.GetDocument(c.Key, kata.RootPath)) != nil:
 		return nil
 	case c.HasValue:
@@ -137,6 +148,7 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	if c.HasEdits {
 		writeCommands(out, c)
 	}
+	// If these pages have a later change of the key, the value of this one no longer exists.
 	if !f.Query.Values || !f.HasLatest(c) {
 		return nil
 	}
@@ -150,9 +162,10 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 		problem = f.writeElements(out, c, &held)
 	}
 	if problem == nil || problem.Status != http.StatusServiceUnavailable {
-		return nil // what will never work, such as what the user may not do, must not end the feed for good
+		return nil // a permanent error, such as a missing permission, would stop the feed here on every resume
 	}
-	// The key may have become something else meanwhile. Then its value comes with a later change.
+	// The read may have failed because the key was replaced or deleted meanwhile. Then its value comes with a later
+	// change.
 	now, failed := descriptionOf(&f.exchange.execute(kata.Describe(c.Key)).Reply)
 	if failed == nil && now.Revision != c.Revision || failed != nil && failed.Code == codeNotFound {
 		return nil
@@ -160,8 +173,8 @@ func (f *feed) writeKey(out *bufio.Writer, c *cdc.KeyChange) *Problem {
 	return problem
 }
 
-// writeLong reads and writes a string or document that the change does not hold. If the key has another revision now,
-// it writes nothing: its value comes with a later change.
+// writeLong adds the field "value" to a CDC event whose change does not contain the string or document, by reading the
+// key's current value. If the key has another revision by now, it writes nothing: the value comes with a later event.
 func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, read command.Operation, held *share) *Problem {
 	x := f.exchange
 	if !held.grow(x.r.Context(), c.Size) {
@@ -182,7 +195,8 @@ func (f *feed) writeLong(out *bufio.Writer, c *cdc.KeyChange, read command.Opera
 	return nil
 }
 
-// writeElements is writeLong for the first elements of a collection.
+// writeElements adds the field "items" to a CDC event, by reading the first page of the collection's current elements.
+// If the key has another revision by now, it writes nothing: the elements come with a later event.
 func (f *feed) writeElements(out *bufio.Writer, c *cdc.KeyChange, held *share) *Problem {
 	page := &itemsPage{kind: command.ItemsOf(c.Type.String()), wanted: itemsRange{count: maxItems}}
 	if page.kind == nil {

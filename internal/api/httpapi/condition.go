@@ -11,8 +11,9 @@ import (
 // quote returns the entity tag of a revision.
 func quote(revision string) string { return `"` + revision + `"` }
 
-// conditionOf returns the condition in the headers of a DELETE, or else of a PUT. It refuses conditions that it does
-// not understand: ignoring one could overwrite what the client wants to keep.
+// conditionOf parses the If-Match and If-None-Match headers of a write into the condition that the shard checks.
+// deletes is set for DELETE. It rejects conditions that it does not understand: ignoring one could overwrite what the
+// client wants to keep.
 func conditionOf(h http.Header, deletes bool) (c kata.Condition, err *katakv.Error) {
 	match, noneMatch := h.Values("If-Match"), h.Values("If-None-Match")
 	switch {

@@ -70,8 +70,8 @@ type Config struct {
 	StopGrace      time.Duration
 	// Activity is the hub that the ports of a node share; nil: the port has its own, without other nodes.
 	Activity *activity.Hub
-	// FollowAge returns how old the state of another cluster is that this one follows, negative while it is copied;
-	// nil: there is none.
+	// FollowAge returns a standby's replication lag, which is negative during the initial copy. follows is false if the
+	// cluster is not a standby. FollowAge may be nil.
 	FollowAge func() (age time.Duration, follows bool)
 	// DrainedCut returns a cut with all acknowledged writes and no open transaction, or a *katakv.Error. Without it,
 	// atomic feeds are refused.

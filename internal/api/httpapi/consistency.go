@@ -11,8 +11,9 @@ import (
 // paramConsistency is the parameter with the same meaning as headerConsistency, for clients that cannot set headers.
 const paramConsistency = "consistency"
 
-// consistencyOf returns the consistency that a request asks for in its header or parameter, or else usual. It refuses a
-// level that it does not understand: ignoring one could return older data than the client accepts.
+// consistencyOf returns the consistency that a request asks for in its header or parameter, or else usual, the
+// cluster's default. It refuses a level that it does not understand: ignoring one could return older data than the
+// client accepts.
 func consistencyOf(r *http.Request, usual katakv.Consistency) (katakv.Consistency, *katakv.Error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // paramDatabase chooses the database, 0 to 15.
 const paramDatabase = "database"
 
-// databaseOf returns the database that a request names. The default is 0, which is spread over all nodes.
+// databaseOf returns the database that a request names. The default is 0, the sharded database.
 func databaseOf(rawQuery string) (uint8, *katakv.Error) {
 	values, _ := url.ParseQuery(rawQuery) // consistencyOf reports the error
 	given := values[paramDatabase]

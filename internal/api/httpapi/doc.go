@@ -5,7 +5,7 @@
 //	DELETE /v1/kv/{key}
 //	       /v1/json/{key}?path=           the same methods and PATCH, for a JSON document
 //	GET    /v1/kv?prefix=&start=&limit=   lists records as lines of JSON
-//	GET    /v1/changes?after=             tells the changes of keys
+//	GET    /v1/changes?after=             streams the changes of keys (CDC)
 //	GET    /v1/indexes, /v1/index?name=   lists and describes search indexes
 //	POST   /v1/search                     searches an index
 //

@@ -24,7 +24,9 @@ var documentMethods = []keyMethod{
 	{http.MethodDelete, atPath((*exchange).deleteDocument), []string{paramPath}},
 }
 
-// atPath passes paramPath to a method. An empty path is refused: it may be an unset variable in a DELETE.
+// atPath adapts a handler for JSON documents: it passes the JSON path from the parameter "path", or the root if there
+// is none. An empty path is rejected: it may come from an unset shell variable, and a DELETE would then remove the
+// whole document.
 func atPath(serve func(x *exchange, key []byte, path string) *Problem) func(*exchange, []byte) *Problem {
 	return func(x *exchange, key []byte) *Problem {
 		switch paths := x.r.URL.Query()[paramPath]; {
@@ -42,7 +44,8 @@ func (x *exchange) getDocument(key []byte, path string) *Problem {
 	return x.sendRecord(kata.GetDocument(key, path), "application/json")
 }
 
-// writeDocument answers PUT and PATCH.
+// writeDocument answers PUT, which replaces the value at a path of a JSON document, and PATCH, which applies a merge
+// patch to it.
 func (x *exchange) writeDocument(key []byte, path string) *Problem {
 	if kind, _, _ := mime.ParseMediaType(x.r.Header.Get("Content-Type")); kind == "application/json-patch+json" {
 		// As a merge patch, its array of operations would replace the document.

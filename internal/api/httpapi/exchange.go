@@ -29,15 +29,15 @@ const (
 	headerNode  = "Kata-Node"
 	headerLevel = "Kata-Level"
 	headerAge   = "Kata-Age-Ms"
-	// headerFollowAge is how old the state of another cluster is that this one follows.
+	// headerFollowAge is the replication lag of a standby cluster.
 	headerFollowAge = "Kata-Follow-Age-Ms"
 )
 
-// unknownAge is the value of headerAge if the age is not known. It is not a number, so that no program takes it for a
+// unknownAge is the value of headerAge if the age is not known. It is not a number, so that no program treats it as a
 // small age.
 const unknownAge = "unknown"
 
-// exchange is a request and its answer.
+// exchange is the state of one HTTP request and its response.
 type exchange struct {
 	api      *API
 	w        http.ResponseWriter
@@ -54,7 +54,9 @@ type exchange struct {
 	journey *journey.Journey
 }
 
-// newExchange reads the headers and parameters that all requests have in common.
+// newExchange returns the state for one HTTP request, with the options that all routes share: consistency level,
+// database, request trace (journey) and session token. It fails if one is invalid, or if the node is not part of a
+// cluster yet.
 func (a *API) newExchange(w http.ResponseWriter, r *http.Request) (*exchange, *Problem) {
 	x := &exchange{api: a, w: w, r: r, topology: a.config.Backend.Topology(), user: auth.UserOf(r.Context())}
 	if x.topology.Map == nil {
@@ -92,7 +94,8 @@ func (x *exchange) checkAccess(op command.Operation) *katakv.Error {
 	return v.Error(x.user)
 }
 
-// execute executes one operation.
+// execute runs one operation in the request's database and session, and records it in the activity statistics. Errors
+// are replies too. The caller must have checked the user's permissions.
 func (x *exchange) execute(op command.Operation) *router.Call {
 	op.DB = x.database
 	calls := []router.Call{{Operation: op}}
@@ -105,6 +108,7 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 		}
 		run := func(b router.Batch) { x.api.config.Backend.Run(x.r.Context(), b) }
 		started := clock.Wall()
+		// No single shard can execute a transaction with keys in several slots, so RunCrossSlot unpacks it first.
 		if !batch.RunCrossSlot(run) {
 			run(batch)
 		}
@@ -113,7 +117,8 @@ func (x *exchange) execute(op command.Operation) *router.Call {
 	return &calls[0]
 }
 
-// executeAndDescribe executes the main operation of a request. It sets the headers that describe how it was answered.
+// executeAndDescribe executes the main operation of a request, and sets the response headers about it: the new session
+// token, the request trace, the shard and node that answered, and how fresh the data is.
 func (x *exchange) executeAndDescribe(op command.Operation) *command.Reply {
 	call := x.execute(op)
 	h := x.w.Header()
@@ -130,7 +135,8 @@ func (x *exchange) executeAndDescribe(op command.Operation) *command.Reply {
 	return &call.Reply
 }
 
-// setLevel says how fresh the answer is.
+// setLevel sets the response headers that say how fresh the data is: the consistency level, and an upper bound
+// for its age.
 func (x *exchange) setLevel(h http.Header, served *katakv.Served) {
 	h.Set(headerLevel, served.Level.String())
 	age := unknownAge
@@ -141,7 +147,8 @@ func (x *exchange) setLevel(h http.Header, served *katakv.Served) {
 	x.setFollowAge(h)
 }
 
-// setFollowAge says how old the answer is at least if the cluster follows another one.
+// setFollowAge sets the response header with the replication lag if this cluster is a standby. The lag is "unknown"
+// during the initial copy.
 func (x *exchange) setFollowAge(h http.Header) {
 	if x.api.config.FollowAge == nil {
 		return

@@ -42,7 +42,8 @@ func expiryOf(values url.Values) (kata.Expiry, *katakv.Error) {
 	return parseExpiry("", expires[0])
 }
 
-// parseExpiry parses ttl, or expires if that is not empty.
+// parseExpiry parses a key's expiry: expires, an RFC 3339 time, if that is not empty, and otherwise ttl, a duration or
+// "keep" for the key's existing TTL.
 func parseExpiry(ttl, expires string) (e kata.Expiry, failure *katakv.Error) {
 	var err error
 	switch {

@@ -14,6 +14,8 @@ type freshness struct {
 	age     time.Duration
 }
 
+// add includes one page of a listing in the summary, which keeps the weakest consistency level and the greatest age.
+// Weaker levels have higher numbers. One unknown age makes the summary's age unknown.
 func (f *freshness) add(served *katakv.Served) {
 	f.answers++
 	f.level = max(f.level, served.Level)
@@ -25,7 +27,7 @@ func (f *freshness) add(served *katakv.Served) {
 	}
 }
 
-// describe writes the summary into the last line of a listing.
+// describe copies the weakest consistency level and the greatest age of a listing's pages into its last line.
 func (f *freshness) describe(line *lastLine) {
 	if f.answers == 0 {
 		return

@@ -12,8 +12,9 @@ import (
 // (draft-ietf-httpapi-idempotency-key-header).
 const headerRequestID = "Idempotency-Key"
 
-// requestIDOf returns the request id in the headers of a write; nil: there is none. The draft defines it as a string of
-// structured fields (RFC 9651), which has quotes: "8e03978e". Most programs leave them out; both forms are the same id.
+// requestIDOf returns the request id in the headers of a write; nil: there is none. The IETF draft of Idempotency-Key
+// defines it as a structured-field string (RFC 9651), which has quotes: "8e03978e". Most programs leave them out; both
+// forms are the same id.
 func requestIDOf(h http.Header) (*command.Idempotent, *katakv.Error) {
 	lines := h.Values(headerRequestID)
 	if len(lines) == 0 {
@@ -38,7 +39,8 @@ func requestIDOf(h http.Header) (*command.Idempotent, *katakv.Error) {
 	return idempotent, nil
 }
 
-// unquote decodes a string of structured fields. If it is not valid, it returns the text unchanged, and false.
+// unquote decodes a quoted header value, a structured-field string of RFC 9651: printable ASCII with the escapes \" and
+// \\. text must begin with a quote. If it is not valid, unquote returns it unchanged, and false.
 func unquote(text string) (string, bool) {
 	var out strings.Builder
 	for i := 1; i < len(text); i++ {

@@ -34,8 +34,9 @@ func (x *exchange) onlyParameters(known ...string) *Problem {
 	return nil
 }
 
-// executeOnIndexes executes an FT.* command, which checks the user's permissions. It adds the reply, which has the
-// shape of RESP3, to held.
+// executeOnIndexes executes an FT.* command for an HTTP search route, and sets the response headers. The search service
+// checks the user's permissions. The reply has the shape of RESP3. A large one is charged to held, the request's share
+// of the memory budget.
 func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply, *Problem) {
 	if x.api.config.Search == nil {
 		return nil, problemOf(errNoSearch)
@@ -94,7 +95,7 @@ func (x *exchange) sendJSON(v any) {
 	_, _ = connectionWriter{x.w, x.api}.Write(append(encode(v), '\n'))
 }
 
-// listIndexes answers GET indexesPath.
+// listIndexes answers GET /v1/indexes with the names of the database's search indexes.
 func (x *exchange) listIndexes() *Problem {
 	if problem := x.onlyParameters(); problem != nil {
 		return problem
@@ -149,7 +150,8 @@ type vectorBody struct {
 	Metric    string `json:"metric"`
 }
 
-// describeIndex answers GET indexPath.
+// describeIndex answers GET /v1/index with the definition and build progress of a search index, and its statistics once
+// it is built. The definition is taken from the index's schema, through OnIndex; the rest is from the reply to FT.INFO.
 func (x *exchange) describeIndex() *Problem {
 	if problem := x.onlyParameters(paramName); problem != nil {
 		return problem
@@ -176,6 +178,7 @@ func (x *exchange) describeIndex() *Problem {
 	return nil
 }
 
+// definitionOf converts the schema of a search index into its JSON description.
 func definitionOf(ix *schema.Index) indexBody {
 	body := indexBody{Name: argument(ix.Name), On: ix.On.String(), Filter: argument(ix.Filter)}
 	for _, prefix := range ix.Prefixes {
@@ -191,6 +194,8 @@ func definitionOf(ix *schema.Index) indexBody {
 	return body
 }
 
+// countsOf extracts the statistics of a search index from the reply to FT.INFO, with its size converted from MiB to
+// bytes.
 func countsOf(info *command.Reply) *indexCounts {
 	c := &indexCounts{
 		Documents: member(info, "num_docs").Int, Failures: member(info, "hash_indexing_failures").Int,

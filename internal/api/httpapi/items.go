@@ -34,6 +34,8 @@ type itemsRange struct {
 	start string // index, rank or id of the first item, or the cursor of a hash or a set; "" for the first page
 }
 
+// itemsOf parses the parameters "items" and "start", which select a page of a collection. A count above maxItems is
+// reduced, not rejected.
 func itemsOf(values url.Values) (ask itemsRange, failure *katakv.Error) {
 	count, err := strconv.ParseUint(values.Get(paramItems), 10, 32)
 	if err != nil || count == 0 || len(values[paramItems]) != 1 {
@@ -54,7 +56,8 @@ func errStart(start string) *katakv.Error {
 		"use the field next of the previous page", paramStart, start)
 }
 
-// items answers with a page of a collection. For a string it returns the length. HEAD reads no items.
+// items answers GET ?items=N with a page of a collection's elements, as JSON. For a string it returns the length. HEAD
+// reads no items.
 func (x *exchange) items(key []byte) *Problem {
 	h := x.r.Header
 	if len(h.Values("If-Match"))+len(h.Values("If-None-Match")) > 0 {
@@ -93,6 +96,8 @@ func (x *exchange) items(key []byte) *Problem {
 	return nil
 }
 
+// descriptionOf decodes the reply to [kata.Describe]: a key's type, size, revision and expiry. An absent key becomes a
+// 404.
 func descriptionOf(reply *command.Reply) (kata.Record, *Problem) {
 	if reply.Kind == command.ReplyError {
 		return kata.Record{}, problemOf(reply.Err)
@@ -107,8 +112,8 @@ func descriptionOf(reply *command.Reply) (kata.Record, *Problem) {
 	return record, nil
 }
 
-// readItems reads a page of items, and the description of the key at the same moment. If the items are too long for one
-// reply, it tries again with fewer.
+// readItems reads a page of a collection's items together with the key's description, so that the revision matches the
+// items. If the items are too large for one reply, it retries with an eighth as many.
 func (x *exchange) readItems(page *itemsPage, key []byte, held *share) *Problem {
 	for {
 		read := page.kind.Page(key, page.wanted.start, page.askFor())

@@ -21,8 +21,9 @@ type itemsPage struct {
 	next       string          // start of the next page; "": this is the last one
 }
 
-// askFor returns how many items to read. Of a stream it is one more than wanted: the next page starts at its id. But a
-// single entry may be so long that no other can be read with it.
+// askFor returns how many items to read for a page. For a stream that is one more than wanted, because the extra
+// entry's id is where the next page starts. With a count of 1 none is added: a single entry may be so large that
+// no other can be read with it.
 func (p *itemsPage) askFor() int {
 	if p.kind.Start == command.AtID && p.wanted.count > 1 {
 		return p.wanted.count + 1
@@ -30,7 +31,9 @@ func (p *itemsPage) askFor() int {
 	return p.wanted.count
 }
 
-// read takes the items out of a reply. It returns false if the reply is malformed.
+// read fills the page from the reply to the collection's read command, and computes where the next page starts. Hashes
+// and sets are paged by scan cursor, lists and sorted sets by index, and streams by entry id. It returns false if the
+// reply is malformed.
 func (p *itemsPage) read(reply *command.Reply) bool {
 	width := len(p.kind.Parts)
 	switch p.kind.Start {
@@ -54,6 +57,7 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 		}
 		return true
 	}
+	// A stream. Its reply has an array for each entry, which begins with the id.
 	p.components = make([]command.Reply, 0, width*len(reply.Array))
 	for i := range reply.Array {
 		if len(reply.Array[i].Array) != width {
@@ -61,6 +65,8 @@ func (p *itemsPage) read(reply *command.Reply) bool {
 		}
 		p.components = append(p.components, reply.Array[i].Array...)
 	}
+	// The next page normally starts at the id of one extra entry that was read. For a count of 1 none was read, so the
+	// start is derived from this entry's id.
 	if p.wanted.count == 1 && len(p.components) > 0 && p.record.Elements > 1 {
 		p.next = stream.StartBehind(p.components[0].Bulk)
 	}
@@ -77,7 +83,8 @@ func (p *itemsPage) firstIndex() uint64 {
 	return index
 }
 
-// fitting returns how many components belong to the items that fit into a page. The first item always fits.
+// fitting returns the length to which p.components, the flattened fields of all items, must be cut so that a page stays
+// within maxItemsBytes. It cuts between items. The first item always fits, so that paging makes progress.
 func (p *itemsPage) fitting() int {
 	width, size := len(p.kind.Parts), 0
 	for at := 0; at < len(p.components); at += width {
@@ -136,7 +143,8 @@ func (x *exchange) writeItems(p *itemsPage) {
 	_ = out.Flush() // an error means that the client has gone
 }
 
-// writeItems writes the items, each after a separator.
+// writeItems writes the page's items as JSON objects, with commas between them and separator before each. The
+// collection's type names the fields of an item, such as field and value. Scores are written as numbers.
 func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 	width := len(p.kind.Parts)
 	for at := 0; at < len(p.components); at += width {
@@ -164,7 +172,7 @@ func (p *itemsPage) writeItems(out *bufio.Writer, separator string) {
 	}
 }
 
-// writeEntryFields writes the fields of an entry of a stream, which come as names and values in turn.
+// writeEntryFields writes the fields of an entry of a stream, given as alternating names and values.
 func writeEntryFields(out *bufio.Writer, components []command.Reply) {
 	_, _ = out.WriteString(`"fields":[`)
 	for i := 0; i+1 < len(components); i += 2 {
@@ -188,7 +196,8 @@ func score(text []byte) string {
 	return strconv.Quote(string(text))
 }
 
-// nextItems returns the path and query of the next page.
+// nextItems returns the link to the next page of a collection's items. The key is a parameter, because some keys cannot
+// appear in a path.
 func (x *exchange) nextItems(p *itemsPage) string {
 	values := url.Values{paramKey: {string(p.record.Key)}, paramStart: {p.next}}
 	given := x.r.URL.Query()

@@ -19,7 +19,7 @@ const (
 	maxJourneyBytes = 4 << 10
 )
 
-// journeyOf returns a new journey if the request asks for one, or nil.
+// journeyOf returns a new request trace (journey) if the header Kata-Journey asks for one, or nil.
 func journeyOf(h http.Header) (*journey.Journey, *katakv.Error) {
 	given := h.Values(headerJourney)
 	switch {
@@ -53,6 +53,8 @@ func setJourney(h http.Header, report journey.Report) {
 	}
 }
 
+// stepLine formats one step of a request trace as a header value, such as "durable;at-us=1012;node=2". The step's name
+// comes first, so it is not repeated among the fields.
 func stepLine(s *journey.Step) string {
 	line := []byte(s.Kind.String())
 	for _, f := range s.Fields(nil) {

@@ -22,7 +22,8 @@ func (x *exchange) get(key []byte) *Problem {
 	return problem
 }
 
-// sendRecord answers with the record that a read returns, subject to the request's conditions.
+// sendRecord executes a read of a key and responds with its value, with the revision as ETag. It answers 412 if
+// If-Match fails, 404 if the key is absent, and 304 if If-None-Match matches.
 func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem {
 	if err := cmp.Or(x.checkAccess(op), x.checkLevel(op)); err != nil {
 		return problemOf(err)
@@ -68,6 +69,8 @@ func (x *exchange) sendRecord(op command.Operation, contentType string) *Problem
 
 func absent() *Problem { return NewProblem(http.StatusNotFound, codeNotFound, "there is no such key") }
 
+// conditionFailed returns the 412 response for a conditional request. revision is the key's current one; zero: the key
+// is absent.
 func conditionFailed(revision katakv.Revision) *Problem {
 	p := NewProblem(http.StatusPreconditionFailed, codeConditionFailed,
 		"the condition does not hold: there is no such key")
@@ -78,7 +81,8 @@ func conditionFailed(revision katakv.Revision) *Problem {
 	return p
 }
 
-// unchanged says why a write has changed nothing, given the revision that the key has.
+// unchanged returns the error for a write that had no effect: its condition failed, the key is absent, or else its JSON
+// path matched nothing. revision is the key's current one; zero: the key is absent.
 func unchanged(c kata.Condition, revision katakv.Revision) *Problem {
 	switch {
 	case !c.Holds(revision):
@@ -96,12 +100,14 @@ func (x *exchange) put(key []byte) *Problem {
 	})
 }
 
-// storeBody answers a request with a write of its body.
+// storeBody answers PUT or PATCH: it reads the request body, executes the write that operation builds from it, and
+// responds with the new revision.
 func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry) command.Operation) *Problem {
 	condition, idempotent, problem := x.writeOptions(false)
 	if problem != nil {
 		return problem
 	}
+	// Check the write without its value first, so that a forbidden request is rejected before its body is read.
 	expiry, err := expiryOf(x.r.URL.Query())
 	if err == nil {
 		op := operation(nil, condition, expiry)
@@ -125,6 +131,7 @@ func (x *exchange) storeBody(operation func([]byte, kata.Condition, kata.Expiry)
 		return problem
 	}
 	op := operation(value, condition, expiry)
+	// The client decides how long the upload takes, and may have lost its permission meanwhile.
 	if err = x.refreshUser(); err == nil {
 		err = x.checkAccess(op)
 	}
@@ -158,7 +165,8 @@ func (x *exchange) delete(key []byte) *Problem {
 	return x.remove(func(c kata.Condition) command.Operation { return kata.DeleteRecord(key, c) })
 }
 
-// remove answers a request with a deletion.
+// remove answers DELETE: it executes the deletion that operation builds from the request's condition, and responds with
+// 204.
 func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Problem {
 	condition, idempotent, problem := x.writeOptions(true)
 	if problem != nil {
@@ -174,14 +182,14 @@ func (x *exchange) remove(operation func(kata.Condition) command.Operation) *Pro
 		return problem
 	case !change.Applied:
 		return unchanged(condition, change.Revision)
-	case change.Revision != 0: // the rest of a document
+	case change.Revision != 0: // only a part of a JSON document was deleted, so the key has a new revision
 		x.w.Header().Set("ETag", quote(change.Revision.String()))
 	}
 	x.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// writeOptions returns the condition and the request id in the headers of a DELETE, or else of a PUT.
+// writeOptions parses the condition and the request id in the headers of a write. deletes is set for DELETE.
 func (x *exchange) writeOptions(deletes bool) (c kata.Condition, idempotent *command.Idempotent, problem *Problem) {
 	c, err := conditionOf(x.r.Header, deletes)
 	if err == nil {
@@ -208,6 +216,8 @@ func (x *exchange) checkLevel(op command.Operation) *katakv.Error {
 	return nil
 }
 
+// write executes a write under the request id idempotent, which may be nil, and decodes the result. An error says
+// whether the write may have been applied.
 func (x *exchange) write(op command.Operation, idempotent *command.Idempotent) (kata.Change, *Problem) {
 	op.Idempotent = idempotent
 	reply := x.executeAndDescribe(op)

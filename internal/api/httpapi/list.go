@@ -45,8 +45,8 @@ type lastLine struct {
 	Error *Problem `json:"error,omitempty"`
 }
 
-// list answers a listing. It sends the status after the first page, so a later error can only be reported in the last
-// line.
+// list answers GET /v1/kv: it streams the matching keys as lines of JSON, page by page. The last line says how to
+// continue. The status is sent after the first page, so a later error can only be reported in that line.
 func (x *exchange) list() *Problem {
 	w := x.w
 	if x.journey != nil {
@@ -90,6 +90,8 @@ func (x *exchange) list() *Problem {
 	return nil
 }
 
+// newScan returns the state of a new key listing, which visits slots in ascending order. It narrows the range of slots
+// if the listing resumes after a key, or if all wanted keys are in one slot.
 func newScan(x *exchange, ask *listing) *scan {
 	s := &scan{
 		exchange: x, listing: ask, prefix: ask.prefix, last: katakv.SlotCount - 1, left: ask.limit,
@@ -98,6 +100,7 @@ func newScan(x *exchange, ask *listing) *scan {
 	if s.left == 0 {
 		s.left-- // no limit: the largest number
 	}
+	// Shards filter by prefix, so use the literal beginning of the pattern if that is more selective.
 	if literal, _ := syntax.LiteralPrefix(ask.match); bytes.HasPrefix(literal, s.prefix) {
 		s.prefix = literal
 	}
@@ -105,6 +108,7 @@ func newScan(x *exchange, ask *listing) *scan {
 		s.lastKey = ask.start
 		s.page.Next, s.page.Start = int(slot.In(x.database, ask.start)), internode.Behind(x.database, ask.start)
 	}
+	// Each database but 0 has a single slot. In database 0, a prefix with a complete hash tag determines the slot.
 	if x.database != 0 {
 		s.last = slot.In(x.database, nil)
 		s.page.Next = int(s.last)
@@ -119,7 +123,8 @@ func newScan(x *exchange, ask *listing) *scan {
 
 func (s *scan) ended() bool { return s.page.Next > int(s.last) }
 
-// read reads the next page, if there is one.
+// read fetches the next page of a key listing from its shard, if there is one, and charges a large page to the memory
+// budget. It checks the user's permission for each page, because a listing can last long.
 func (s *scan) read() *Problem {
 	s.page.Records = nil
 	s.held.shrink(0)
@@ -154,7 +159,8 @@ func (s *scan) read() *Problem {
 	return nil
 }
 
-// advances reports whether a page begins after the present one.
+// advances reports whether the resume cursor in a newly read page is past the current one, so that the listing makes
+// progress.
 func (s *scan) advances(page *internode.Page) bool {
 	if page.Next == s.page.Next && s.exchange.database != 0 { // other databases sort their keys differently
 		return !bytes.Equal(page.Start, s.page.Start)
@@ -162,7 +168,8 @@ func (s *scan) advances(page *internode.Page) bool {
 	return page.Next > s.page.Next || page.Next == s.page.Next && bytes.Compare(page.Start, s.page.Start) > 0
 }
 
-// write writes the wanted records of the page. Errors stay in out until it is flushed.
+// write writes the records of the current page that match the pattern and that the user may read, one per line, up to
+// the listing's limit. Write errors stay in out until it is flushed.
 func (s *scan) write(out *bufio.Writer) {
 	for i := range s.page.Records {
 		if s.left == 0 {

@@ -28,8 +28,9 @@ type share struct {
 	chunks int
 }
 
-// grow waits until the share is large enough for this many bytes. It returns false, and the share keeps its chunks,
-// when the budget's wait is over or ctx ends.
+// grow enlarges a request's share of the HTTP memory budget to this many bytes, and waits for capacity if necessary. It
+// returns false if the wait times out or ctx ends. The share then keeps the chunks that it got, until the caller
+// shrinks it.
 func (s *share) grow(ctx context.Context, bytes int) bool {
 	want := (bytes + chunkBytes - 1) / chunkBytes
 	var timer *time.Timer
@@ -40,6 +41,7 @@ func (s *share) grow(ctx context.Context, bytes int) bool {
 			continue
 		default:
 		}
+		// One timer bounds the wait for all chunks. It is created only if the budget is exhausted.
 		if timer == nil {
 			timer = clock.NewTimer(s.memory.wait)
 			defer timer.Stop()

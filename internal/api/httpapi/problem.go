@@ -64,7 +64,8 @@ func wrongMethod(w http.ResponseWriter, allowed string) *Problem {
 	return NewProblem(http.StatusMethodNotAllowed, codeMethod, "use one of "+allowed)
 }
 
-// Write answers with the problem.
+// Write sends the error as a JSON response. An ETag that the handler has already set is removed, or replaced by the
+// key's current revision after a failed condition.
 func (p *Problem) Write(w http.ResponseWriter) {
 	h := w.Header()
 	h.Del("ETag")

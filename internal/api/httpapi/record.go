@@ -45,6 +45,8 @@ func writeAttributes(out *bufio.Writer, r *kata.Record) {
 	}
 }
 
+// writeField writes a JSON member with data as its string value. Data that is not valid UTF-8 cannot be a JSON string,
+// so it is written in Base64, and the member's name gets the suffix "Base64".
 func writeField(out *bufio.Writer, name string, data []byte) {
 	if utf8.Valid(data) {
 		_, _ = out.WriteString(`"` + name + `":"`)
@@ -62,7 +64,8 @@ func writeBase64(out *bufio.Writer, data []byte) {
 	_ = encoder.Close()
 }
 
-// writeText writes UTF-8 text as the inside of a JSON string.
+// writeText writes UTF-8 text with the escapes of a JSON string, without the enclosing quotes. Unlike encoding/json, it
+// makes no copy of the text, which may be large.
 func writeText(out *bufio.Writer, text []byte) {
 	const hex = "0123456789abcdef"
 	control := []byte(`\u00__`)

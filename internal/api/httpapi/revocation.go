@@ -5,12 +5,14 @@ import (
 	"github.com/katakv/katakv/internal/api/access"
 )
 
-// refreshUser reads the user's current permissions, and fails if the user was deleted. Requests call it after they
-// have waited for their client, who decides how long that takes.
+// refreshUser updates the request's ACL user from the current cluster map, and fails if the user was deleted. Requests
+// call it after they have waited for their client, which could otherwise keep revoked permissions by sending or reading
+// slowly.
 func (x *exchange) refreshUser() *katakv.Error {
 	record := x.api.config.Backend.Topology().Map.User(x.user.Name())
 	switch {
 	case record == nil && x.user.Changed() == 0: // the default user has no record until it is changed
+	// A different Since means that the user was deleted and created again under the same name.
 	case record == nil, record.Since != x.user.Since() && record.Name != katakv.DefaultUser:
 		return katakv.Errorf(katakv.CodeAuth, "the user was deleted during this request: authenticate as another one")
 	case record.Changed != x.user.Changed():

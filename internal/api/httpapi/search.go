@@ -29,7 +29,7 @@ const (
 var errLargeSearch = katakv.Errorf(katakv.CodeTooLarge,
 	"the search exceeds %d MiB of JSON: simplify or split it", maxSearchBytes>>20)
 
-// search answers POST searchPath.
+// search answers POST /v1/search: it translates the JSON body into FT.SEARCH, and writes the results as JSON.
 func (x *exchange) search() *Problem {
 	if problem := x.onlyParameters(); problem != nil {
 		return problem
@@ -51,6 +51,7 @@ func (x *exchange) search() *Problem {
 	}
 	var out hitWriter
 	call := &ft.Call{Args: appendWords(nil, "ft.search", string(*body.Index), body.Query)}
+	// The arguments are completed once the index is known, because the encoding of a vector depends on its field.
 	call.OnIndex = func(ix *schema.Index) error {
 		params, distances, err := body.bind(ix)
 		call.Args, out.index, out.distances = body.args(params), ix, distances
@@ -75,6 +76,7 @@ type hitWriter struct {
 
 func (w hitWriter) text(s string) { _, _ = w.WriteString(s) }
 
+// results writes the reply to FT.SEARCH as a JSON object: the total number of matches, and one line for each result.
 func (w hitWriter) results(reply *command.Reply) {
 	w.text(`{"total":` + strconv.FormatInt(member(reply, "total_results").Int, 10) + `,"results":[`)
 	for i, hit := range member(reply, "results").Array {
@@ -92,7 +94,9 @@ func (w hitWriter) results(reply *command.Reply) {
 	w.text("\n]}\n")
 }
 
-// content sorts alternating names and values into the members of a result.
+// content writes the returned fields of one search result, given as alternating names and values. It groups them into
+// the JSON members "document", "distances" (of vector queries), "fields" and "binaryFields". The last is for names that
+// are not UTF-8, and so cannot be JSON keys.
 func (w hitWriter) content(pairs []command.Reply) {
 	var distances, fields, binaryFields [][]command.Reply
 	for pair := range slices.Chunk(pairs, 2) {
@@ -103,7 +107,7 @@ func (w hitWriter) content(pairs []command.Reply) {
 			distances = append(distances, pair)
 		case w.isDocument(string(name)):
 			w.text(`,"document":`)
-			_, _ = w.Write(value[1 : len(value)-1]) // the only match of the path
+			_, _ = w.Write(value[1 : len(value)-1]) // without the brackets of the array of matches, which has one
 		default:
 			fields = append(fields, pair)
 		}
@@ -126,7 +130,8 @@ func (w hitWriter) content(pairs []command.Reply) {
 	})
 }
 
-// list writes pairs with commas between them, or nothing if there are none.
+// list writes name-value pairs as a JSON object or array, between the texts before and after. It writes nothing if
+// there are no pairs.
 func (w hitWriter) list(before string, pairs [][]command.Reply, after string, write func(name, value []byte)) {
 	for _, pair := range pairs {
 		w.text(before)
@@ -150,6 +155,8 @@ func (w hitWriter) isDocument(name string) bool {
 	return w.index.On == schema.JSON && name == "$" && w.pathOf(name) == "$"
 }
 
+// value writes one field of a search result as JSON. A value of a JSON document is JSON already. A hash field becomes
+// an array of numbers if it is indexed as a vector, and otherwise a string.
 func (w hitWriter) value(name string, value []byte) {
 	if w.index.On == schema.JSON {
 		_, _ = w.Write(value) // an array of matches
@@ -160,13 +167,15 @@ func (w hitWriter) value(name string, value []byte) {
 	}
 }
 
-// vector returns a hash field as a JSON array if it is indexed as a vector, and all its components are finite.
+// vector converts the binary value of a hash field into a JSON array of numbers, for a search result. It returns nil
+// unless the field is indexed as a vector of this size, and all its components are finite.
 func (w hitWriter) vector(path string, blob []byte) []byte {
 	for i := range w.index.Fields {
 		f := &w.index.Fields[i]
 		if f.Type != schema.Vector || f.Path != path || len(blob) != f.Vector.DeclaredBytes() {
 			continue
 		}
+		// Types narrower than float32 are widened first.
 		if f.Vector.Narrow != 0 {
 			blob = f.Vector.AppendWidened(nil, blob)
 		}

@@ -83,7 +83,8 @@ func appendWords(args [][]byte, words ...string) [][]byte {
 	return args
 }
 
-// args returns the command, with the parameters from bind.
+// args translates the body of an HTTP search into the arguments of FT.SEARCH. params are the query parameters that bind
+// has encoded.
 func (b *searchBody) args(params map[string][]byte) [][]byte {
 	args := appendWords(nil, "ft.search", string(*b.Index), b.Query, "DIALECT", strconv.Itoa(searchDialect),
 		"LIMIT", strconv.Itoa(int(b.Offset)), strconv.Itoa(int(b.Limit)))
@@ -114,8 +115,8 @@ func (b *searchBody) args(params map[string][]byte) [][]byte {
 	return args
 }
 
-// bind returns the parameters as bytes, and the names of the query's distances. It parses the query, because the
-// encoding of a vector depends on the field that it is compared with.
+// bind encodes the parameters of a search query for FT.SEARCH, and returns the names under which results have vector
+// distances. It parses the query, because the encoding of a vector depends on the field that it is compared with.
 func (b *searchBody) bind(ix *schema.Index) (params map[string][]byte, distances []string, err error) {
 	params = make(map[string][]byte, len(b.Params))
 	for name, p := range b.Params {
@@ -133,11 +134,13 @@ func (b *searchBody) bind(ix *schema.Index) (params map[string][]byte, distances
 		},
 	})
 	if err != nil {
+		// If a vector could not be encoded, that is the cause of the parser's error.
 		return nil, nil, cmp.Or(unfit, err)
 	}
 	return params, q.Distances, nil
 }
 
+// encodeVector converts a query vector from JSON numbers into the binary form that FT.SEARCH expects for a field.
 func encodeVector(numbers []float64, spec vector.Spec) (blob []byte, err error) {
 	if len(numbers) != spec.Dim {
 		return nil, syntax.Invalidf("the vector has length %d, but the field needs %d", len(numbers), spec.Dim)

@@ -13,7 +13,8 @@ import (
 const paramKey = "key"
 
 // keyOf returns the key in a URL below base: everything after the slash, percent-decoded, or else paramKey. Slashes in
-// a key may be escaped or not.
+// a key may be escaped or not. parameters are the other query parameters that the method accepts. Any further one is an
+// error, because it may be the rest of a key with an unescaped "?".
 func keyOf(u *url.URL, base string, parameters []string) ([]byte, *katakv.Error) {
 	values, err := url.ParseQuery(u.RawQuery)
 	named := values[paramKey]
@@ -65,7 +66,7 @@ type listing struct {
 	database string
 }
 
-// listingOf parses the parameters of a listing.
+// listingOf parses the query parameters of GET /v1/kv, which lists keys. It rejects unknown and repeated parameters.
 func listingOf(rawQuery string) (*listing, *katakv.Error) {
 	l := &listing{}
 	values, err := url.ParseQuery(rawQuery)
@@ -111,7 +112,8 @@ func listingOf(rawQuery string) (*listing, *katakv.Error) {
 	return l, nil
 }
 
-// after returns the path and query with which the listing continues after key; nil: from the first key.
+// after returns the "next" link of a key listing: the same query, resumed after key. A nil key starts from the first
+// one.
 func (l *listing) after(key []byte) string {
 	values := url.Values{}
 	if key != nil {

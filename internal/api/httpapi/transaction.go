@@ -25,7 +25,8 @@ var (
 			"or use the single-slot %s=1", paramDatabase)
 )
 
-// transact answers POST: a transaction.
+// transact answers POST /v1/kv: it executes the operations in the JSON body as one transaction, if the body's
+// conditions hold, and responds with a result for each operation.
 func (x *exchange) transact() *Problem {
 	idempotent, err := x.transactionOptions()
 	if err != nil {
@@ -40,6 +41,7 @@ func (x *exchange) transact() *Problem {
 		}
 		return problem
 	}
+	// Parsing makes a decoded copy of the body.
 	if len(body) > chunkBytes && !held.grow(x.r.Context(), 2*len(body)) {
 		return problemOf(errNoMemory)
 	}
@@ -55,6 +57,7 @@ func (x *exchange) transact() *Problem {
 	if op.Writes() {
 		op.Idempotent = idempotent
 	}
+	// The commands that a script calls are checked while it runs, so the user's ACL rules travel with the operation.
 	txn.EachScript(&op, func(*command.Operation) { op.ScriptRules = x.user.ScriptRules() })
 	reply := x.executeAndDescribe(op)
 	switch {
@@ -96,6 +99,8 @@ func (x *exchange) transactionOptions() (*command.Idempotent, *katakv.Error) {
 	return requestIDOf(x.r.Header)
 }
 
+// checkTransaction returns an error unless the user's current permissions, the size limits and the cluster's feature
+// level allow all commands and conditions of a transaction.
 func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 	if err := x.refreshUser(); err != nil {
 		return err
@@ -123,7 +128,7 @@ func (x *exchange) checkTransaction(t *txn.Transaction) *katakv.Error {
 	return nil
 }
 
-// writeResults answers with the results of all operations, in order.
+// writeResults responds to a transaction with the results of all operations, in order.
 func (x *exchange) writeResults(steps []step, replies []command.Reply) {
 	h := x.w.Header()
 	h.Set("Content-Type", "application/json")

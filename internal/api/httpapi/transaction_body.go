@@ -38,7 +38,9 @@ type step struct {
 	writeResult resultWriter
 }
 
-// parseTransaction parses a body. level is the feature level of the cluster.
+// parseTransaction parses the JSON body of POST /v1/kv. Its conditions ("if") become watched keys, and its operations
+// ("do") the commands. Each step says how to write the result of one command. level is the feature level of the
+// cluster.
 func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction, []step, *katakv.Error) {
 	if !utf8.Valid(data) {
 		return nil, nil, katakv.Errorf(katakv.CodeInvalid,
@@ -70,6 +72,8 @@ func parseTransaction(data []byte, level katakv.FeatureLevel) (*txn.Transaction,
 	return t, steps, nil
 }
 
+// watched converts a condition of an HTTP transaction into a watched key. The condition names either the key's expected
+// revision or "absent", which is revision zero.
 func (c *conditionBody) watched() (w txn.Watched, err *katakv.Error) {
 	if w.Key, err = c.keyBytes(); err != nil {
 		return w, err
@@ -83,7 +87,8 @@ func (c *conditionBody) watched() (w txn.Watched, err *katakv.Error) {
 	return w, err
 }
 
-// parseStep parses one operation, such as {"get": {"key": "a"}}.
+// parseStep parses one operation of an HTTP transaction, such as {"get": {"key": "a"}}. The object must have exactly
+// one member, whose name is the verb.
 func parseStep(body map[string]json.RawMessage, level katakv.FeatureLevel) (step, *katakv.Error) {
 	// Some programs write null for what they leave out.
 	maps.DeleteFunc(body, func(_ string, fields json.RawMessage) bool { return string(fields) == "null" })
@@ -98,8 +103,8 @@ func parseStep(body map[string]json.RawMessage, level katakv.FeatureLevel) (step
 	return step{}, errVerb
 }
 
-// write writes the result of the operation. An operation that failed has changed nothing; the others were executed all
-// the same.
+// write writes the result of one operation of a transaction as JSON, or its error. As in Redis, an operation that
+// failed has changed nothing, and the others were still executed.
 func (s *step) write(out *bufio.Writer, reply *command.Reply) {
 	failure := reply.Err
 	if reply.Kind != command.ReplyError {

@@ -21,7 +21,8 @@ func (a argument) MarshalJSON() ([]byte, error) {
 	return encode(map[string][]byte{"base64": a}), nil
 }
 
-// UnmarshalJSON implements [json.Unmarshaler].
+// UnmarshalJSON decodes a command argument from a JSON string, a number, or {"base64": ...}. A number keeps its exact
+// text, so that no precision is lost.
 func (a *argument) UnmarshalJSON(data []byte) error {
 	switch {
 	case data[0] == '"':
@@ -43,7 +44,8 @@ func (a *argument) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// runCommand returns the operation for a command with its arguments.
+// runCommand builds the operation for the verb "run" of an HTTP transaction, from a Redis command and its arguments. It
+// accepts only commands that have keys and are allowed in a transaction.
 func runCommand(words *[]argument, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
 	if len(*words) == 0 {
 		return command.Operation{}, katakv.Errorf(katakv.CodeInvalid,
@@ -108,6 +110,7 @@ func writeReply(out *bufio.Writer, r *command.Reply) {
 	}
 }
 
+// writeBytes writes data as a JSON string if it is valid UTF-8, and otherwise as {"base64": ...}.
 func writeBytes(out *bufio.Writer, data []byte) {
 	if utf8.Valid(data) {
 		_ = out.WriteByte('"')

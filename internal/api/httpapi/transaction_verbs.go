@@ -47,7 +47,8 @@ var errVerb = func() *katakv.Error {
 		strings.Join(names[:last], ", "), names[last])
 }()
 
-// fieldsOf returns a verb.parse that decodes the fields into an F, and refuses others.
+// fieldsOf returns the parser for one verb of an HTTP transaction. The parser decodes the verb's JSON fields into an F,
+// rejects unknown fields, and calls build to make the operation.
 func fieldsOf[F any](
 	build func(*F, katakv.FeatureLevel) (command.Operation, *katakv.Error),
 ) func([]byte, katakv.FeatureLevel) (command.Operation, *katakv.Error) {
@@ -167,6 +168,8 @@ type expireBody struct {
 	expiryBody
 }
 
+// expireKey builds the operation for the verb "expire" of an HTTP transaction: PEXPIRE for a TTL, or PEXPIREAT for a
+// time.
 func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv.Error) {
 	key, keyErr := f.keyBytes()
 	expiry, expiryErr := f.expiry()
@@ -183,6 +186,8 @@ func expireKey(f *expireBody, _ katakv.FeatureLevel) (command.Operation, *katakv
 		"the expiry is missing: give %s, such as 30s, or %s", paramTTL, paramExpires)
 }
 
+// recordResult writes the result of the verb "get" of an HTTP transaction: the record, or null if the key is absent.
+// The reply does not repeat the key, so that is taken from the operation.
 func recordResult(out *bufio.Writer, op *command.Operation, reply *command.Reply) error {
 	record, found, err := kata.DecodeRecord(reply)
 	switch {

@@ -43,7 +43,9 @@ type Config struct {
 	MaxConnections int
 }
 
-// Serve answers clients until ctx ends. It then closes the listener and all connections.
+// Serve answers Redis clients while the node loads data: they can authenticate and read INFO, and get the error LOADING
+// for other commands. When ctx ends, it closes the listener and all connections, and clients reconnect to the real
+// server.
 func Serve(ctx context.Context, config Config) {
 	// The authenticator takes its users from a cluster map, which the node does not have yet.
 	m := new(placement.Map)
@@ -96,6 +98,8 @@ type conn struct {
 	authenticated, closing bool
 }
 
+// serve answers one client's commands while the node loads data, until the client quits or the connection fails. The
+// parser's limits are low, because only handshakes need their arguments.
 func (c *conn) serve(ctx context.Context) {
 	defer c.net.Close()
 	limits := resp.DefaultLimits()
@@ -114,7 +118,8 @@ func (c *conn) serve(ctx context.Context) {
 	}
 }
 
-// answerAll answers the complete commands in the parser.
+// answerAll answers the complete commands in the parser. A command over the parser's low limits is not part of a
+// handshake, so it gets LOADING like any data command. A protocol error closes the connection.
 func (c *conn) answerAll(ctx context.Context, parser *resp.Parser) {
 	for !c.closing {
 		args, err := parser.Next()
@@ -133,8 +138,11 @@ func (c *conn) answerAll(ctx context.Context, parser *resp.Parser) {
 	}
 }
 
+// answer replies to one command while the node loads data. Only handshake commands and INFO succeed, so that clients
+// can connect. The others get the error LOADING, on which clients wait and retry.
 func (c *conn) answer(ctx context.Context, args [][]byte) {
 	name := ""
+	// A command that rename-command has hidden keeps the empty name, and so matches no command below.
 	if c.renames.Translate(args) {
 		name = strings.ToLower(string(args[0]))
 	}

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// clockStep reports wall clocks that were stepped, also if all nodes agree on the new time or there is only one node.
+// clockStep reports running nodes whose wall clocks have jumped, or returns nil. Unlike the check for skew, it also
+// fires if all nodes agree on the new time or there is only one node.
 func clockStep(c *cluster) *Problem {
 	describe := func(n *Node) string {
 		switch {

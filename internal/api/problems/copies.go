@@ -8,6 +8,8 @@ import (
 // maxStandbyLag is far above the usual second or two, so that an election in either cluster is not reported.
 const maxStandbyLag = 30 * time.Second
 
+// archiveLag reports the nodes that have fallen behind in writing their shards' changes to the archive, or returns nil.
+// The problem dates from the earliest time after which changes are missing.
 func archiveLag(c *cluster) *Problem {
 	nodes := c.nodes(func(n *Node) bool { return !n.ArchivedUntil.IsZero() })
 	if len(nodes) == 0 || c.Settings.Archive == "" {
@@ -26,6 +28,8 @@ func archiveLag(c *cluster) *Problem {
 	return p
 }
 
+// standbyLag reports that this standby cluster lacks writes of its primary: replication has failed, the initial copy is
+// still running, or the lag exceeds maxStandbyLag. Otherwise it returns nil.
 func standbyLag(c *cluster) *Problem {
 	if c.Settings.Follow == "" {
 		return nil
@@ -53,6 +57,7 @@ func standbyLag(c *cluster) *Problem {
 	return p
 }
 
+// standbyPartial reports data of the primary cluster that this standby does not replicate, or returns nil.
 func standbyPartial(c *cluster) *Problem {
 	if c.Settings.Follow == "" || c.Standby.Excluded == "" {
 		return nil

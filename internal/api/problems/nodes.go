@@ -21,6 +21,8 @@ const (
 	renewCertificate = "Replace the certificate files. Nodes reload them without a restart."
 )
 
+// nodeDown reports the nodes that are unreachable or declared dead, or returns nil. The advice depends on what, if
+// anything, keeps their replicas from being rebuilt on other nodes.
 func nodeDown(c *cluster) *Problem {
 	nodes := c.nodes((*Node).down)
 	if len(nodes) == 0 {
@@ -32,6 +34,7 @@ func nodeDown(c *cluster) *Problem {
 		Action:  english.Plural(len(nodes), "Restart the node", "Restart the nodes"),
 		Nodes:   nodes,
 	}
+	// Unreachable nodes that are not declared dead yet. Their replicas are not being rebuilt.
 	undeclared := c.nodes(func(n *Node) bool { return n.Unreachable && !n.Dead })
 	switch {
 	case c.quorumLost():
@@ -53,10 +56,12 @@ func nodeDown(c *cluster) *Problem {
 	return p
 }
 
-// nextFailure describes the worst outcome of losing one more node.
+// nextFailure describes the worst outcome of losing one more node, for the risk of a node-down problem. It finds the
+// node on which the most shards depend for their quorum.
 func (c *cluster) nextFailure() string {
 	worst, needed := 0, map[katakv.NodeID]int{}
 	for i := range c.Shards {
+		// Only a shard with exactly a quorum of live voters is lost by one more failure.
 		if c.margin(&c.Shards[i]) != 0 {
 			continue
 		}
@@ -77,6 +82,8 @@ func (c *cluster) nextFailure() string {
 	}
 }
 
+// replicaLag reports running nodes whose replicas lack the latest writes, or returns nil. Nodes that are down are
+// reported by nodeDown.
 func replicaLag(c *cluster) *Problem {
 	nodes := c.nodes(func(n *Node) bool { return n.LaggingReplicas > 0 && !n.down() })
 	if len(nodes) == 0 {
@@ -103,6 +110,8 @@ func diskNearlyFull(c *cluster) *Problem {
 	}
 }
 
+// slowNode reports the nodes that leaders avoid because their disk or network is much slower than that of their peers,
+// or returns nil.
 func slowNode(c *cluster) *Problem {
 	nodes := c.nodes(func(n *Node) bool { return n.SlowDisk != nil || n.SlowNetwork != nil })
 	if len(nodes) == 0 {
@@ -121,6 +130,8 @@ func slowNode(c *cluster) *Problem {
 	}
 }
 
+// describe returns the cause of a slow-node problem for resource, which is "disk" or "network". s is nil if the
+// resource is not slow; the result is then empty.
 func (s *Slowness) describe(resource string) string {
 	switch {
 	case s == nil:
@@ -132,7 +143,9 @@ func (s *Slowness) describe(resource string) string {
 	}
 }
 
-// clockSkew compares clocks with the median, so that an observer whose own clock is wrong names itself.
+// clockSkew reports running nodes whose wall clocks differ from the median by more than maxClockSkew, or returns nil.
+// The offsets are relative to the observing node. Comparing with the median makes an observer whose own clock is wrong
+// report itself, instead of all other nodes.
 func clockSkew(c *cluster) *Problem {
 	live := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.down() })
 	if len(live) == 0 {
@@ -200,6 +213,8 @@ func certificateExpiring(c *cluster) *Problem {
 	}
 }
 
+// mixedVersions reports an unfinished rolling upgrade: nodes run different versions, or the feature level is below what
+// some of them support. Otherwise it returns nil.
 func mixedVersions(c *cluster) *Problem {
 	p := &Problem{
 		Summary: "The feature level is held back",

@@ -9,6 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
+// shardsUnavailable reports the shards that accept no writes, or returns nil. It names the most likely cause: a lost
+// quorum, otherwise full disks, otherwise a missing leader.
 func shardsUnavailable(c *cluster) *Problem {
 	shards := c.shards(func(s *Shard) bool { return s.Unavailable })
 	if len(shards) == 0 {
@@ -37,6 +39,8 @@ func shardsUnavailable(c *cluster) *Problem {
 	return p
 }
 
+// replicasDiverged reports the shards in which an audit found no checksum that a majority of the replicas shares, or
+// returns nil.
 func replicasDiverged(c *cluster) *Problem {
 	shards := c.shards(func(s *Shard) bool { return s.Diverged })
 	if len(shards) == 0 {
@@ -50,7 +54,10 @@ func replicasDiverged(c *cluster) *Problem {
 	}
 }
 
+// underReplicated reports the shards that have fewer intact voters than the replication factor, or returns nil. A voter
+// is intact if its node is up and no audit has quarantined it. The risk describes the worst shard.
 func underReplicated(c *cluster) *Problem {
+	// The minimums over the reported shards: of intact voters, and of voters to spare for a quorum.
 	fewest, margin := katakv.MaxReplicas, katakv.MaxReplicas
 	var quarantined []katakv.ShardID
 	shards := c.shards(func(s *Shard) bool {
@@ -88,7 +95,8 @@ func underReplicated(c *cluster) *Problem {
 	return p
 }
 
-// rebuildAction says what prevents missing replicas from being rebuilt, if anything does.
+// rebuildAction returns the advice for under-replicated shards: how to remove whatever keeps the missing replicas from
+// being rebuilt, or else how to follow the progress.
 func (c *cluster) rebuildAction() string {
 	switch missing := c.missingNodes(); {
 	case c.quorumLost():
@@ -107,6 +115,8 @@ func (c *cluster) rebuildAction() string {
 	return "Replicas are being rebuilt. Follow the progress with 'katakv status --wait'."
 }
 
+// stuckLocks reports the shards in which a cross-shard transaction has held key locks for unusually long, or returns
+// nil.
 func stuckLocks(c *cluster) *Problem {
 	shards := c.shards(func(s *Shard) bool { return !s.LockedSince.IsZero() })
 	if len(shards) == 0 {
@@ -135,6 +145,7 @@ func readOnly(c *cluster) *Problem {
 	}
 }
 
+// databaseFull reports the databases for which a running node has recently rejected writes with OOM, or returns nil.
 func databaseFull(c *cluster) *Problem {
 	var databases []int
 	for i := range c.Nodes {

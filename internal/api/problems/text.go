@@ -14,6 +14,8 @@ const maxListed = 5
 // List formats items as "s1, s2, s3, s4, s5 and 7 more".
 func List[T any](items []T) string { return join(items, ", ") }
 
+// join concatenates the first maxListed items, and only counts the rest, so that the text of a problem stays short in a
+// large cluster.
 func join[T any](items []T, separator string) string {
 	names := make([]string, min(len(items), maxListed))
 	for i := range names {
@@ -26,7 +28,8 @@ func join[T any](items []T, separator string) string {
 	return text
 }
 
-// groupNodes returns a line such as "n1, n3: text" for each distinct text, except the empty one.
+// groupNodes groups the nodes by the text that textOf returns, so that a cause shared by many nodes is shown once. It
+// returns a line such as "n1, n3: text" for each distinct text, except the empty one.
 func (c *cluster) groupNodes(textOf func(*Node) string) []string {
 	var lines []string
 	groups := map[string][]katakv.NodeID{}

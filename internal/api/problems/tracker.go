@@ -30,6 +30,7 @@ func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
 	first, reported := make(map[subject]time.Time, len(found)), make([]Problem, 0, len(found))
 	for _, p := range found {
 		began, nodes := now, p.Nodes
+		// Start times are kept by kind and node. Node 0 stands for a problem that names no node.
 		if len(nodes) == 0 {
 			nodes = []katakv.NodeID{0}
 		}
@@ -38,7 +39,7 @@ func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
 			first[s] = earliest(t.first[s], now)
 			began = earliest(began, first[s])
 		}
-		if p.Since.IsZero() || p.Since.After(began) { // a lagging copy still advances
+		if p.Since.IsZero() || p.Since.After(began) { // the Since of a lagging archive or standby keeps advancing
 			p.Since, p.OrEarlier = began.UTC().Truncate(time.Second), began.Sub(t.started) < warmUp
 		}
 		rule := slices.IndexFunc(Rules, func(r Rule) bool { return r.Kind == p.Kind })
@@ -46,6 +47,7 @@ func (t *Tracker) Observe(now time.Time, found []Problem) []Problem {
 			reported = append(reported, p)
 		}
 	}
+	// Resolved problems are forgotten, so that a recurrence gets a new start time.
 	t.first = first
 	return reported
 }

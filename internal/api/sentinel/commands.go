@@ -70,7 +70,9 @@ var handlers = map[string]handler{
 	"sentinel|config":                  {0, maxArgs, 0, (*conn).refuseConfiguration},
 }
 
-// execute writes the reply to a command. Errors are worded as in Redis, because clients match them.
+// execute checks and runs one command of a Sentinel client, and writes the reply. Errors are worded as in Redis,
+// because clients match them. While this sentinel abstains (its node is isolated, or its cluster is a standby), any but
+// a diagnostic command closes the connection, so that the client tries the next sentinel.
 func (c *conn) execute(words []string) {
 	first := strings.ToLower(words[0])
 	name, args := first, words[1:]
@@ -120,5 +122,6 @@ func (c *conn) authorize(name string, h handler) bool {
 	return decision.Reason == access.Allowed
 }
 
-// onlySubscribes reports whether replies could be mistaken for messages.
+// onlySubscribes reports whether the connection is in RESP2's subscriber mode, where replies could be mistaken for
+// messages.
 func (c *conn) onlySubscribes() bool { return c.subscribed.Load() && c.w.Protocol() == resp.Protocol2 }

@@ -56,7 +56,8 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 	}
 }
 
-// serve answers commands and delivers events until the connection ends.
+// serve answers commands and delivers Sentinel events until the connection ends. A second goroutine reads the commands,
+// so that events are delivered while the client is silent.
 func (c *conn) serve() {
 	inputs, done := make(chan input), make(chan struct{})
 	defer close(done)
@@ -69,6 +70,8 @@ func (c *conn) serve() {
 			case !ok:
 				return
 			case in.err != nil:
+				// The parser has skipped an oversized command and can continue. Any other parse error ends the
+				// connection.
 				_, skipped := errors.AsType[*resp.TooLargeError](in.err)
 				c.fail("%v", in.err)
 				c.closing = !skipped

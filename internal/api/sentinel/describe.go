@@ -25,6 +25,8 @@ func (c *conn) describe(i instance, name, flags string, more ...string) {
 	c.w.Strings(fields...)
 }
 
+// describeMaster writes the master's entry in the reply to SENTINEL MASTER or MASTERS. The flags s_down and o_down
+// (subjectively and objectively down) are always set together, because these sentinels hold no vote of their own.
 func (c *conn) describeMaster(v *view) {
 	flags := "master"
 	if v.master.down {
@@ -45,6 +47,8 @@ func (c *conn) describeSentinel(i instance) {
 	c.describe(i, i.id, flags, "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 }
 
+// describeReplica writes a node's entry in the reply to SENTINEL REPLICAS. Its role-reported is master, because every
+// node's plain port accepts writes.
 func (c *conn) describeReplica(i, master instance) {
 	flags, link := "slave", "ok"
 	if i.down {
@@ -61,7 +65,8 @@ func (c *conn) role([]string) {
 	c.w.StringArray(c.server.config.MasterName)
 }
 
-// info is INFO [section ...].
+// info answers INFO [section ...] with the sections of a Redis Sentinel: Server, Clients and Sentinel. The master's
+// status is odown (objectively down) whenever this sentinel cannot name a usable master.
 func (c *conn) info(args []string) {
 	s, v := c.server, c.server.view()
 	_, port, _ := net.SplitHostPort(c.net.LocalAddr().String())

@@ -16,6 +16,8 @@ func (c *conn) punsubscribe(names []string) { c.remove(&c.patterns, "punsubscrib
 
 func (c *conn) subscriptions() int { return len(c.channels) + len(c.patterns) }
 
+// add answers SUBSCRIBE or PSUBSCRIBE. list holds the connection's channels or patterns, and kind is the word that
+// confirms each name. Nothing is subscribed if the limits would be exceeded, or if this sentinel cannot name a master.
 func (c *conn) add(list *[]string, kind string, names []string) {
 	if c.currentView() == nil {
 		return
@@ -34,7 +36,8 @@ func (c *conn) add(list *[]string, kind string, names []string) {
 	}
 }
 
-// remove ends the named subscriptions of a list, or all of them if there are no names.
+// remove answers UNSUBSCRIBE or PUNSUBSCRIBE. It ends the named subscriptions of a list, or all of them if there are no
+// names. If there is nothing to confirm, the client still gets one reply with a null name, as in Redis.
 func (c *conn) remove(list *[]string, kind string, names []string) {
 	if len(names) == 0 {
 		names = slices.Clone(*list)
@@ -68,7 +71,8 @@ func (c *conn) offer(events []event) bool {
 	}
 }
 
-// deliver writes the events to which the client has subscribed.
+// deliver writes the Sentinel events, such as +switch-master, that match the client's channels and patterns. It closes
+// the connection instead if the client is no longer authorized.
 func (c *conn) deliver(events []event) {
 	if c.subscriptions() > 0 && !c.admitted() { // the user was deleted
 		c.closing = true

@@ -16,7 +16,8 @@ func (c *conn) users() *auth.Users {
 	return c.server.auth.Users(c.server.config.Backend.Topology().Map)
 }
 
-// currentUser returns the user that the client would be on a Redis port, or nil if it would have to authenticate.
+// currentUser returns the latest version of the client's ACL user, by the same rules as on a Redis port. It returns nil
+// if the client must authenticate first, if its user was deleted, or if protected mode rejects it as a remote client.
 func (c *conn) currentUser() *access.User {
 	users := c.users()
 	user := users.Default()
@@ -114,6 +115,7 @@ func (c *conn) whoAmI([]string) {
 	}
 }
 
+// ping answers PING [message]. A RESP2 subscriber gets an array in the shape of a message, as in Redis.
 func (c *conn) ping(args []string) {
 	switch {
 	case c.onlySubscribes():

@@ -13,7 +13,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// currentView returns a view on which the client can rely. Otherwise it returns nil and has dealt with the client.
+// currentView returns the cluster's state for a reply about the master, and records that the cluster has Sentinel
+// clients. It returns nil if this sentinel cannot name a master. It has then written an error, or marked the connection
+// for closing so that the client tries another sentinel.
 func (c *conn) currentView() *view {
 	switch v := c.server.view(); {
 	case v.abstains():
@@ -44,6 +46,8 @@ func (c *conn) viewOf(name string) *view {
 	return c.currentView()
 }
 
+// masterAddress answers SENTINEL GET-MASTER-ADDR-BY-NAME with the host and port of the master. An unknown name gets a
+// null reply, which in RESP2 is a null array.
 func (c *conn) masterAddress(args []string) {
 	switch v := c.currentView(); {
 	case v == nil:
@@ -80,7 +84,8 @@ func (c *conn) sentinels(args []string) {
 
 func (c *conn) myID([]string) { c.w.Strings(c.server.view().id) }
 
-// checkQuorum counts nodes, because those without a Sentinel port take part in a failover too.
+// checkQuorum answers SENTINEL CKQUORUM: whether a failover is possible. It counts nodes instead of sentinels, because
+// nodes without a Sentinel port take part in a failover too.
 func (c *conn) checkQuorum(args []string) {
 	switch v := c.server.view(); {
 	case !c.checkName(args[0]):
@@ -99,7 +104,9 @@ func (c *conn) checkQuorum(args []string) {
 // probeTimeout is how long a candidate for a manual failover may take to answer.
 const probeTimeout = time.Second
 
-// planFailover returns the change that promotes the best node that answers now, or nil.
+// planFailover returns the change of the cluster map that makes the best candidate the Sentinel master, or nil if there
+// is none. Each candidate is probed, and skipped unless it responds: failure detection may not have noticed a recent
+// crash yet.
 func (s *Server) planFailover() *placement.SetMaster {
 	m, reports := s.config.Backend.Members()
 	for {
@@ -117,7 +124,7 @@ func (s *Server) responds(node katakv.NodeID) bool {
 	return s.config.Backend.Responds(ctx, node)
 }
 
-// failover moves the master to another node.
+// failover answers SENTINEL FAILOVER: it makes another node the master by changing the cluster map.
 func (c *conn) failover(args []string) {
 	if c.viewOf(args[0]) == nil {
 		return

@@ -17,8 +17,10 @@ const dismissDelay = 500 * time.Millisecond
 // event is a message on one of Sentinel's channels.
 type event struct{ channel, message string }
 
-// monitor publishes the changes of the cluster since a view, and makes clients leave this node when it is isolated,
-// hangs, or is no longer the master.
+// monitor runs until Stop, and publishes changes of the cluster as Sentinel events. published is the view to compare
+// with first. It also makes the clients of the plain port look for another master: it disconnects them while this node
+// is isolated, dismisses them shortly after the node has lost the master role, and arms the watchdog that kills a hung
+// master.
 func (s *Server) monitor(published *view) {
 	ticks := clock.NewTicker(monitorInterval)
 	defer ticks.Stop()
@@ -50,6 +52,7 @@ func (s *Server) monitor(published *view) {
 		if hadClients && (wasMaster && !isMaster || v.standby && !published.standby) {
 			demoted = clock.After(dismissDelay)
 		}
+		// Let the watchdog kill this node only if the sentinels and all shards would keep their quorums.
 		dog.reset(isMaster && s.dispensable(v))
 		if v.isolated() && hadClients {
 			if !wasIsolated {
@@ -63,7 +66,8 @@ func (s *Server) monitor(published *view) {
 	}
 }
 
-// publish hands events to all subscribers. It disconnects those that do not keep up, and all if abstains is set.
+// publish queues events for all subscribers, and disconnects those whose queue is full. If abstains is set, this
+// sentinel's view cannot be trusted: all subscribers are disconnected, so that they try another sentinel.
 func (s *Server) publish(events []event, abstains bool) {
 	if len(events) == 0 && !abstains {
 		return
@@ -75,7 +79,9 @@ func (s *Server) publish(events []event, abstains bool) {
 	}
 }
 
-// changes returns the events that lead from one view to the next.
+// changes returns the pub/sub events that a Redis Sentinel would publish for the difference between two views of the
+// cluster: a new master, new sentinels, and instances that went down (+sdown) or came back (-sdown). name is the
+// master's name.
 func changes(name string, before, now *view) (events []event) {
 	if before.master.id == "" {
 		return nil // the node had no cluster

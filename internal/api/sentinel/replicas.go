@@ -18,6 +18,8 @@ var electingHandshake = [...][]string{{"sentinel", "masters"}, {"info", "replica
 // handshake is the number of commands of electingHandshake that a client has sent.
 type handshake int
 
+// observe matches a client's next command against the handshake of StackExchange.Redis, which needs its own reply to
+// SENTINEL REPLICAS. h counts the consecutive matches. A complete match is permanent.
 func (h *handshake) observe(words []string) {
 	switch {
 	case h.elects():
@@ -31,10 +33,14 @@ func (h *handshake) observe(words []string) {
 // elects reports whether the client chooses its own master among the listed nodes.
 func (h *handshake) elects() bool { return int(*h) == len(electingHandshake) }
 
+// replicas answers SENTINEL REPLICAS. Most clients get an empty list, because they reject a replica whose ROLE is
+// master. StackExchange.Redis gets all other nodes, because it fails over correctly only to nodes that it already
+// knows.
 func (c *conn) replicas(args []string) {
 	switch v := c.viewOf(args[0]); {
 	case v == nil:
 	case c.handshake.elects():
+		// This client may choose any node as its master, so the monitor must assume that this node has clients.
 		c.server.electable.Store(true)
 		c.w.ArrayHeader(len(v.candidates))
 		for _, candidate := range v.candidates {

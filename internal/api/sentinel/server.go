@@ -43,7 +43,8 @@ type Backend interface {
 
 // Config configures a [Server].
 type Config struct {
-	// Listener is closed by Stop. If it is nil, the server only looks after the clients of the plain port.
+	// Listener is closed by Stop. If it is nil, the server only disconnects the clients of the plain port when they
+	// must fail over.
 	Listener net.Listener
 	Backend  Backend
 	Logger   *slog.Logger
@@ -133,7 +134,8 @@ func (s *Server) accept() {
 	}
 }
 
-// serve runs a connection, or refuses it if the node has too many.
+// serve serves a connection until it ends or the server stops, and registers it meanwhile for the delivery of events.
+// It rejects the connection if the node's ports together have too many.
 func (s *Server) serve(c *conn) {
 	defer c.close()
 	defer context.AfterFunc(s.ctx, c.close)()

@@ -21,7 +21,8 @@ type view struct {
 	others []instance
 	// candidates are the plain ports of all nodes but the master.
 	candidates []instance
-	// reachable is how many nodes this one hears, itself included. A failover needs a quorum of them.
+	// reachable is the number of nodes from which this one receives messages, itself included. A failover needs a
+	// quorum of them.
 	reachable, quorum int
 	// standby says that the cluster replicates another one and rejects writes.
 	standby bool
@@ -37,9 +38,12 @@ type instance struct {
 	down           bool
 }
 
+// view translates the cluster map and the nodes' liveness into Sentinel's terms: the master, the other sentinels, and
+// whether this node reaches a majority.
 func (s *Server) view() *view {
 	m, reports := s.config.Backend.Members()
 	if m == nil {
+		// No reachable node and a quorum of 1: a node without a cluster counts as isolated, and so abstains.
 		return &view{id: runID(0, 0, "sentinel"), quorum: 1}
 	}
 	self, master, members := s.config.Backend.Topology().Self, m.Master(), 0
@@ -54,6 +58,7 @@ func (s *Server) view() *view {
 		if r.Node == master.ID {
 			v.master = plain
 		}
+		// A node that was declared dead does not count toward the quorum, unless it is sending messages again.
 		if m.Nodes[i].State == placement.NodeDead && !r.Heard {
 			continue
 		}

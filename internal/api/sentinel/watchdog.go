@@ -20,7 +20,9 @@ type watchdog struct {
 	armed bool
 }
 
-// reset restarts the timeout if arm is set, and otherwise disarms the watchdog.
+// reset restarts the timeout if arm is set, and otherwise disarms the watchdog. Once armed, the kernel kills the
+// process unless reset is called again within the timeout. Each new deadline is written to w.deadlines, and 0 for none.
+// If the system has no such timer, the watchdog disables itself.
 func (w *watchdog) reset(arm bool) {
 	if w.timeout == 0 || !arm && !w.armed {
 		return

@@ -23,7 +23,9 @@ type absentKeys struct {
 	}
 }
 
-// newAbsentKeys returns an empty set, and renews its keys until stop is called.
+// newAbsentKeys returns an empty set for the absent keys that a connection watches. Shards remember only their latest
+// writes, so a goroutine periodically confirms that the keys are still unwritten. It ends when stop is called, or when
+// a key has changed, because EXEC then aborts anyway.
 func newAbsentKeys(s *Server) *absentKeys {
 	ctx, stop := context.WithCancel(s.ctx)
 	a := &absentKeys{stop: stop}
@@ -49,7 +51,7 @@ func (a *absentKeys) set(key watchedKey, since katakv.Index) {
 	a.mu.since[key] = since
 }
 
-// since returns the index since which a key is known to be absent, or zero. a may be nil.
+// since returns the log index since which a watched key is known to be absent, or zero. a may be nil.
 func (a *absentKeys) since(key watchedKey) katakv.Index {
 	if a == nil {
 		return 0
@@ -59,8 +61,9 @@ func (a *absentKeys) since(key watchedKey) katakv.Index {
 	return a.mu.since[key]
 }
 
-// renew advances the indexes. It returns false if a key has changed: that one keeps its index, which aborts EXEC. Keys
-// whose shard does not answer keep theirs until the next time.
+// renew asks the shards whether the watched keys are still absent, and advances the log index since which each is known
+// to be. It returns false if a key may have been written: that key keeps its old index, which aborts EXEC. Keys whose
+// shard does not answer keep their indexes until the next renewal.
 func (a *absentKeys) renew(ctx context.Context, backend Backend) (unchanged bool) {
 	calls := a.renewals()
 	backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls, Session: &session.Session{}})
@@ -77,7 +80,8 @@ func (a *absentKeys) renew(ctx context.Context, backend Backend) (unchanged bool
 	return true
 }
 
-// renewals returns a read for each slot with keys.
+// renewals returns the reads that check whether the watched keys are still absent: one for each database and slot, so
+// that each goes to a single shard.
 func (a *absentKeys) renewals() (calls []router.Call) {
 	type place struct {
 		database uint8

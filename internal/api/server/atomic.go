@@ -17,14 +17,15 @@ import (
 
 // On the plain port, transactions and single commands may use any keys. So may connections to the cluster port after
 // KATA CROSSSLOT ON, and KATA TRANSACTION on both ports. The router's coordinator executes them, see
-// docs/decisions/0046. Whatever stays within one slot does without, and so do reads such as MGET.
+// docs/decisions/0046. Transactions within one slot need no coordinator, nor do reads such as MGET.
 
 // writesAnywhere reports whether the connection's transactions may use keys of several slots.
 func (c *conn) writesAnywhere(topology *router.Topology) bool {
 	return (!c.server.clustered() || c.anySlots) && topology.Map.FeatureLevel >= feature.CrossShardTransactions
 }
 
-// kataCrossSlot is KATA CROSSSLOT ON | OFF.
+// kataCrossSlot answers KATA CROSSSLOT ON | OFF, which lets a connection to the cluster port use keys of several slots
+// in one command or transaction.
 func (r *request) kataCrossSlot() {
 	switch word := strings.ToLower(string(r.Args[2])); {
 	case word != "on" && word != "off":
@@ -38,7 +39,8 @@ func (r *request) kataCrossSlot() {
 	}
 }
 
-// kataConflicts is KATA CONFLICTS: a map for each key.
+// kataConflicts answers KATA CONFLICTS with the keys for which this node's cross-shard transactions have competed most.
+// The plain port's own database 0, internally slot.Single, is shown as 0.
 func (r *request) kataConflicts() {
 	conflicts := r.server.config.Backend.Conflicts()
 	r.W.ArrayHeader(len(conflicts))
@@ -85,7 +87,8 @@ type spreadTransaction struct {
 	publishes bool
 }
 
-// inOneDatabase returns the transaction for the shard of its database; false: it has several databases.
+// inOneDatabase converts the transaction into the form that a single shard executes. It also reports whether all
+// commands and watched keys are in one database; if not, that form is unusable. t must not be empty.
 func (t *spreadTransaction) inOneDatabase() (*txn.Transaction, bool) {
 	one := &txn.Transaction{Commands: t.commands}
 	if len(t.commands) > 0 {
@@ -109,7 +112,8 @@ func (t *spreadTransaction) flushesOtherShards(oneDatabase bool) bool {
 	})
 }
 
-// flushOfSlots returns FLUSHDB or FLUSHALL in the form that the coordinator divides among the shards.
+// flushOfSlots converts FLUSHDB or FLUSHALL into a flush of a slot range, which the coordinator divides among the
+// shards. Each database but 0 has a single slot, so its FLUSHDB covers only that slot.
 func flushOfSlots(flush *command.Operation) command.Operation {
 	slots, all := slot.All, flush.Spec.Name == "flushall"
 	if home := slot.In(flush.DB, nil); flush.DB != 0 && !all {
@@ -120,7 +124,9 @@ func flushOfSlots(flush *command.Operation) command.Operation {
 	return op
 }
 
-// runSpread executes a transaction over several slots. The reply is an array, or nil if a watched key has changed.
+// runSpread executes a transaction with keys in several slots or databases, through the cross-shard coordinator. The
+// reply is an array, or nil if a watched key has changed. id is the request id and traced the request trace; both may
+// be nil.
 func (r *request) runSpread(
 	t *spreadTransaction, id *command.Idempotent, traced *journey.Journey,
 ) (router.Call, *katakv.Error) {
@@ -144,6 +150,7 @@ func (r *request) runSpread(
 	if !r.replies.awaitCapacity(batch.Calls) {
 		return router.Call{}, errUnread
 	}
+	// The user's permissions may have changed during the waits above.
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return router.Call{}, err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// runBlocking executes a command that waits for elements, such as BLPOP. It first sends the replies to earlier
-// commands.
+// runBlocking executes a blocking command, such as BLPOP, or a read of streams in several slots, and writes its reply.
+// It first sends the replies to earlier commands, which must not wait with it.
 func (r *request) runBlocking(op command.Operation, e envelope) {
 	if !r.awaitPause(true) || r.deliver(r.outgoing(r.W.Bytes())) != nil {
 		r.closing = true
@@ -33,13 +33,14 @@ func (r *request) runBlocking(op command.Operation, e envelope) {
 		return
 	}
 	withError := r.awaitElements(calls, e)
+	// If the reply budget was exhausted, reserve has dropped the reply, and the command runs again.
 	if r.replies.reserve(calls) { // it only reads; the router has put ids in place of $, so it finds the same entries
 		withError = r.awaitElements(calls, e)
 		r.replies.unwritten = replyMemory(calls)
 	}
 	r.reads.recordServed(&calls[0])
-	// A dismissed client gets no reply: it reconnects and waits at another node. For a client that has gone, the
-	// commands behind this one must not run as if the wait had ended.
+	// A dismissed client gets no reply: it reconnects and waits at another node. If the client has disconnected, the
+	// commands after this one must not run as if the wait had ended.
 	if tookNothing(&calls[0].Reply) && (r.dismissed() || op.Wait != nil && r.net.Gone()) {
 		r.closing = true
 		return
@@ -59,8 +60,9 @@ func tookNothing(reply *command.Reply) bool {
 	return reply.NoElements()
 }
 
-// awaitElements executes the only call, which waits for elements. Meanwhile a second goroutine watches whether the
-// client disconnects, which cancels the call. It reports whether CLIENT UNBLOCK ERROR has ended the wait.
+// awaitElements executes a blocking command, the only one in calls. Meanwhile a second goroutine cancels the command if
+// the client disconnects, or if the connection is dismissed (asked to close between commands). It reports whether
+// CLIENT UNBLOCK ERROR has ended the wait.
 func (r *request) awaitElements(calls []router.Call, e envelope) (withError bool) {
 	ctx, cancel := context.WithCancelCause(r.server.ctx)
 	defer cancel(nil)
@@ -99,7 +101,9 @@ type blockingCall struct {
 	revoked   atomic.Bool
 }
 
-// run executes the command for as long as its user has the permission. An element that it took before is delivered.
+// run executes a blocking command, and publishes it meanwhile so that CLIENT UNBLOCK and ACL changes can cancel it. If
+// the user loses the permission, the reply becomes an error, unless the command has already popped an element, which
+// would otherwise be lost.
 func (w *blockingCall) run(ctx context.Context, r *request, batch router.Batch) {
 	r.blockingCall.Store(w) // before the check, so that a change of the user is seen here or by EnforceUsers
 	r.status.block(true)
@@ -123,7 +127,7 @@ func (w *blockingCall) revoke() {
 	w.cancel(router.ErrUnblocked)
 }
 
-// blockingKeys returns the number of distinct keys for which clients of this port are blocked.
+// blockingKeys returns the number of distinct keys for which clients of this port are blocked, for INFO.
 func (s *Server) blockingKeys() int {
 	type key struct {
 		db   uint8

@@ -10,7 +10,7 @@ import (
 
 // Many clients send a whole pipeline before they read the first reply. Once replies fill the socket buffers, such a
 // client waits for the server to read, and the server waits for the client. To avoid this deadlock, a connection keeps
-// reading while the client takes no replies, and stores the commands in its backlog.
+// reading while the client reads no replies, and stores the commands in its backlog.
 
 // backlogChunkBytes is the size of the chunks by which a backlog grows.
 const backlogChunkBytes = 64 << 10
@@ -19,7 +19,7 @@ const backlogChunkBytes = 64 << 10
 // the client is still reading.
 const deliverBytes = 64 << 10
 
-// backlog holds commands that arrived while the client took no replies.
+// backlog holds commands that arrived while the client read no replies.
 type backlog struct {
 	chunks [][]byte
 	budget *inputBudget
@@ -28,8 +28,8 @@ type backlog struct {
 	lost bool
 }
 
-// space returns a buffer for the next bytes, or nil if the budget is exhausted. The caller reports with add how many it
-// has filled.
+// space returns a buffer for the next input of a client that is not reading its replies, or nil if the port's backlog
+// budget is exhausted. The caller reports with add how many bytes it has filled.
 func (b *backlog) space() []byte {
 	if n := len(b.chunks); n == 0 || len(b.chunks[n-1]) == cap(b.chunks[n-1]) {
 		if _, ok := b.budget.tryResize(0, backlogChunkBytes); !ok {
@@ -46,7 +46,8 @@ func (b *backlog) add(n int) {
 	*last = (*last)[:len(*last)+n]
 }
 
-// take moves bytes from the front of the backlog into a buffer, and returns their number.
+// take moves bytes from the front of the backlog (input that was read ahead) into a buffer, and returns their number.
+// The memory of an emptied chunk returns to the port's budget.
 func (b *backlog) take(into []byte) int {
 	if len(b.chunks) == 0 {
 		return 0
@@ -65,9 +66,12 @@ func (b *backlog) drop() {
 	b.chunks = nil
 }
 
-// deliver sends replies. If the client does not take them at once, it reads ahead into the backlog meanwhile.
+// deliver sends replies to the client. If the socket does not accept them at once, a second goroutine reads further
+// commands into the backlog meanwhile. Otherwise a client that sends its whole pipeline before reading would deadlock
+// with the server.
 func (c *conn) deliver(replies []byte) error {
 	c.writing.Store(false)
+	// A connection that receives pushed messages has a queue for them. Replies use it too, which keeps both in order.
 	if c.push.Active() {
 		return c.push.Reply(replies)
 	}
@@ -90,6 +94,7 @@ func (c *conn) deliver(replies []byte) error {
 		taken.Add(1)
 	}
 	close(delivered)
+	// Interrupt the read of readAhead, and wait until it no longer uses the backlog.
 	c.net.wake()
 	<-ended
 	c.hasReadDeadline = true // wake has set one
@@ -98,8 +103,8 @@ func (c *conn) deliver(replies []byte) error {
 }
 
 // readAhead reads the client's commands into the backlog until delivered is closed. taken counts the chunks of replies
-// that the client has accepted. Once the backlog is lost, input is read and discarded, so that the client finishes
-// sending and starts to read the replies.
+// that the client has accepted. Once the backlog was dropped for lack of memory, input is read and discarded, so that
+// the client finishes sending and starts to read the replies.
 func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	var forgotten []byte
 	for {
@@ -128,8 +133,9 @@ func (c *conn) readAhead(taken *atomic.Int64, delivered <-chan struct{}) {
 	}
 }
 
-// awaitReader waits while the backlog budget is exhausted, and returns false once all replies are delivered. A client
-// that accepts nothing for InputWait will not read until it has sent everything, so the backlog is then dropped.
+// awaitReader waits up to InputWait while the backlog budget is exhausted, and returns false once all replies are
+// delivered. taken counts the chunks of replies that the client has accepted. A client that accepts none in that time
+// will not read until it has sent everything, so its buffered commands are dropped.
 func (c *conn) awaitReader(taken *atomic.Int64, delivered <-chan struct{}) bool {
 	before := taken.Load()
 	select {

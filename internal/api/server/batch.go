@@ -16,7 +16,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/txn"
 )
 
-// workspace holds the batch and the replies that a connection works on. Idle connections have none.
+// workspace holds the batch and the replies that a connection works on (it is unrelated to package kv/workspace). Idle
+// connections have none.
 type workspace struct {
 	// topology is the one by which the batch was collected; nil: there is no batch. endReason is the result of collect.
 	topology  *router.Topology
@@ -64,7 +65,7 @@ func (c *conn) takeWorkspace() *workspace {
 	return w
 }
 
-// release gives the workspace back without what the last batch held. Its slices are bounded by
+// release gives the workspace back to the pool, without the references of the last batch. Its slices are bounded by
 // maxBatchCommands; the writer bounds itself.
 func (w *workspace) release() {
 	w.clear()
@@ -94,11 +95,14 @@ func (c *conn) rejectCommand(w *workspace, args [][]byte, err *katakv.Error) {
 	w.errors = append(w.errors, earlyError{before: len(w.calls), err: err})
 }
 
-// collect parses commands into the batch. It returns nil when the batch is full or a control command ended it,
-// resp.ErrIncomplete when all complete commands were read, and another error if the input is no valid RESP: then the
-// connection must end.
+// collect parses buffered commands into a batch of data commands, and records an error for each command that it
+// rejects. A control command, which the server answers itself, ends the batch and is left in w.control. collect returns
+// nil after a control command or when the batch is full, and resp.ErrIncomplete when all complete commands were read.
+// Any other error means that the input is not valid RESP, and the connection must end.
 func (c *conn) collect(w *workspace, topology *router.Topology) error {
 	w.clear()
+	// The PUBLISH of a batched MULTI runs only when its reply is written. A later script's messages must not overtake
+	// it.
 	for !w.full() && (!w.publishes || !c.nextMayPublish()) {
 		args, err := c.parser.Next()
 		if err != nil {
@@ -112,12 +116,14 @@ func (c *conn) collect(w *workspace, topology *router.Topology) error {
 			return err
 		}
 		spec, refusal := c.resolve(args)
+		// The prefix KATA IN selects a database for one command only.
 		if c.db.override = (databaseOverride{}); spec == inSpec && refusal == nil && !c.transaction.open {
 			if spec, args, refusal = c.db.parseIn(args); refusal == nil {
 				refusal = c.checkIn()
 			}
 		}
 		switch {
+		// An EXEC with wrong arguments still goes to its handler, because it must end the transaction.
 		case refusal != nil && isExec(args) && len(args) > 1:
 			w.control, w.controlArgs = execSpec, args
 			return nil
@@ -174,13 +180,16 @@ func (c *conn) addCall(w *workspace, spec *command.Spec, args [][]byte, topology
 var errCrossSlotIdempotent = katakv.Errorf(katakv.CodeCrossSlot, "with a request id, the keys of a blocking command "+
 	"or of XREADGROUP must be in one slot: give them one hash tag, or send the command without KATA ONCE")
 
-// parse turns a data command into an operation, and checks it against limits, feature level and slots.
+// parse turns a data command into an operation with the connection's database and ACL rules, and checks it against the
+// size limits and the feature level. Keys in several slots are a CROSSSLOT error, unless this connection may run the
+// command in fragments (as MGET), as a cross-shard transaction, or as a blocking command on several slots.
 func (c *conn) parse(spec *command.Spec, args [][]byte, topology *router.Topology) (command.Operation, *katakv.Error) {
 	op, err := spec.Operation(args)
 	op.DB, op.ScriptRules, op.NoTouch = c.db.current(), c.identity.scriptRules(&op), c.skipsAccessStats(topology)
 	if err == nil {
 		err = c.checkOperation(&op, topology)
 	}
+	// The setting multi-key-commands=per-shard gives up atomicity across shards for commands that can be divided.
 	if err == nil && op.Spec.Join != command.JoinNone &&
 		topology.Map.Settings.MultiKeyCommands == placement.MultiKeyPerShard {
 		op.PerShard = op.PerShard || !op.OneSlot()
@@ -209,7 +218,8 @@ func (c *conn) checkOperation(op *command.Operation, topology *router.Topology) 
 	return c.limits.Check(op)
 }
 
-// checkTransaction is checkOperation for all commands and watched keys of KATA TRANSACTION.
+// checkTransaction checks the commands and watched keys of KATA TRANSACTION against the size limits and the cluster's
+// feature level.
 func (c *conn) checkTransaction(t *txn.Transaction, topology *router.Topology) *katakv.Error {
 	for i := range t.Commands {
 		if err := c.checkOperation(&t.Commands[i], topology); err != nil {
@@ -290,7 +300,8 @@ func (c *conn) execute(w *workspace, topology *router.Topology) bool {
 	return true
 }
 
-// run executes the calls in order. Neighbouring calls with the same mode and options run as one batch.
+// run executes data commands in order, and fills in their replies. Adjacent calls with the same routing mode (forward
+// or redirect) and the same KATA WITH options run as one batch.
 func (c *conn) run(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if !c.replies.awaitCapacity(calls) {
 		c.recordFailures(calls, topology)
@@ -325,8 +336,8 @@ func anyPostponed(calls []router.Call) bool {
 	return slices.ContainsFunc(calls, func(call router.Call) bool { return call.Postponed() })
 }
 
-// nextBatch returns the longest run of calls from the start that share mode and options. A KATA TRANSACTION over
-// several slots is a batch of its own.
+// nextBatch returns the longest prefix of calls that can run as one batch: those with the same routing mode (forward or
+// redirect) and KATA WITH options. A KATA TRANSACTION over several slots is a batch of its own.
 func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topology *router.Topology) router.Batch {
 	options, mode, n := callOptions[0], c.mode(&calls[0].Operation, callOptions[0], topology), 1
 	alone := runsApart(&calls[0])
@@ -339,6 +350,8 @@ func (c *conn) nextBatch(calls []router.Call, callOptions []*withOptions, topolo
 		RetryWrites: c.retryWrites,
 	}
 	options.applyTo(&batch)
+	// mode may have chosen this node's replica for a client that reads from followers without READONLY. Let that
+	// replica answer strong reads, as READONLY would.
 	if options == nil && mode == router.Forward && c.server.clustered() && !c.reads.explicit && !c.anySlots {
 		batch.Read = asReadOnly(batch.Read)
 	}
@@ -361,6 +374,7 @@ func (c *conn) mode(op *command.Operation, options *withOptions, topology *route
 		return router.Forward
 	}
 	anywhere := c.readOnly || options != nil && !options.Default && options.Read.Anywhere()
+	// The usual case, in which the port's own mode applies, needs no lookup of the shard.
 	if !anywhere && c.redirected.shards == nil || op.Writes() || !c.server.clustered() {
 		return c.server.config.Mode
 	}
@@ -401,7 +415,9 @@ func (c *conn) runPostponed(w *workspace, i int, topology *router.Topology) bool
 	return true
 }
 
-// tooLarge turns a size error of the parser into one about keys and values.
+// tooLarge converts a size error of the RESP parser into an error that names the exceeded limit: of arguments, the
+// command, a key or a value. A negative err.Arg means the whole command. Unauthenticated clients have lower limits, so
+// they get NOAUTH instead.
 func (c *conn) tooLarge(err *resp.TooLargeError) *katakv.Error {
 	switch {
 	case c.identity.signedOut():
@@ -456,12 +472,14 @@ func usesKeyspace(spec *command.Spec) bool {
 	return spec.RunsOnShards() || spec.Flags.Has(command.SpecReadOnly) || spec.Flags.Has(command.SpecWrite)
 }
 
-// holdReplies takes the memory of the calls' replies from the budget, until [replyShare.release].
+// holdReplies charges the calls' replies to the port's budget for unread replies, until [replyShare.release]. If the
+// budget is exhausted, a read-only batch drops its replies, waits for capacity, and is executed again.
 func (c *conn) holdReplies(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	if c.replies.reserve(calls) {
 		c.run(calls, callOptions, topology)
 		c.replies.unwritten = replyMemory(calls)
 	}
+	// Replies that may wait for a slow client must not keep blocks of the engine's cache alive.
 	if c.replies.unwritten > control.FlushBytes {
 		detachValues(calls)
 	}

@@ -46,7 +46,7 @@ type connInfo struct {
 type held struct {
 	// queued is one more than the number of commands since MULTI; zero: no transaction is open.
 	queued, watched, transactionBytes atomic.Int64
-	// buffer is the memory for input, pending what of it is taken by an unfinished command.
+	// buffer is the memory for input, pending the part of it that an unfinished command uses.
 	buffer, pending atomic.Int64
 	// unsent are the bytes of large replies that are being sent.
 	unsent atomic.Int64
@@ -71,7 +71,8 @@ func (c *clientStatus) showInput(parser *resp.Parser) {
 	setIfChanged(&c.held.pending, parser.PendingBytes())
 }
 
-// showTransaction records what MULTI and WATCH have collected.
+// showTransaction publishes the size of the connection's MULTI queue and watched keys for CLIENT LIST, which runs on
+// other goroutines. queued is one more than the number of commands, so that zero means no transaction.
 func (c *clientStatus) showTransaction(t *transaction) {
 	queued := 0
 	if t.open {
@@ -110,7 +111,7 @@ func (c *clientStatus) Describe(now time.Time) string {
 		h.memory()+output, events, name, s.user, redirect, s.protocol, s.libName, s.libVersion)
 }
 
-// output returns how many messages and large replies the client has not taken, and their bytes.
+// output returns how many messages and large replies the client has not read, and their bytes.
 func (c *clientStatus) output() (number int, bytes int64) {
 	number, bytes = c.push.Queued()
 	if unsent := c.held.unsent.Load(); unsent > 0 {
@@ -125,12 +126,12 @@ func (c *clientStatus) memory() int64 {
 	return c.held.memory() + output
 }
 
-// memory returns about how much memory the connection takes besides what its client has not taken.
+// memory returns about how much memory the connection takes without its unread output.
 func (h *held) memory() int64 {
 	return connectionBytes + max(h.buffer.Load(), h.pending.Load()) + h.transactionBytes.Load()
 }
 
-// flags returns Redis's letters for what a connection does.
+// flags returns the field "flags" of CLIENT LIST: Redis's letter for each state of the connection, or "N" for none.
 func (c *clientStatus) flags(s *connInfo) (flags string) {
 	for _, f := range []struct {
 		set    bool
@@ -180,7 +181,8 @@ func (c *clientStatus) kind() string {
 	return "normal"
 }
 
-// block records that the client begins or ends waiting: for the end of a pause, or for elements.
+// block marks the client as blocked or no longer blocked, for CLIENT LIST and INFO. Clients block on CLIENT PAUSE, in
+// blocking commands, and while the reply budget is exhausted.
 func (c *clientStatus) block(begins bool) {
 	c.blocked.Store(begins)
 	if begins {

@@ -51,7 +51,7 @@ const (
 	// most a quarter of what a node may use.
 	DefaultMaxInputBytes = 128 << 20
 
-	// DefaultMaxBacklogBytes bounds what all clients of a server together have sent while they took no replies:
+	// DefaultMaxBacklogBytes bounds what all clients of a server together have sent while they read no replies:
 	// pipelines of some two million small commands.
 	DefaultMaxBacklogBytes = 64 << 20
 
@@ -59,8 +59,8 @@ const (
 	// are read from the engine once there is capacity. The largest reply fits, with capacity to spare.
 	DefaultMaxUnreadBytes = 128 << 20
 
-	// maxBatchCommands bounds a batch: beyond a thousand commands packing gains nothing, and the commands
-	// behind them would only wait longer for the first reply.
+	// maxBatchCommands bounds a batch: beyond a thousand commands packing gains nothing, and the commands after them
+	// would only wait longer for the first reply.
 	maxBatchCommands = 1024
 
 	// maxBatchBytes bounds the arguments of a batch, so that its log entry does not crowd out others. A batch holds at
@@ -84,7 +84,7 @@ const (
 	// limit, unfinished commands could wait for each other for ever.
 	DefaultInputWait = 5 * time.Second
 
-	// lingerTimeout and lingerBytes bound how long a closing connection goes on reading. Without that the kernel
+	// lingerTimeout and lingerBytes bound how long a closing connection continues to read. Without that the kernel
 	// answers unread input with a reset, and the client may lose the last reply.
 	lingerTimeout = time.Second
 	lingerBytes   = 1 << 20

@@ -113,7 +113,9 @@ func (c *conn) serve() {
 	c.net.linger()
 }
 
-// read waits for bytes. It returns false at the end of the input, or if the connection must close.
+// read waits for the next input that the fast path does not answer itself. Input that was read ahead into the backlog
+// comes before the socket. It charges the parser's buffer to the port's input budget, and releases a large buffer when
+// the client is idle. It returns false at the end of the input, or if the connection must close.
 func (c *conn) read() bool {
 	for {
 		space := c.parser.Space(readBytes)
@@ -142,6 +144,7 @@ func (c *conn) read() bool {
 		if err == nil {
 			return true
 		}
+		// dismiss has interrupted the read. The client may still send a command until its grace period ends.
 		if isTimeout(err) && c.dismissed() && !c.overdue() {
 			continue
 		}
@@ -153,8 +156,8 @@ func (c *conn) read() bool {
 	}
 }
 
-// receive reads and runs the fast path until answer has work to do, or reading fails. No submitted batch is running
-// when it returns.
+// receive reads from the socket and runs the fast path on the input, until [conn.answer] has work to do or reading
+// fails. No submitted batch (writes that run without this goroutine) is running when it returns.
 func (c *conn) receive(space []byte) error {
 	for {
 		err := c.net.Receive(space, c.received)
@@ -189,8 +192,8 @@ func (c *conn) heldInput() int {
 	return 0
 }
 
-// tryAccountInput resizes the connection's share of the input budget to the memory that it holds. It returns false if
-// the budget lacks the capacity.
+// tryAccountInput resizes the connection's share of the port's input budget to the memory of its buffered input and
+// open transaction. It returns false, without waiting, if the budget lacks the capacity.
 func (c *conn) tryAccountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {
@@ -203,8 +206,9 @@ func (c *conn) tryAccountInput() bool {
 	return ok
 }
 
-// accountInput is tryAccountInput, but waits for capacity. If that takes too long it sends the client an error and
-// returns false.
+// accountInput resizes the connection's share of the port's input budget to the memory of its buffered input and open
+// transaction, and waits for capacity if necessary. If that takes too long, it sends the client an error and returns
+// false: the connection must close.
 func (c *conn) accountInput() bool {
 	held := c.heldInput()
 	if held == c.inputShare {
@@ -220,8 +224,9 @@ func (c *conn) accountInput() bool {
 	return true
 }
 
-// armReadDeadline bounds how long a connection that holds memory may be silent. Other connections have no deadline, and
-// need no system call for one.
+// armReadDeadline bounds how long a connection with a share of the input budget may be silent. With an unfinished
+// command or transaction, the timeout closes the connection; otherwise it only releases the buffer. Other connections
+// have no deadline, and need no system call for one.
 func (c *conn) armReadDeadline() {
 	until := time.Time{}
 	switch {
@@ -249,6 +254,7 @@ func (c *conn) answer() bool {
 	defer w.release()
 	defer c.replies.release()
 	for first := true; ; first = false {
+		// A client that has disconnected may have resent the rest of its pipeline to another node.
 		if !first && c.abandoned() {
 			return false
 		}
@@ -294,7 +300,8 @@ func (c *conn) collectBatch(w *workspace, topology *router.Topology) {
 	w.topology = topology
 }
 
-// useSettings takes over the limits and settings of the cluster map.
+// useSettings applies the cluster's current settings to the connection before a batch is parsed: which database is its
+// database 0, and the size limit for values.
 func (c *conn) useSettings(topology *router.Topology) {
 	limits := c.server.config.Limits
 	if topology.Map != nil {
@@ -322,8 +329,8 @@ func (c *conn) close() {
 	c.backlog.drop()
 }
 
-// staleInput is how long commands may wait behind others of their connection before the server checks whether the
-// client has gone. It may have given up, and sent them to another node.
+// staleInput is how long commands may wait for earlier ones of their connection before the server checks whether the
+// client has disconnected. The client may have given up, and sent them to another node.
 const staleInput = 500 * time.Millisecond
 
 // abandoned reports whether the client has gone while its commands waited.

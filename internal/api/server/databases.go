@@ -30,7 +30,7 @@ func (d *databaseChoice) current() uint8 {
 }
 
 // databaseOverride is the database that KATA IN chose for the present command, if set. Its number means the same on all
-// ports: 0 is the database that is spread over all nodes.
+// ports: 0 is the sharded database.
 type databaseOverride struct {
 	set      bool
 	database uint8
@@ -54,7 +54,8 @@ func (d *databaseChoice) internal(selected uint8) uint8 {
 	return selected
 }
 
-// parseSelect returns the database that SELECT chooses, or the error.
+// parseSelect returns the database that SELECT chooses, or the error. The cluster port allows only database 0, as Redis
+// Cluster does.
 func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv.Error) {
 	n, err := command.ParseDatabase(args[1])
 	switch {
@@ -68,7 +69,8 @@ func (d *databaseChoice) parseSelect(args [][]byte) (selected uint8, err *katakv
 	return uint8(n), nil
 }
 
-// selectedAfter returns the selected database after a queued command, given that before it.
+// selectedAfter returns the database that is selected after a command of a transaction, given the one before it. Only a
+// valid SELECT changes it.
 func (d *databaseChoice) selectedAfter(q queuedCommand, selected uint8) uint8 {
 	if q.spec.Name == "select" {
 		if chosen, err := d.parseSelect(q.args); err == nil {

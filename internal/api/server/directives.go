@@ -82,7 +82,8 @@ func IsLocal(nc net.Conn) bool {
 	return err == nil && from.Addr().Unmap().IsLoopback()
 }
 
-// Refuse sends an error to a new connection, and closes it. It takes up to a few seconds.
+// Refuse sends an error to a new connection that is not admitted, and closes it once the client could read the error.
+// It takes up to a few seconds.
 func Refuse(nc net.Conn, text string) {
 	s := clientSocket{socket.Wrap(nc)}
 	if _, detects := nc.(socket.ProtocolDetector); detects { // the first read makes the TLS handshake
@@ -112,6 +113,9 @@ var (
 	aclSpec, _      = command.Lookup([]byte("acl"))
 )
 
+// resolveWithDirectives looks up a command under `katakv redis-server`, whose Redis configuration can rename or disable
+// commands and restrict DEBUG. It also accepts SHUTDOWN, ACL LOAD and ACL SAVE, which [command.Resolve] rejects. It may
+// change args[0].
 func (c *conn) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Error) {
 	d := c.server.config.Directives
 	if !d.Renames.Translate(args) {
@@ -132,7 +136,8 @@ func (c *conn) resolveWithDirectives(args [][]byte) (*command.Spec, *katakv.Erro
 	return spec, d.Renames.CheckIndirect(spec, args)
 }
 
-// enables returns the command that args name if only `katakv redis-server` accepts it, and otherwise nil.
+// enables returns the command that args name if only `katakv redis-server` accepts it: SHUTDOWN, and ACL LOAD and ACL
+// SAVE if there is an ACL file. Otherwise it returns nil.
 func (d *Directives) enables(args [][]byte) *command.Spec {
 	spec, _ := command.Lookup(args[0])
 	if spec == shutdownSpec {
@@ -160,7 +165,8 @@ func (c *conn) checkIn() *katakv.Error {
 	return c.checkAccess(selectSpec, args)
 }
 
-// setUser returns the plan for ACL SETUSER.
+// setUser returns the plan for ACL SETUSER. With the directive acl-pubsub-default allchannels, each "reset" rule also
+// grants all channels. A new user is given a leading "reset", so that it gets them too.
 func (s *Server) setUser(name string, modifiers [][]byte) auth.Plan {
 	if d := s.config.Directives; d == nil || !d.AllChannels {
 		return auth.SetUser(name, modifiers)

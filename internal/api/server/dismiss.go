@@ -72,8 +72,9 @@ func (c *conn) outOfTime() bool {
 	return until != nil && clock.Wall().Sub(*until) > c.server.config.StopGrace/2
 }
 
-// answerWhenResumed answers the commands that were read, once the server is not suspended. It returns false if the
-// connection must end.
+// answerWhenResumed waits while the server is suspended, and then answers the commands that were read. It returns false
+// if the connection must end. A dismissed connection, which is to close between commands, ends with these replies,
+// unless a transaction or command is unfinished and its grace period is not over.
 func (c *conn) answerWhenResumed() bool {
 	defer c.answering.Store(false)
 	// A submitted batch has begun before any suspension, and its client must get the replies.
@@ -86,8 +87,8 @@ func (c *conn) answerWhenResumed() bool {
 			until := deadline(dismissGrace)
 			c.closeAt.Store(&until)
 		}
-		// A read right after the reply would find nothing, and cost a system call, so others go first. If this is the
-		// only active client, yielding would wake an idle thread instead, which costs more.
+		// A read right after the reply would find nothing, and cost a system call, so other goroutines run first. If
+		// this is the only active client, yielding would wake an idle thread instead, which costs more.
 		if c.server.lastAnswered.Swap(c.status.id) != c.status.id {
 			runtime.Gosched()
 		}
@@ -102,7 +103,8 @@ func (c *conn) answerWhenResumed() bool {
 }
 
 // Suspend holds back new commands, except local reads, and waits briefly until the running ones are answered. Commands
-// of clients that disconnect before resume is called are never executed. Calls must not overlap.
+// of clients that disconnect before resume is called are never executed. Calls must not overlap. A Sentinel master uses
+// it before a graceful shutdown, because some clients repeat unanswered writes after +switch-master.
 func (s *Server) Suspend() (resume func()) {
 	resumed := make(chan struct{})
 	s.suspended.Store(&resumed)
@@ -123,7 +125,8 @@ func (s *Server) awaitConnections(limit time.Duration, busy func(*conn) bool) {
 	}
 }
 
-// awaitResume waits while the server is suspended. It returns false if the client has disconnected meanwhile.
+// awaitResume waits while the server is suspended, and then marks the connection as answering. It returns false if the
+// client has disconnected meanwhile. After a wait it checks again, because another suspension may have begun.
 func (c *conn) awaitResume() bool {
 	c.answering.Store(true) // before the check: either Suspend sees it, or this connection sees the suspension
 	resumed := c.server.suspended.Load()

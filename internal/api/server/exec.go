@@ -54,7 +54,8 @@ type execOptions struct {
 	refusal *katakv.Error
 }
 
-// parseExec reports whether a command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY.
+// parseExec reports whether a command is EXEC, possibly after the prefixes KATA ONCE (a request id) and KATA JOURNEY (a
+// request trace), and returns the options that those prefixes set.
 func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool) {
 	for spec.CommandAt > 0 {
 		switch spec.FullName() {
@@ -81,7 +82,8 @@ func (c *conn) endsTransaction(spec *command.Spec, args [][]byte) bool {
 	return ok && c.transaction.open
 }
 
-// executeTransaction is EXEC within a transaction. The transaction ends, whatever the result.
+// executeTransaction answers EXEC: it checks the permissions for the queued commands again, executes them, and writes
+// their replies. The transaction ends, whatever the result.
 func (r *request) executeTransaction(options execOptions) {
 	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
 		options.refusal = router.ErrNoCluster
@@ -98,6 +100,7 @@ func (r *request) executeTransaction(options execOptions) {
 	if options.traced {
 		traced = journey.New()
 	}
+	// Hold back invalidations, so that none overtakes the reply to a read of this transaction.
 	if r.push.Tracking().On() {
 		r.push.Pin(true)
 		defer r.push.Pin(false)
@@ -115,6 +118,7 @@ func (r *request) executeTransaction(options execOptions) {
 			return
 		}
 	}
+	// Searches run first, because they must not see the transaction's writes.
 	r.searched = r.runQueuedSearches(commands)
 	call, err := r.runTransaction(options.idempotent, traced)
 	r.transaction.end()
@@ -134,8 +138,9 @@ func (r *request) executeTransaction(options execOptions) {
 	r.writeExecuted(commands, &call.Reply, topology, options.idempotent)
 }
 
-// runTransaction sends the data commands of the transaction to their shard, which executes them if no watched key has
-// changed.
+// runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
+// within one slot is a single operation of its shard. Any other needs the cross-shard coordinator, and is an error if
+// the connection may not use that. id is the request id and trace the request trace; both may be nil.
 func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey) (call router.Call, err *katakv.Error) {
 	all := r.collectTransaction()
 	if len(all.commands)+len(all.watched) == 0 {
@@ -163,6 +168,7 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 		r.closing = true
 		return call, errStopping
 	}
+	// The user's permissions may have changed during a CLIENT PAUSE.
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return call, err
 	}
@@ -178,7 +184,9 @@ func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey)
 	return calls[0], nil
 }
 
-// collectTransaction returns the watched keys and the data commands, each with its database.
+// collectTransaction returns the part of the open transaction that shards execute: the watched keys and the data
+// commands, each with its database. Queued SELECT and CLIENT CACHING commands run only afterwards, so their effects on
+// later commands are simulated here.
 func (r *request) collectTransaction() *spreadTransaction {
 	t, selected := &spreadTransaction{}, r.db.selected
 	tracks := r.push.TracksReads()
@@ -203,8 +211,9 @@ func (r *request) collectTransaction() *spreadTransaction {
 	return t
 }
 
-// writeExecuted writes the replies to all commands of a transaction. Commands that are not about data, such as PING,
-// are executed only now.
+// writeExecuted writes the reply to EXEC. It merges the shards' replies, which are in reply, with those of searches and
+// control commands, in the order of the queue. Control commands such as PING are executed only now. A nil reply means
+// that a watched key has changed.
 func (r *request) writeExecuted(
 	commands []queuedCommand, reply *command.Reply, topology *router.Topology, id *command.Idempotent,
 ) {
@@ -216,6 +225,7 @@ func (r *request) writeExecuted(
 	answers, tracking := reply.Array, r.push.Tracking()
 	for _, q := range commands {
 		if q.runsOnShards() {
+			// A script's messages were kept in its reply, to stay in order with the transaction's PUBLISH commands.
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
@@ -224,6 +234,7 @@ func (r *request) writeExecuted(
 			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]
+			// A queued CLIENT TRACKING took effect only after this command had run, so its reads were not tracked.
 			if r.push.Tracking() != tracking {
 				r.push.InvalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
 			}

@@ -12,8 +12,9 @@ import (
 // node can answer at once are answered, and writes are submitted. Both happen inside the socket's receive callback,
 // which saves the system calls of leaving it; see [socket.Conn.Receive].
 
-// received is the callback of [socket.Conn.Receive], for n new bytes. It returns the buffer for the next bytes if it
-// has dealt with all commands, and nil if read must go on.
+// received is the callback of [socket.Conn.Receive], for n new bytes. It runs the fast path, which answers reads and
+// submits writes without leaving the callback. It returns the buffer for the next bytes if all commands were handled,
+// and nil if [conn.read] must take over.
 func (c *conn) received(n int) (space []byte) {
 	c.parser.Commit(n)
 	c.server.recorder.CountReceived(n)
@@ -22,6 +23,7 @@ func (c *conn) received(n int) (space []byte) {
 	if c.early = !c.pollSubmitted(); c.early || !c.tryFastPath() {
 		return nil
 	}
+	// Only read charges a large buffer to the input budget, and sets the deadline that releases it.
 	if c.submitted.batch == nil && c.hasLargeBuffer() {
 		return nil
 	}
@@ -33,8 +35,9 @@ func (c *conn) hasLargeBuffer() bool {
 	return c.hasReadDeadline || c.inputShare != 0 || c.heldInput() != 0
 }
 
-// tryFastPath answers or submits the commands that have arrived. It returns false if answer must go on: then
-// pendingBatch holds what was parsed.
+// tryFastPath handles the commands that have arrived without blocking: it answers reads that this node can serve at
+// once, or submits a batch with writes. It returns false if [conn.answer] must continue; pendingBatch then holds what
+// was parsed.
 func (c *conn) tryFastPath() bool {
 	c.recordInput()
 	topology := c.server.config.Backend.Topology()
@@ -77,7 +80,8 @@ func (c *conn) isSimple(w *workspace) bool {
 		len(w.errors) == 0 && !w.asksFrequency && c.server.pauses.current.Load() == nil
 }
 
-// tryReadBatch answers a batch that consists of reads only. It returns false if calls or replies are left in w.
+// tryReadBatch answers a batch of reads without waiting, for the fast path. Scripts and SORT are excluded, because they
+// may read keys that they do not name. It returns false if calls or unsent replies are left in w.
 func (c *conn) tryReadBatch(w *workspace) bool {
 	for i := range w.calls {
 		if pipeline.MayUseOtherKeys(&w.calls[i].Operation) {
@@ -105,7 +109,9 @@ func (c *conn) sendNow(w *workspace) bool {
 	return w.writer.Len() == 0
 }
 
-// writeSmall writes the replies while they fit into one send. It returns false if calls are left.
+// writeSmall encodes the replies of an executed batch into w.writer, and removes their calls from w. It stops at a
+// postponed call, which has not run yet, or when the buffer is due for a flush. It returns false if calls are left, for
+// [conn.execute] to finish.
 func (c *conn) writeSmall(w *workspace) bool {
 	for i := range w.calls {
 		if w.calls[i].Postponed() || w.writer.Len() >= control.FlushBytes {

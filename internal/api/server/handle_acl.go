@@ -42,7 +42,8 @@ func (r *request) aclSetUser() {
 	r.OK()
 }
 
-// aclDelUser is ACL DELUSER username ....
+// aclDelUser answers ACL DELUSER username ...: it removes the users from the cluster, closes their connections to this
+// port, and replies with the number that existed.
 func (r *request) aclDelUser() {
 	names, deleted := make(map[string]bool), 0
 	for _, name := range r.Args[2:] {
@@ -53,6 +54,7 @@ func (r *request) aclDelUser() {
 		names[string(name)] = true
 	}
 	err := r.changeUsers(func(users *auth.Users) (changes []placement.UserChange, _ error) {
+		// The plan is called again after a concurrent change of users.
 		deleted = 0
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			change := placement.UserChange{Name: name}
@@ -111,7 +113,7 @@ func (r *request) aclWhoAmI() {
 	r.W.BulkString(r.status.profile().user)
 }
 
-// aclCat is ACL CAT [category].
+// aclCat answers ACL CAT [category] with all categories, or the supported commands of one.
 func (r *request) aclCat() {
 	if len(r.Args) == 2 {
 		r.W.StringArray(access.Categories...)
@@ -131,7 +133,7 @@ func (r *request) aclCat() {
 	r.W.StringArray(names...)
 }
 
-// aclGenPass is ACL GENPASS [bits].
+// aclGenPass answers ACL GENPASS [bits] with a random password in hexadecimal digits, four bits each.
 func (r *request) aclGenPass() {
 	const most = 4096
 	bits := int64(256)
@@ -152,7 +154,8 @@ func (r *request) aclGenPass() {
 	r.W.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
 }
 
-// aclDryRun is ACL DRYRUN username command [argument ...].
+// aclDryRun answers ACL DRYRUN username command [argument ...]: OK if the user may run the command, and otherwise the
+// reason, as a string. The command is not executed.
 func (r *request) aclDryRun() {
 	user := r.latestUsers().Find(string(r.Args[2]))
 	if user == nil {

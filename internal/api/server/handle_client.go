@@ -44,6 +44,8 @@ func (r *request) clientSetName() {
 	r.OK()
 }
 
+// clientSetInfo answers CLIENT SETINFO, which records the name or version of the client's library for CLIENT LIST.
+// Valkey GLIDE is recognized by its name, because it understands JSON and search replies only in their RESP2 shapes.
 func (r *request) clientSetInfo() {
 	value := string(r.Args[3])
 	if !validClientName(value) {

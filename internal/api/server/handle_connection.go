@@ -10,6 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
+// ping answers PING [message]. A RESP2 subscriber gets an array in the shape of a message, as in Redis.
 func (r *request) ping() {
 	switch {
 	case len(r.Args) <= 2 && r.protocol == resp.Protocol2 && r.push.Subscribed():
@@ -27,11 +28,13 @@ func (r *request) ping() {
 
 func (r *request) echo() { r.W.Bulk(r.Args[1]) }
 
-// auth is AUTH [username] password.
+// auth answers AUTH [username] password. Without a name it authenticates the default user.
 func (r *request) auth() {
 	name, password := []byte(katakv.DefaultUser), r.Args[len(r.Args)-1]
 	switch len(r.Args) {
 	case 2:
+		// Redis's error for a needless password. Remote clients in protected mode, and clients of a node without a
+		// cluster (epoch 0), are left to signIn, which has more specific errors for them.
 		if r.users().Default().AnyPassword() && !r.remote && r.identity.epoch != 0 {
 			r.Fail("AUTH <password> called without any password configured for the default user. " +
 				"Are you sure your configuration is correct?")
@@ -53,6 +56,8 @@ func (r *request) quit() {
 	r.OK()
 }
 
+// reset answers RESET: it restores the protocol, database, read options, name and user of a new connection, and ends
+// its subscriptions and transaction.
 func (r *request) reset() {
 	r.setProtocol(resp.Protocol2)
 	r.setReadOnly(false)
@@ -77,7 +82,8 @@ func (r *request) setReadOnly(on bool) {
 	r.status.withInfo(func(s *connInfo) { s.readOnly = on })
 }
 
-// hello is HELLO [protover [AUTH user password] [SETNAME name]].
+// hello answers HELLO [protover [AUTH user password] [SETNAME name]]. The protocol and the name change only if the
+// client is authenticated afterwards.
 func (r *request) hello() {
 	protocol := r.protocol
 	if len(r.Args) > 1 {

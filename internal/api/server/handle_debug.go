@@ -12,9 +12,11 @@ import (
 // maxSleep bounds DEBUG SLEEP.
 const maxSleep = time.Minute
 
-// debugSleep blocks only this connection. It ends early when the server stops.
+// debugSleep answers DEBUG SLEEP seconds. Unlike in Redis, it blocks only this connection. It ends early when the
+// server stops.
 func (r *request) debugSleep() {
 	seconds, err := strconv.ParseFloat(string(r.Args[2]), 64)
+	// The negated form also rejects NaN.
 	if err != nil || !(seconds >= 0 && seconds <= maxSleep.Seconds()) {
 		r.Fail("seconds must be a number from 0 to 60")
 		return
@@ -25,7 +27,8 @@ func (r *request) debugSleep() {
 
 func (r *request) debugError() { r.W.Error(string(r.Args[2])) }
 
-// debugProtocol returns the same values as Redis.
+// debugProtocol answers DEBUG PROTOCOL type with a sample reply of that RESP type, for testing client libraries. The
+// values are the same as in Redis.
 func (r *request) debugProtocol() {
 	switch strings.ToLower(string(r.Args[2])) {
 	case "string":

@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/base/session"
 )
 
-// kataConsistency is KATA CONSISTENCY [level ...].
+// kataConsistency answers KATA CONSISTENCY [level ...], which sets the consistency level of the connection's reads.
+// "default" returns to the cluster's setting. Without arguments it replies with the level in effect.
 func (r *request) kataConsistency() {
 	args := r.Args[2:]
 	if len(args) == 0 {
@@ -32,7 +33,9 @@ func (r *request) kataConsistency() {
 	r.OK()
 }
 
-// kataSession is KATA SESSION [token].
+// kataSession answers KATA SESSION [token]. Without a token it returns the connection's session token, which records
+// what the client has written and read. With one it merges that session into the connection's, so that later reads are
+// at least as fresh.
 func (r *request) kataSession() {
 	r.reads.usesSessions = true
 	cluster := r.Topology.Map.Cluster
@@ -55,7 +58,8 @@ func (r *request) kataSession() {
 // kataLast is KATA LAST: a map for each shard that took part in the previous reply.
 func (r *request) kataLast() { writeServed(r.W, r.reads.lastServed) }
 
-// writeServed writes a map for each shard that took part in a reply.
+// writeServed writes how a command was served, for KATA LAST and KATA WITH. Each shard that took part has a map with
+// its log index, the answering node, the consistency level and the age of the data.
 func writeServed(w *resp.Writer, served []katakv.Served) {
 	w.ArrayHeader(len(served))
 	for i := range served {

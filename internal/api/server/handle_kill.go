@@ -21,7 +21,7 @@ type killFilter struct {
 	kind           string          // empty: any
 	users          map[string]bool // nil: any
 	skipMe         bool
-	oldest         time.Duration // the age up to which connections stay; zero: any age
+	oldest         time.Duration // MAXAGE: younger connections stay; zero: any age
 }
 
 func (f *killFilter) matches(c *conn) bool {
@@ -60,7 +60,7 @@ func (r *request) clientKill() {
 	r.W.Int(int64(r.kill(&f)))
 }
 
-// parse adds one filter and its value. If it is wrong, refusal is the error.
+// parse adds one filter of CLIENT KILL, such as USER alice, to f. If the filter is invalid, refusal is the error.
 func (f *killFilter) parse(name, value []byte, users *auth.Users) (refusal string) {
 	switch strings.ToLower(string(name)) {
 	case "id":

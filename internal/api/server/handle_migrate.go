@@ -28,20 +28,20 @@ const (
 type migration struct {
 	*request
 	keyspace.Migration
-	// other is the other server; nil: no key for it was found yet.
+	// other is the connection to the target server; nil: no key to send was found yet.
 	other *migrate.Conn
-	// refusal is what the other server answered first instead of taking a key.
+	// refusal is the first error reply of the target server.
 	refusal *client.ReplyError
 }
 
-// leaving is a key that leaves, as it was read here.
+// leaving is a key to migrate, with the value and revision that were read from this cluster.
 type leaving struct {
 	migrate.Copy
 	revision katakv.Revision
 }
 
-// migrate is MIGRATE. Other clients may use the keys meanwhile. So a key is deleted here only if it has not changed
-// since it was read; else it is copied again.
+// migrate answers MIGRATE, which moves or copies keys to another Redis server. Other clients may use the keys
+// meanwhile. So a key is deleted here only if it has not changed since it was read; otherwise it is copied again.
 func (r *request) migrate() {
 	parsed, refusal := keyspace.ParseMigration(r.Args)
 	if refusal == nil {
@@ -77,8 +77,9 @@ func (r *request) migrate() {
 	}
 }
 
-// checkPlace returns the error with which the cluster port answers a command on keys that are in several slots, or that
-// another node leads.
+// checkPlace checks the keys of MIGRATE as if it were a data command: against the limits and the feature level, and on
+// the cluster port also their location. It returns CROSSSLOT if they are in several slots, and MOVED if another node
+// leads their shard.
 func (r *request) checkPlace() *katakv.Error {
 	op := command.Operation{Spec: r.Spec, Args: r.Args, DB: r.db.current()}
 	err := r.checkOperation(&op, r.Topology)
@@ -94,8 +95,8 @@ func (r *request) checkPlace() *katakv.Error {
 	return nil
 }
 
-// run moves all keys, or copies them, and returns whether there were any. It ends early with an error of this cluster,
-// or with another one if the connection has failed.
+// run moves or copies the keys of MIGRATE in batches, and reports whether any of them existed. It ends early with a
+// [*katakv.Error] of this cluster, or with another error if the connection to the target server has failed.
 func (m *migration) run() (exists bool, err error) {
 	keys := slices.Clone(m.Keys)
 	slices.SortFunc(keys, bytes.Compare)
@@ -107,6 +108,7 @@ func (m *migration) run() (exists bool, err error) {
 		}
 		exists = exists || len(found) > 0
 		changed, err := m.send(found)
+		// An error reply without a connection means that the target has rejected the handshake.
 		if err != nil || m.refusal != nil && m.other == nil {
 			return exists, err
 		}
@@ -120,7 +122,8 @@ func (m *migration) run() (exists bool, err error) {
 	return exists, nil
 }
 
-// insist copies a key again that has changed while it was copied, until it stays as it is for long enough.
+// insist migrates a key again that was modified between its copy to the target server and its deletion here. It repeats
+// copy and conditional deletion until the key stays unchanged in between, at most migrationTries times.
 func (m *migration) insist(key leaving) error {
 	for range migrationTries {
 		found, _, err := m.read([][]byte{key.Key})
@@ -133,7 +136,7 @@ func (m *migration) insist(key leaving) error {
 			return katakv.Errorf(katakv.CodeTryAgain, "key %.60q was deleted here while it was copied: the target "+
 				"instance may still have it", key.Key)
 		}
-		found[0].Replace = true // the older copy
+		found[0].Replace = true // overwrite the stale copy on the target
 		changed, err := m.send(found)
 		if err != nil || len(changed) == 0 {
 			return err
@@ -143,13 +146,15 @@ func (m *migration) insist(key leaving) error {
 		"has an older copy; repeat with REPLACE", key.Key)
 }
 
-// read returns those of the keys that exist. If their values take much memory it asks for the first ones only.
+// read dumps those of the keys that exist, for MIGRATE. asked is the number of leading keys that it has handled. That
+// is less than len(keys) if the values were too large for one batch.
 func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) {
 	reads := make([]command.Operation, len(keys))
 	for i, key := range keys {
 		reads[i] = kata.DumpRecord(m.db.current(), key)
 	}
 	calls := m.keyspace().Forward(reads...)
+	// If the reply budget was exhausted, reserve has dropped the replies and waited for capacity.
 	if m.replies.reserve(calls) {
 		calls = m.keyspace().Forward(reads...)
 	}
@@ -168,7 +173,7 @@ func (m *migration) read(keys [][]byte) (found []leaving, asked int, err error) 
 	return found, len(keys), nil
 }
 
-// leavingKey decodes the reply to [kata.DumpRecord].
+// leavingKey decodes the reply to [kata.DumpRecord] into a key for MIGRATE: its DUMP payload, expiry and revision.
 func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, err error) {
 	record, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
@@ -179,8 +184,9 @@ func leavingKey(name []byte, reply *command.Reply) (key leaving, exists bool, er
 	return key, exists, nil
 }
 
-// send copies keys, and deletes here those that the other server has acknowledged, unless COPY was given. It returns
-// the keys that could not be deleted because they have changed.
+// send copies keys to the target server of MIGRATE, and connects first if necessary. Unless COPY was given, it then
+// deletes the acknowledged keys from this cluster. It returns the keys that could not be deleted because they have
+// changed.
 func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 	defer m.replies.release()
 	if len(keys) == 0 {
@@ -210,7 +216,7 @@ func (m *migration) send(keys []leaving) (changed []leaving, err error) {
 	return changed, cmp.Or(failure, err)
 }
 
-// connect connects to the other server, signs in, and selects the database.
+// connect connects to the target server of MIGRATE, authenticates, and selects the database.
 func (m *migration) connect() (*migrate.Conn, error) {
 	var config *tls.Config
 	if m.server.config.TLS != nil {
@@ -232,7 +238,8 @@ func (m *migration) recordError(err error) error {
 	return nil
 }
 
-// remove deletes keys here, and returns those that have changed instead.
+// remove deletes keys that MIGRATE has copied. Each deletion is a transaction that watches the copied revision, so that
+// a concurrent write is not lost. It returns the keys that have changed, and so were not deleted.
 func (m *migration) remove(keys []leaving) (changed []leaving, err error) {
 	deletions := make([]command.Operation, len(keys))
 	for i, key := range keys {

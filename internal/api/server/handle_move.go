@@ -11,7 +11,8 @@ import (
 var errOneDatabase = katakv.Errorf(katakv.CodeUnsupported,
 	"multiple databases require the plain port and feature level %d", feature.CrossShardTransactions)
 
-// move is MOVE key db.
+// move answers MOVE key db. Databases are in different slots, so the key moves by a cross-shard transaction. That needs
+// the plain port and a sufficient feature level.
 func (r *request) move() {
 	selected, err := r.db.parseSelect(r.Args[1:])
 	target := r.db.internal(selected)
@@ -23,6 +24,7 @@ func (r *request) move() {
 	case err == nil:
 		err = r.limits.CheckKey(r.Args[1])
 	}
+	// The last two arguments of Transfer: delete the source, and do not replace an existing target.
 	if !r.Failed(err) {
 		r.runAcrossDatabases(keyspace.Transfer(r.db.current(), r.Args[1], target, r.Args[1], true, false))
 	}
@@ -37,7 +39,8 @@ func (c *conn) copiesElsewhere(op *command.Operation, topology *router.Topology)
 	return to >= 0 && c.db.internal(uint8(to)) != op.DB
 }
 
-// copyElsewhere is COPY with the option DB and another database.
+// copyElsewhere executes COPY with the option DB for another database, and writes the reply. Databases are in different
+// slots, so the copy is a cross-shard transaction of one command.
 func (r *request) copyElsewhere(op *command.Operation, e envelope) {
 	to, replace := keyspace.CopyOptions(op.Args)
 	if int(to) >= r.db.count && !r.db.clustered {
@@ -76,7 +79,8 @@ func (r *request) swapDatabases() {
 	}
 }
 
-// parseSwap returns the numbers that operations use for the two databases.
+// parseSwap validates SWAPDB, and returns the internal numbers of its two databases. Internal number 0 is the sharded
+// database, which cannot be swapped with a database that has a single slot.
 func (r *request) parseSwap() (first, second uint8, err *katakv.Error) {
 	a, errFirst := command.ParseDatabase(r.Args[1])
 	b, errSecond := command.ParseDatabase(r.Args[2])

@@ -34,7 +34,10 @@ func (r *request) search() {
 	}
 }
 
+// executeSearch executes an FT.* command in a database, and returns its reply, which is charged to the port's budget
+// for unread replies. A denied permission is recorded in the ACL log.
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
+	// Search frameworks exit if a write fails, so the router retries this connection's writes from now on.
 	r.retryWrites = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
@@ -68,7 +71,8 @@ func (r *request) writeSearch(reply *command.Reply) {
 	r.writeChunked(reply)
 }
 
-// writeChunked sends a long reply in chunks, instead of holding a second, encoded copy of all of it.
+// writeChunked encodes the reply to an FT.* command recursively, and flushes between elements, so that a long reply
+// needs no second, encoded copy. It stops if the connection fails.
 func (r *request) writeChunked(reply *command.Reply) {
 	switch {
 	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:
@@ -91,7 +95,9 @@ func (r *request) writeChunked(reply *command.Reply) {
 
 func createsIndex(spec *command.Spec) bool { return spec.Name == "ft.create" }
 
-// checkQueuedSearch is checkQueued for an FT.* command.
+// checkQueuedSearch returns an error if an FT.* command cannot be queued in MULTI. Searches run before the
+// transaction's other commands, so one that follows a write is rejected: it would not see that write. Of the commands
+// that change indexes, only FT.CREATE is allowed.
 func (r *request) checkQueuedSearch() *katakv.Error {
 	switch level := r.Topology.Map.FeatureLevel; {
 	case level < r.Spec.FeatureLevel:

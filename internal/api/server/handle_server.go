@@ -34,7 +34,8 @@ func (r *request) wait() {
 	}
 }
 
-// waitAOF is WAITAOF. It returns at once, like wait. One disk of the majority counts as the local one.
+// waitAOF answers WAITAOF numlocal numreplicas timeout. It returns at once, because acknowledged writes are already on
+// the disks of a majority. One of those disks counts as the local one, and the other Replicas / 2 as replicas.
 func (r *request) waitAOF() {
 	local, ok1 := syntax.ParseInt(r.Args[1])
 	replicas, ok2 := syntax.ParseInt(r.Args[2])
@@ -81,8 +82,8 @@ func onClusterPort(answer func(*request)) func(*request) {
 	}
 }
 
-// clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of
-// earlier releases asks for both, and gives up if one is refused.
+// clusterInfo is CLUSTER INFO. On the plain port only clients that use sessions get an answer: the Go client of earlier
+// releases sends both KATA SESSION and CLUSTER INFO, and gives up if one is rejected.
 func (r *request) clusterInfo() {
 	answer := func(r *request) { r.server.cluster.Info(&r.Request) }
 	if !r.reads.usesSessions {

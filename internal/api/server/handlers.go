@@ -128,7 +128,7 @@ var handlerNames = map[string]func(*request){
 var handlers map[*command.Spec]func(*request)
 
 // init adds the commands of the components, and fills handlers. A plain initializer would be a cycle, because EXEC
-// calls other handlers.
+// calls other handlers. It panics unless the handlers and the command table match.
 func init() {
 	for name, handle := range commandinfo.Handlers {
 		handlerNames[name] = func(r *request) { handle(&r.Request) }
@@ -174,8 +174,10 @@ func register[C any](commands control.Handlers[C], of func(*request) C) {
 	}
 }
 
-// handleControl answers a command that the server answers itself, or that a transaction queues.
+// handleControl answers the command that has ended a batch: a control command, which the server answers itself, any
+// command inside MULTI, or a data command that must run alone, such as BLPOP.
 func (c *conn) handleControl(w *workspace, topology *router.Topology) {
+	// CLIENT UNPAUSE must not wait for the pause that it ends. Handlers that write wait for a write pause themselves.
 	if w.control.FullName() != "client|unpause" && !c.awaitPause(false) {
 		c.closing = true
 		return
@@ -189,6 +191,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 	switch {
 	case c.transaction.open:
 		handler = (*request).inTransaction
+	// The command would overtake an earlier write of the pipeline that has failed.
 	case c.skipsControl(w.control):
 		handler = func(r *request) { r.Error(pipeline.ErrSkipped) }
 	case handler == nil:
@@ -201,6 +204,7 @@ func (c *conn) handleControl(w *workspace, topology *router.Topology) {
 		c.endCachingChoice()
 	}
 	c.status.showTransaction(&c.transaction)
+	// The handler may have flushed the writer, which is then shorter than before.
 	r.countControl(w.controlArgs, w.writer.Bytes()[min(written, w.writer.Len()):])
 }
 

@@ -16,7 +16,8 @@ import (
 type identity struct {
 	// epoch is that of the cluster map from which the rest was read; zero: there was no map yet.
 	epoch katakv.Epoch
-	// user is nil while the client is signed out. Clients begin as the default user if that one needs no password.
+	// user is nil while the client is not authenticated. Clients begin as the default user if that one needs no
+	// password.
 	user *access.User
 	// restricted says that some commands or keys are forbidden. If not, commands are not checked at all.
 	restricted bool
@@ -24,7 +25,7 @@ type identity struct {
 	renames *access.Renames
 }
 
-// Limits for clients that have not signed in: enough to do so, and little memory for each.
+// Limits for clients that have not authenticated: enough to do so, and little memory for each.
 const (
 	maxSignedOutArgs  = 64
 	maxSignedOutBytes = 16 << 10
@@ -35,7 +36,7 @@ var (
 	errGone   = katakv.Errorf(katakv.CodeAuth, "this user was removed: reconnect as another user")
 )
 
-// signedOut reports whether the client must sign in first.
+// signedOut reports whether the client must authenticate first.
 func (i *identity) signedOut() bool { return i.restricted && i.user == nil }
 
 // current reports whether the client's permissions were read from the present cluster map.
@@ -64,8 +65,8 @@ func (c *conn) users() *auth.Users {
 	return c.server.auth.Users(c.server.config.Backend.Topology().Map)
 }
 
-// refreshIdentity reads the user's permissions from a new map. It returns false if the user was removed: then the
-// connection must end.
+// refreshIdentity reloads the connection's ACL user from a new cluster map. An unauthenticated client becomes the
+// default user if that needs no password. It returns false if the user was removed: then the connection must end.
 func (c *conn) refreshIdentity(m *placement.Map) bool {
 	users, user := c.server.auth.Users(m), c.identity.user
 	if user != nil {
@@ -81,7 +82,7 @@ func (c *conn) refreshIdentity(m *placement.Map) bool {
 	return true
 }
 
-// anonymousUser returns the default user if a client may use it without signing in, or nil.
+// anonymousUser returns the default user if a client may use it without authenticating, or nil.
 func (c *conn) anonymousUser(users *auth.Users) *access.User {
 	if user := users.Default(); user.NeedsNoPassword() && !c.deniedRemote(user) {
 		return user
@@ -94,7 +95,7 @@ func (c *conn) deniedRemote(user *access.User) bool {
 	return c.remote && c.server.auth.DeniesRemote(user, c.net.RemoteAddr().String())
 }
 
-// notSignedInError returns the error for commands of a client that has not signed in.
+// notSignedInError returns the error for commands of a client that has not authenticated.
 func (c *conn) notSignedInError() *katakv.Error {
 	if c.identity.epoch == 0 || c.users().Default().NeedsNoPassword() {
 		return c.remoteDeniedError()
@@ -110,7 +111,8 @@ func (c *conn) remoteDeniedError() *katakv.Error {
 	return auth.ErrRemoteDenied
 }
 
-// switchUser makes user the connection's user; nil: the client is signed out.
+// switchUser makes user the connection's ACL user; nil: the client is not authenticated. Unauthenticated clients have
+// lower parser limits, so the limits are updated when that state changes.
 func (c *conn) switchUser(user *access.User) {
 	was := c.identity.signedOut()
 	c.identity.user, c.identity.restricted = user, user == nil || !user.HasFullAccess()
@@ -125,7 +127,8 @@ func (c *conn) switchUser(user *access.User) {
 	c.status.withInfo(func(s *connInfo) { s.user = name })
 }
 
-// parserLimits returns limits that every valid key and value fits in. Signed-out clients have lower ones.
+// parserLimits returns limits that every valid key and value fits in. Unauthenticated clients have lower ones, so that
+// they can use little memory.
 func (c *conn) parserLimits() resp.Limits {
 	l := resp.DefaultLimits()
 	l.MaxBulkBytes = max(c.limits.MaxKeyBytes, c.limits.MaxValueBytes+command.MaxValueOverhead)
@@ -136,7 +139,8 @@ func (c *conn) parserLimits() resp.Limits {
 	return l
 }
 
-// denies reports whether the client may not use a command, and if so rejects it.
+// denies reports whether the ACL rules forbid a command, and if so adds the error to the batch. A forbidden EXEC also
+// discards the transaction, because clients assume that any reply to EXEC ends it.
 func (c *conn) denies(w *workspace, spec *command.Spec, args [][]byte) bool {
 	err := c.checkAccess(spec, args)
 	if err == nil {
@@ -150,7 +154,8 @@ func (c *conn) denies(w *workspace, spec *command.Spec, args [][]byte) bool {
 	return true
 }
 
-// checkAccess returns the error if the client may not use a command, or nil.
+// checkAccess returns an error if the client's ACL user may not run a command, and records the denial in the ACL log.
+// Unauthenticated clients may run only commands such as AUTH and HELLO.
 func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 	if !c.identity.restricted {
 		return nil
@@ -170,10 +175,10 @@ func (c *conn) checkAccess(spec *command.Spec, args [][]byte) *katakv.Error {
 	return v.Error(user)
 }
 
-// signIn signs the client in if the password is right. Otherwise it writes the error, after a delay if there were
-// several.
+// signIn authenticates the client for AUTH or HELLO, and reports whether that succeeded. Otherwise it writes the error,
+// after a delay if there were several wrong passwords.
 func (r *request) signIn(name string, password []byte) bool {
-	if r.identity.epoch == 0 { // any password would do, and stay valid in a cluster that is created with one
+	if r.identity.epoch == 0 { // no cluster map yet: any password would match, and outlast the creation of users
 		r.Error(router.ErrNoCluster)
 		return false
 	}

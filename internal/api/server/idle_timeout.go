@@ -54,7 +54,9 @@ func (s *Server) closeIdleLoop() {
 	}
 }
 
-// closeIdle dismisses the connections that have not changed for the timeout, and returns its new observations.
+// closeIdle gracefully closes the connections that have sent nothing for the timeout. before is the result of its
+// previous call. The wall-clock time lastActive is only compared for equality, and idleness is measured by the
+// monotonic clock, so that a clock step closes nothing.
 func (s *Server) closeIdle(before map[*conn]idleness, timeout time.Duration) map[*conn]idleness {
 	now, after := clock.Monotonic(), make(map[*conn]idleness, len(before))
 	for _, c := range s.connections() {

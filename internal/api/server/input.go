@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// inputBudget bounds the memory of incomplete commands over all connections. A connection takes from it only if it
-// holds more than its idle buffer, so small commands need none.
+// inputBudget bounds one use of memory over all connections of a port: incomplete commands, backlogs or unread replies.
+// For input, a connection takes from it only if it holds more than its idle buffer, so small commands need none.
 type inputBudget struct {
 	total int
 	// overdraft is how far total may be exceeded to end a deadlock; see breakDeadlock.
@@ -21,7 +21,7 @@ type inputBudget struct {
 		free int
 		// waiting is the sum of the shares of the connections that wait for more.
 		waiting int
-		// freed is closed, and replaced by nil, when bytes are returned while somebody waits; nil: nobody waits.
+		// freed is closed, and replaced by nil, when bytes are returned while a connection waits; nil: none waits.
 		freed chan struct{}
 	}
 }
@@ -48,6 +48,7 @@ func (b *inputBudget) resize(ctx context.Context, old, want int) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.wait)
 	defer cancel()
+	// Count this share as waiting, so that breakDeadlock can tell when every holder of memory waits for more.
 	b.addWaiting(old)
 	defer b.addWaiting(-old)
 	for !ok && !b.breakDeadlock(old, want) {
@@ -88,8 +89,9 @@ func (b *inputBudget) take(bytes int) {
 	b.exceeded.Store(b.mu.free < 0)
 }
 
-// tryResize is resize without waiting. If the capacity is lacking, the returned channel closes when it may be worth
-// trying again.
+// tryResize changes a connection's share of the memory budget from old to want bytes, without waiting. Shrinking always
+// succeeds, and wakes the waiting connections. If the capacity is lacking, ok is false, and freed is closed when a
+// retry may succeed.
 func (b *inputBudget) tryResize(old, want int) (freed <-chan struct{}, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 // soon as all its input is answered, but a connection that many callers share may never be idle.
 const maxInterruption = time.Second
 
-// order returns the order in which the connection's commands take effect.
+// order returns the ordering guarantee for the connection's pipelined commands. Order across shards needs cross-shard
+// transactions, and applies only on the plain port, by the setting pipeline-order.
 func (c *conn) order(topology *router.Topology) router.Order {
 	switch setting := topology.Map.Settings.PipelineOrder; {
 	case !c.writesAnywhere(topology):
@@ -58,8 +59,9 @@ func (c *conn) skipsControl(spec *command.Spec) bool {
 		(spec.Flags.Has(command.SpecWrite) || spec.Name == "publish" || spec.Name == "spublish")
 }
 
-// endInterruption accepts writes again if no more input waits. Call it before the last replies are sent: whatever
-// arrives afterwards may be a retry.
+// endInterruption accepts writes again after a failed one, once no more input is waiting or maxInterruption has passed.
+// Waiting input was sent before the client could know of the failure. Call it before the last replies are sent:
+// whatever arrives afterwards may be a retry.
 func (c *conn) endInterruption() {
 	if c.interruptedUntil.IsZero() {
 		return

@@ -15,7 +15,8 @@ type replyMode struct {
 	skip bool // leave out the next reply
 }
 
-// flush sends the collected replies. It returns false if the client does not read them in time, or has gone.
+// flush sends the encoded replies in w. Meanwhile large ones are charged to the port's budget for unread replies, and
+// shown in CLIENT LIST. It returns false if the client does not read them in time, or has disconnected.
 func (c *conn) flush(w *workspace) bool {
 	unread := c.server.unread
 	size := min(w.writer.Len(), largestShare(unread))
@@ -36,8 +37,8 @@ func (c *conn) flush(w *workspace) bool {
 	return err == nil
 }
 
-// outgoing returns the part of written, which holds whole replies, that CLIENT REPLY lets through. It counts these
-// bytes as sent.
+// outgoing returns the part of written, which holds whole replies, that CLIENT REPLY OFF or SKIP lets through. It
+// counts these bytes as sent.
 func (c *conn) outgoing(written []byte) []byte {
 	if c.replyMode.skip && len(written) > 0 {
 		written, c.replyMode.skip = written[replyBytes(written):], false
@@ -70,7 +71,8 @@ func (r *request) clientReply() {
 	}
 }
 
-// replyBytes returns the length of the first reply in what [resp.Writer] has written.
+// replyBytes returns the length of the first complete RESP reply in written, so that CLIENT REPLY SKIP can drop it. The
+// input comes from [resp.Writer], so it is not validated. A null has the length -1.
 func replyBytes(written []byte) int {
 	n := bytes.IndexByte(written, '\n') + 1
 	size, elements := 0, 0
@@ -96,7 +98,8 @@ func lineNumber(line []byte) int {
 	return int(n)
 }
 
-// SendPartial sends what the handler has written so far. It returns false if the connection must end.
+// SendPartial sends the part of a long reply that the handler has written so far, to bound its memory. It returns false
+// if the connection must end.
 func (r *request) SendPartial() bool {
 	if r.replyMode.skip || r.push.Active() {
 		return true // only a whole reply can be skipped, and a pushed message must not land inside one

@@ -40,8 +40,9 @@ func (p *pauses) active() bool {
 	return current != nil && clock.Monotonic() < current.until
 }
 
-// awaitPause waits until the port is no longer paused. It returns false if the client goes meanwhile, or the server
-// stops.
+// awaitPause waits while CLIENT PAUSE holds back the connection's next command. writes says whether that command
+// writes, because a pause of the kind WRITE lets reads pass. It returns false if the client disconnects meanwhile, or
+// the server stops.
 func (c *conn) awaitPause(writes bool) bool {
 	for {
 		c.writing.Store(writes) // before the check: either CLIENT PAUSE waits for the write, or it sees the pause
@@ -62,6 +63,7 @@ func (c *conn) awaitPause(writes bool) bool {
 		case <-c.server.ctx.Done():
 		}
 		c.status.block(false)
+		// The pause does not count toward the command's duration.
 		c.lapStart = c.server.config.Now()
 		if c.server.ctx.Err() != nil || c.net.Gone() {
 			return false
@@ -69,8 +71,8 @@ func (c *conn) awaitPause(writes bool) bool {
 	}
 }
 
-// anyWrites reports whether one of the calls may change data. Pauses are not its only use: holdReplies executes calls
-// again if it returns false.
+// anyWrites reports whether one of the calls may change data. It must never miss a write: besides CLIENT PAUSE,
+// holdReplies relies on it to execute only reads a second time.
 func anyWrites(calls []router.Call) bool {
 	for i := range calls {
 		if calls[i].Operation.Writes() {

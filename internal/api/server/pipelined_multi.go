@@ -13,7 +13,9 @@ import (
 
 var multiSpec, _ = command.Lookup([]byte("multi"))
 
-// addMulti adds the transaction whose MULTI was just parsed to the batch. If it returns false, it has consumed nothing.
+// addMulti looks ahead from a MULTI to its EXEC, and adds the whole transaction to the batch as one call, so that
+// pipelined transactions do not take a consensus round each. It returns false, and has consumed nothing, if the
+// transaction is incomplete or unusual. The handlers of MULTI and EXEC then execute it.
 func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	if topology.Map == nil || c.transaction.open || c.transaction.watched != nil || c.push.Tracking().On() ||
 		c.push.Monitoring() || c.db.override != (databaseOverride{}) || !c.order(topology).AcrossShards() {
@@ -25,6 +27,7 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	bookmark := c.parser.Bookmark()
 	queued, commands := c.lookaheadToExec(topology)
 	var call router.Call
+	// A transaction that arrives alone gains nothing from batching.
 	if len(w.calls) > 0 || c.parser.Pending() {
 		call, added = pipeline.MultiCall(commands)
 	}
@@ -40,13 +43,15 @@ func (c *conn) addMulti(w *workspace, topology *router.Topology) (added bool) {
 	c.pickQueued(&w.picked, len(w.calls), queued...)
 	c.pickQueued(&w.picked, len(w.calls), queuedCommand{execSpec, execArgs})
 	w.bytes += call.Operation.Bytes()
+	// The only queued command that does not run on shards is PUBLISH.
 	w.publishes = w.publishes || len(queued) > len(commands)
 	w.calls, w.callOptions, w.multis = append(w.calls, call), append(w.callOptions, nil), append(w.multis, queued)
 	return true
 }
 
-// nextMayPublish reports whether the next command may run a script. Its messages would overtake those of the
-// transactions in the same batch.
+// nextMayPublish reports whether the next command in the input may run a script, without consuming it. A script's
+// pub/sub messages would overtake the PUBLISH commands of transactions in the same batch, which run only when their
+// replies are written. If the command cannot be identified, the answer is true.
 func (c *conn) nextMayPublish() bool {
 	defer c.parser.Rewind(c.parser.Bookmark())
 	args := c.parser.Lookahead()
@@ -57,8 +62,9 @@ func (c *conn) nextMayPublish() bool {
 	return refusal != nil || spec.Flags.Has(command.SpecScript) || spec.Group == command.GroupKata
 }
 
-// lookaheadToExec returns the commands up to EXEC, and those of them that run on shards. It returns none if one is
-// refused, changes the connection, or has not arrived.
+// lookaheadToExec parses ahead from a MULTI to its EXEC, so that the transaction can join a batch. It returns the
+// queued commands, and those of them that run on shards: all but PUBLISH. It returns none if a command is rejected,
+// changes the connection or has not arrived, or if they exceed maxBatchBytes.
 func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedCommand, commands []command.Operation) {
 	for size := 0; size < maxBatchBytes; {
 		args := c.parser.Lookahead()
@@ -83,7 +89,8 @@ func (c *conn) lookaheadToExec(topology *router.Topology) (queued []queuedComman
 	return nil, nil
 }
 
-// writeMulti writes the replies from MULTI to EXEC for the next transaction of the batch.
+// writeMulti writes the replies for the next transaction that addMulti has packed into one call, as if its commands had
+// arrived singly: OK for MULTI, QUEUED for each command, and the result of EXEC.
 func (c *conn) writeMulti(w *workspace, reply *command.Reply, topology *router.Topology) {
 	queued := w.multis[0]
 	w.multis = w.multis[1:]

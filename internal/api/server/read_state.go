@@ -28,8 +28,9 @@ func (r *readState) recordServed(call *router.Call) {
 	}
 }
 
-// consistency returns the level for the connection's reads. READONLY allows replicas to answer, but as fresh as the
-// leader would: stale answers have to be asked for. While keys are watched or tracked with BCAST, reads are strong.
+// consistency returns the level for the connection's reads. READONLY allows replicas to answer, but with data as fresh
+// as the leader's: a client must choose stale reads explicitly. While keys are watched or tracked with BCAST, reads are
+// strong.
 func (c *conn) consistency(topology *router.Topology) katakv.Consistency {
 	read := katakv.Consistency{}
 	switch {
@@ -60,15 +61,16 @@ type redirectedReads struct {
 
 // readsFollower reports whether the client reads a shard from a follower on purpose. Redis clients treat each node as
 // either master or replica, and send READONLY only to replicas. So a client that reads from replicas may ask a follower
-// without READONLY, if it takes that node for a master. The first read of a shard is redirected, since the client may
+// without READONLY, if it treats that node as a master. The first read of a shard is redirected, since the client may
 // just have an old map; it then fetches a new one. If it reads here again although map and leaders are the same, it is
 // answered as with READONLY: as fresh as by the leader.
 func (r *redirectedReads) readsFollower(shard katakv.ShardID, topology *router.Topology) bool {
 	return r.version == topology.Version && r.shards[shard]
 }
 
-// record remembers the redirected reads for readsFollower. Calls with KATA WITH are left out: they specify themselves
-// which replicas may answer.
+// record remembers the shards whose reads were answered with MOVED at this version of the topology. If the client reads
+// such a shard here again, readsFollower concludes that it wants a follower. Calls with KATA WITH are left out: they
+// specify themselves which replicas may answer.
 func (r *redirectedReads) record(calls []router.Call, callOptions []*withOptions, topology *router.Topology) {
 	for i := range calls {
 		reply := &calls[i].Reply

@@ -38,7 +38,8 @@ func (c *conn) rejectInput(w *workspace, topology *router.Topology, err error) {
 	w.writer.Error("ERR " + err.Error())
 }
 
-// httpAnswer returns an HTTP response for browsers and curl that says where the HTTP port is.
+// httpAnswer returns the response to an HTTP request that arrived at a Redis port. Its text tells people where the HTTP
+// port is, and its header announces the node's ports to the CLI (package discovery).
 func (s *Server) httpAnswer(topology *router.Topology) []byte {
 	text := "this port speaks the Redis protocol; HTTP is on another port of this node"
 	if self := topology.Node(topology.Self); self != nil && self.Addresses.HTTP != "" {

@@ -40,8 +40,8 @@ func (s *Server) stillPermits(was *access.User, op *command.Operation) bool {
 	return user == was || user != nil && user.CheckOperation(op).Reason == access.Allowed
 }
 
-// revocationError logs and returns the error for an operation that stillPermits has rejected. The connection of a
-// deleted user closes after its replies.
+// revocationError logs and returns the error for an operation whose user lost the permission while it waited. The
+// connection of a deleted user closes after its replies.
 func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	user := c.server.currentUser(c.identity.user)
 	if user == nil {
@@ -56,7 +56,8 @@ func (c *conn) revocationError(op *command.Operation) *katakv.Error {
 	return v.Error(user)
 }
 
-// permittedCalls returns the leading calls that are still permitted. Their scripts get the user's current rules.
+// permittedCalls returns the leading calls that are still permitted, in case the user's ACL rules have changed since
+// the calls were parsed. Their scripts get the user's current rules. Nothing is checked if the user is unchanged.
 func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 	was := c.identity.user
 	if was == nil || c.identity.current(c.server.config.Backend.Topology()) {
@@ -78,8 +79,9 @@ func (c *conn) permittedCalls(calls []router.Call) []router.Call {
 	return calls
 }
 
-// recheckAccess refreshes the connection's user if the cluster map has changed. It then checks the request again, and
-// the commands that it is about to execute.
+// recheckAccess checks the permissions for the request and the queued commands again, if the cluster map has changed
+// since they were checked. The user's ACL rules may have changed while the request waited. If the user was deleted, the
+// connection closes.
 func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 	topology := r.server.config.Backend.Topology()
 	if r.identity.current(topology) {
@@ -96,8 +98,8 @@ func (r *request) recheckAccess(queued []queuedCommand) (err *katakv.Error) {
 	return err
 }
 
-// rejectedAfterWait answers a control command whose permission was revoked since it was parsed, and reports whether
-// it did.
+// rejectedAfterWait writes an error if the permission for a control command was revoked since it was parsed, and
+// reports whether it did. Like any rejected command, it makes an open transaction fail; a rejected EXEC ends it.
 func (r *request) rejectedAfterWait() bool {
 	if !r.Failed(r.recheckAccess(nil)) {
 		return false

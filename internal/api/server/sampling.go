@@ -38,7 +38,8 @@ func (p *picked) clear() {
 	p.commands, p.replies = p.commands[:0], p.replies[:0]
 }
 
-// pick adds a command to p if the hub wants it. args are those that the client has sent.
+// pick adds a command to p if the activity hub (hot keys, client statistics, MONITOR) samples it. args are those that
+// the client has sent. at says where its reply will be.
 func (c *conn) pick(p *picked, op *command.Operation, args [][]byte, at replyAt) {
 	if weight, wanted := c.server.config.Activity.Pick(c.lapStart, &c.dice); wanted {
 		p.commands = append(p.commands,
@@ -47,7 +48,8 @@ func (c *conn) pick(p *picked, op *command.Operation, args [][]byte, at replyAt)
 	}
 }
 
-// pickCall is pick for the next call of the batch. KATA TRANSACTION counts as its commands.
+// pickCall offers the next call of the batch to the activity hub's sampling, for hot keys and MONITOR. KATA TRANSACTION
+// counts as its commands.
 func (c *conn) pickCall(w *workspace, spec *command.Spec, op *command.Operation, args [][]byte) {
 	if spec != op.Spec { // args have a prefix such as KATA ONCE, or are a transaction
 		if t := txn.Of(op); t != nil {
@@ -61,7 +63,9 @@ func (c *conn) pickCall(w *workspace, spec *command.Spec, op *command.Operation,
 	c.pick(&w.picked, op, args, replyAt{len(w.calls), wholeReply})
 }
 
-// pickQueued is pick for commands whose options may be wrong, such as those of a transaction.
+// pickQueued offers commands to the activity hub's sampling whose options may be invalid, such as those of a
+// transaction. call is the position of their call in the batch. Only commands that run on shards have an element in
+// that call's reply. A queued SELECT changes the database of the commands after it.
 func (c *conn) pickQueued(p *picked, call int, queued ...queuedCommand) {
 	db, element := c.db.current(), 0
 	for _, q := range queued {
@@ -80,8 +84,9 @@ func (c *conn) pickQueued(p *picked, call int, queued ...queuedCommand) {
 	}
 }
 
-// recordPicked passes the picked commands to the hub, except those that were redirected. took is the time for all
-// calls.
+// recordPicked passes the sampled commands of a batch to the activity hub, with their reply sizes. Commands that were
+// redirected or aborted have not run, and are left out. took is the time for all calls, and is divided equally among
+// them.
 func (c *conn) recordPicked(p *picked, calls []router.Call, now time.Time, took time.Duration) {
 	if len(p.commands) == 0 {
 		return
@@ -118,7 +123,8 @@ func (c *conn) recordTransaction(queued []queuedCommand, call *router.Call) {
 	}
 }
 
-// recordAlone records a command that is not part of a batch.
+// recordAlone offers a command that is not part of a batch to the activity hub, which samples commands for hot keys and
+// shows them to MONITOR.
 func (c *conn) recordAlone(op *command.Operation, args [][]byte, replyBytes int, took time.Duration) {
 	hub := c.server.config.Activity
 	if weight, wanted := hub.Pick(c.lapStart, &c.dice); wanted {
@@ -145,7 +151,7 @@ func (c *conn) withoutPrefixes(spec *command.Spec, args [][]byte) command.Operat
 	return command.Operation{Spec: spec, DB: c.db.current(), Args: args}
 }
 
-// asClient returns the connection as the hub shows it.
+// asClient returns the connection's address, name, user and node, by which the activity hub attributes commands.
 func (c *conn) asClient() activity.Client {
 	if c.address == "" {
 		c.address = c.net.RemoteAddr().String()
@@ -189,7 +195,8 @@ func (c *conn) lap() (now time.Time, took time.Duration) {
 	return now, took
 }
 
-// countBatch records a batch that the shards have answered.
+// countBatch does the bookkeeping for a batch that the shards have answered: KATA LAST, command statistics, CLIENT
+// LIST, the slow log and activity samples.
 func (c *conn) countBatch(w *workspace) {
 	last := &w.calls[len(w.calls)-1]
 	c.reads.recordServed(last)
@@ -200,7 +207,8 @@ func (c *conn) countBatch(w *workspace) {
 	c.recordPicked(&w.picked, w.calls, now, took)
 }
 
-// countControl records a command that the server answered itself. reply is without the bytes that were flushed.
+// countControl records a command that ran outside a batch in the statistics, the command logs and the activity hub.
+// reply lacks the bytes that were flushed already. A command that MULTI has queued reaches the hub only at EXEC.
 func (r *request) countControl(args [][]byte, reply []byte) {
 	op := r.withoutPrefixes(r.Spec, args)
 	now, took := r.lap()

@@ -27,9 +27,9 @@ import (
 type Server struct {
 	config Config
 	input  *inputBudget
-	// backlogs bounds what all clients together have sent while they took no replies.
+	// backlogs bounds what all clients together have sent while they read no replies.
 	backlogs *inputBudget
-	// unread bounds the large replies that clients have not taken yet.
+	// unread bounds the large replies that clients have not read yet.
 	unread *inputBudget
 
 	// ctx is cancelled when running batches must stop.
@@ -76,7 +76,7 @@ func New(config Config) *Server {
 	s := &Server{config: config, input: newInputBudget(config.MaxInputBytes, config.InputWait)}
 	s.input.overdraft = config.MaxInputBytes / 2 // the largest command
 	s.backlogs = newInputBudget(config.MaxBacklogBytes, 0)
-	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // by then, who takes nothing is closed
+	s.unread = newInputBudget(config.MaxUnreadBytes, config.WriteTimeout) // stalled readers are closed by then
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = make(map[uint64]*conn)
 	s.auth = auth.New(config.Logger)
@@ -143,6 +143,7 @@ func (s *Server) Stop() {
 		}
 		s.dismissAll()
 		grace, endGrace := context.WithTimeout(context.Background(), s.config.StopGrace)
+		// Once the grace period is over, cancel the running batches and close the remaining sockets by force.
 		settled := context.AfterFunc(grace, func() {
 			s.cancel()
 			for _, c := range s.connections() {
@@ -170,6 +171,8 @@ func (s *Server) await() {
 	}
 }
 
+// acceptLoop accepts connections until the listener is closed. Other errors, mostly from too many open files, are
+// retried after a pause.
 func (s *Server) acceptLoop() {
 	logged := "" // the last failure: the same one is logged once
 	for {
@@ -217,7 +220,8 @@ func (s *Server) accept(nc net.Conn) {
 	_ = nc.Close()
 }
 
-// add registers c. It returns false if there are too many connections.
+// add registers a new connection and gives it an id. It returns false if the ports of the node, which share the
+// counter, have too many connections.
 func (s *Server) add(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,6 +235,8 @@ func (s *Server) add(c *conn) bool {
 	return true
 }
 
+// remove unregisters a closed connection. The warning about too many clients is enabled again only below 90% of the
+// limit, so that a server near the limit does not flood the log.
 func (s *Server) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,7 +262,7 @@ func (s *Server) logFull() {
 	}
 }
 
-// connections returns the open connections by id.
+// connections returns the open connections, sorted by id.
 func (s *Server) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,8 @@ type submitted struct {
 	reply func()
 }
 
-// trySubmit starts a batch with writes. It returns false if the batch must be executed by the connection's goroutine.
+// trySubmit starts a batch with writes without waiting for it. A goroutine of the node later sends the replies, in
+// replySubmitted. It returns false, and has executed nothing, if the connection's own goroutine must execute the batch.
 func (c *conn) trySubmit(w *workspace) bool {
 	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
 	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
@@ -56,8 +57,9 @@ func (c *conn) trySubmit(w *workspace) bool {
 	return true
 }
 
-// replySubmitted sends the replies of the submitted batch if that takes no waiting. Otherwise it leaves them to the
-// connection's goroutine in pendingBatch.
+// replySubmitted finishes a batch of writes that trySubmit has started. It runs on a goroutine of the node that serves
+// many connections, so it sends the replies only if that needs no waiting. Otherwise it leaves them in pendingBatch,
+// and wakes the connection's goroutine.
 func (c *conn) replySubmitted() {
 	s := &c.submitted
 	// The token hands the connection back to its goroutine, so it must be sent last, even after a panic.
@@ -97,7 +99,8 @@ func (c *conn) awaitSubmitted() {
 	}
 }
 
-// pollSubmitted is awaitSubmitted without waiting. It returns false if the batch still runs.
+// pollSubmitted reports whether no submitted batch of writes is running, without waiting. If one has just ended, the
+// connection's goroutine takes its state back from replySubmitted.
 func (c *conn) pollSubmitted() bool {
 	if c.submitted.batch == nil {
 		return true
@@ -111,14 +114,15 @@ func (c *conn) pollSubmitted() bool {
 	}
 }
 
-// endSubmitted takes the connection's state back after the submitted batch has ended.
+// endSubmitted takes the connection's state back after replySubmitted has finished a batch of writes. If that has left
+// replies in pendingBatch, it prepares the batch for [conn.answer].
 func (c *conn) endSubmitted() {
 	c.submitted.batch = nil
 	if c.pendingBatch == nil {
 		return
 	}
 	c.hasReadDeadline = true // wake has set one
-	if c.parser.Pending() {  // more commands have arrived meanwhile, so answer must go on after this batch
+	if c.parser.Pending() {  // more commands have arrived meanwhile, so answer must continue after this batch
 		c.pendingBatch.endReason = nil
 	}
 }

@@ -112,7 +112,8 @@ func (t *transaction) fail() {
 	}
 }
 
-// enqueue queues the command for EXEC.
+// enqueue queues a command between MULTI and EXEC, or returns why it is rejected. Once the transaction has failed,
+// commands are still checked but no longer stored, because EXEC will abort.
 func (r *request) enqueue() *katakv.Error {
 	t := &r.transaction
 	if err := r.checkQueued(); err != nil || t.broken {
@@ -198,7 +199,8 @@ func (r *request) unwatch() {
 	r.OK()
 }
 
-// watch is WATCH key [key ...].
+// watch answers WATCH key [key ...]. It reads the keys' current revisions, which EXEC later compares. Keys in several
+// slots are read slot by slot, if the connection may use cross-shard transactions.
 func (r *request) watch() {
 	if r.transaction.open {
 		r.Fail("WATCH inside MULTI is not allowed")
@@ -228,6 +230,7 @@ func (r *request) watch() {
 		r.push.Run(r.server.ctx, r.nextBatch(calls, options, r.Topology), r.Topology)
 	}
 	for i := range calls {
+		// If any read has failed, none of these keys is watched.
 		if reply := &calls[i].Reply; reply.Kind != command.ReplyArray {
 			if len(t.watched) == 0 {
 				t.watched = nil
@@ -244,7 +247,8 @@ func (r *request) watch() {
 	r.answerWatch()
 }
 
-// watchOperation returns the read of the keys of WATCH.
+// watchOperation returns the operation that reads the revisions of WATCH's keys. From feature.WatchLimits on, it also
+// returns the log index since which each absent key is known to be absent.
 func (r *request) watchOperation() (op command.Operation) {
 	if r.Topology.Map.FeatureLevel < feature.WatchLimits {
 		op = txn.Revisions(r.Args[1:])
@@ -287,7 +291,8 @@ func (r *request) kataWatch() {
 	r.answerWatch()
 }
 
-// watchKey watches a key. If it is watched already, the first state counts.
+// watchKey adds a key and its revision to the watched keys that EXEC validates. If the key is watched already, the
+// first revision counts, so that a change between two WATCH commands still aborts EXEC.
 func (c *conn) watchKey(w txn.Watched) {
 	t := &c.transaction
 	if t.watched == nil {
@@ -299,6 +304,7 @@ func (c *conn) watchKey(w txn.Watched) {
 	}
 	t.watched[at] = w.Revision
 	t.watchedBytes += argBytes + len(w.Key)
+	// Shards remember only their latest writes, so a key's absence must be confirmed periodically.
 	if w.AbsentSince != 0 {
 		if t.absent == nil {
 			t.absent = newAbsentKeys(c.server)

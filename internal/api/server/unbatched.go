@@ -21,8 +21,9 @@ func mayBlock(op *command.Operation) bool {
 	return op.Wait != nil || op.Spec.StreamsAt > 0 && !op.OneSlot()
 }
 
-// runUnbatched executes a data command that cannot be part of a batch. It decides by the operation, and not by the
-// command's name, which may be that of a prefix.
+// runUnbatched executes a data command that cannot be part of a batch: a blocking command, a read of streams in several
+// slots, a COPY to another database, or a command traced by KATA JOURNEY. It decides by the parsed operation, because
+// the command's name may be that of a prefix such as KATA WITH.
 func (r *request) runUnbatched() {
 	op, err := r.parse(r.Spec, r.Args, r.Topology)
 	var e envelope
@@ -50,7 +51,8 @@ func (r *request) runUnbatched() {
 	}
 }
 
-// write answers the request with the reply of a call. A redirect is not wrapped, so that cluster clients follow it.
+// write answers the request with the reply of a call, wrapped in what KATA WITH or KATA JOURNEY adds. A redirect is not
+// wrapped, so that cluster clients follow it.
 func (e envelope) write(r *request, call *router.Call) {
 	topology := r.server.config.Backend.Topology()
 	reply := func() { writeAnswer(r.W, topology, call, e.options) }
@@ -61,7 +63,8 @@ func (e envelope) write(r *request, call *router.Call) {
 	r.writeJourney(e.trace, reply)
 }
 
-// runTraced executes one call and records its steps.
+// runTraced executes one call for KATA JOURNEY, and records its steps in trace. Like [conn.run], it first waits for the
+// reply budget and checks the permission again.
 func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	if !r.replies.awaitCapacity(calls) {
 		r.recordFailures(calls, r.Topology)
@@ -78,7 +81,8 @@ func (r *request) runTraced(calls []router.Call, trace *journey.Journey) {
 	r.replies.hold(&calls[0].Reply)
 }
 
-// writeJourney writes a map of a reply and the steps of its command.
+// writeJourney writes the reply to KATA JOURNEY: a map with the command's own reply, which the function reply writes,
+// the steps of its request trace, and the number of steps that were dropped.
 func (r *request) writeJourney(trace *journey.Journey, reply func()) {
 	report := trace.Report()
 	r.W.MapHeader(3)
@@ -92,7 +96,7 @@ func (r *request) writeJourney(trace *journey.Journey, reply func()) {
 	r.W.IntField("dropped", int64(report.Dropped))
 }
 
-// writeStep writes a step as a map.
+// writeStep writes one step of a request trace as a map.
 func writeStep(w *resp.Writer, s *journey.Step) {
 	fields := s.Fields(nil)
 	w.MapHeader(len(fields))

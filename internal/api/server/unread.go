@@ -28,11 +28,12 @@ type replyShare struct {
 	taken, unwritten int
 }
 
-// largestShare returns the most that one connection's replies count for. Larger ones would wait until nobody else has a
-// share, which may never happen.
+// largestShare returns the most that one connection's replies count for. Larger ones would wait until no other
+// connection has a share, which may never happen.
 func largestShare(budget *inputBudget) int { return budget.total / 2 }
 
-// awaitCapacity delays writes that return values while earlier replies exceed the budget. If that takes too long, it
+// awaitCapacity delays writes that return values while the port's unread replies exceed their budget. Writes cannot be
+// repeated, so their replies cannot be dropped afterwards, as those of reads are. If the wait takes too long, it
 // answers the calls with errors and returns false.
 func (s *replyShare) awaitCapacity(calls []router.Call) bool {
 	returnsValues := func(call router.Call) bool { return call.Operation.ReturnsValues() }
@@ -46,13 +47,14 @@ func (s *replyShare) awaitCapacity(calls []router.Call) bool {
 	return ok
 }
 
-// awaitBudget waits while the budget is exceeded. It returns false if that takes too long.
+// awaitBudget waits while the port's unread replies exceed their budget. It returns false if that takes too long.
 func (s *replyShare) awaitBudget() bool {
 	if !s.budget.exceeded.Load() {
 		return true
 	}
 	s.status.block(true)
 	defer s.status.block(false)
+	// Taking one byte succeeds only once the excess is gone. The byte is returned at once.
 	ok := s.budget.resize(s.ctx, 0, 1)
 	if ok {
 		s.budget.tryResize(1, 0)
@@ -82,6 +84,8 @@ func detachValues(calls []router.Call) {
 	})
 }
 
+// eachSmallValue calls visit for each string of up to detachedBytes in the calls' replies and their direct elements.
+// visit may replace the string.
 func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 	small := func(reply *command.Reply) {
 		if len(reply.Bulk) > 0 && len(reply.Bulk) <= detachedBytes {
@@ -96,8 +100,9 @@ func eachSmallValue(calls []router.Call, visit func(value *[]byte)) {
 	}
 }
 
-// reserve takes the memory of the calls' replies from the budget. If it had to wait for capacity, it has dropped the
-// replies and returns true: the caller must execute the calls again.
+// reserve charges large replies to the port's budget for unread replies. If the budget is exhausted, the replies of
+// writes exceed it. Reads drop their replies instead, so that they hold no memory while they wait for capacity. reserve
+// then returns true: the caller must execute the calls again. If the wait times out, the replies become errors.
 func (s *replyShare) reserve(calls []router.Call) (again bool) {
 	size := replyMemory(calls)
 	if s.unwritten = size; size <= control.FlushBytes {

@@ -28,7 +28,9 @@ type withOptions struct {
 	session session.Session
 }
 
-// parseWith returns the options of KATA WITH for the next call: those of the call before it if they are equal.
+// parseWith parses the options of KATA WITH (consistency level and session token) for the next call of the batch. If
+// they equal those of the previous call, it returns the same pointer, so that both calls run as one batch and share a
+// session.
 func (w *workspace) parseWith(args [][]byte, topology *router.Topology) (*withOptions, *katakv.Error) {
 	parsed, err := kata.ParseWith(args)
 	if err != nil {
