@@ -56,8 +56,8 @@ func (r *request) quit() {
 	r.OK()
 }
 
-// reset answers RESET: it restores the protocol, database, read options, name and user of a new connection, and ends
-// its subscriptions and transaction.
+// reset answers RESET: it restores the protocol, database, read options, reply mode, name and user of a new connection,
+// and ends its subscriptions and transaction.
 func (r *request) reset() {
 	r.setProtocol(resp.Protocol2)
 	r.setReadOnly(false)
@@ -68,6 +68,10 @@ func (r *request) reset() {
 	r.reads = readState{}
 	r.status.withInfo(func(s *connInfo) { s.name = "" })
 	r.signOut()
+	if r.replyMode.off {
+		r.W.Reset() // the replies so far are still suppressed
+		r.replyMode = replyMode{}
+	}
 	r.W.SimpleString("RESET")
 }
 

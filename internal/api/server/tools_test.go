@@ -306,6 +306,8 @@ func TestClientReply(t *testing.T) {
 		{"ECHO 1|CLIENT REPLY SKIP|MGET a b c|GET a|ECHO 4", []string{`"1"`, `"3"`, `"4"`}},
 		{"CLIENT REPLY SKIP|COMMAND DOCS|ECHO 2", []string{`"2"`}},
 		{"CLIENT REPLY OFF|CLIENT REPLY SKIP|GET a|GET a|CLIENT REPLY ON|ECHO 3", []string{"+OK", `"3"`}},
+		{"CLIENT REPLY OFF|ECHO 1|RESET|ECHO 2", []string{"+RESET", `"2"`}},
+		{"CLIENT REPLY SKIP|RESET|ECHO 2", []string{`"2"`}},
 		{"CLIENT REPLY MAYBE|ECHO 2", []string{"-ERR syntax error", `"2"`}},
 	} {
 		for _, protocol := range []string{"2", "3"} {
