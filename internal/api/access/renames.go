@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/placement"
 	"github.com/katakv/katakv/internal/store/command"
 )
 
@@ -101,7 +102,7 @@ func (r *Renames) Restrict(user *User) *User {
 	if r.Empty() {
 		return user
 	}
-	next := &User{record: user.record}
+	next := &User{record: user.record, renames: r}
 	for i := range user.selectors {
 		s := user.selectors[i].clone()
 		for _, spec := range r.sortedHidden() {
@@ -115,6 +116,9 @@ func (r *Renames) Restrict(user *User) *User {
 	next.unrestrictedByRules = user.unrestrictedByRules
 	return next
 }
+
+// Recompile returns the user for a newer record, without permission for the same renamed commands.
+func (u *User) Recompile(record *placement.User) *User { return u.renames.Restrict(Compile(record)) }
 
 func (r *Renames) sortedHidden() []*command.Spec {
 	byName := func(a, b *command.Spec) int { return strings.Compare(a.Name, b.Name) }

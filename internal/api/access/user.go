@@ -34,6 +34,8 @@ type User struct {
 	fullAccess bool
 	// unrestrictedByRules is fullKeyAccess without regard to renamed commands.
 	unrestrictedByRules bool
+	// renames are those that [Renames.Restrict] has applied, or nil.
+	renames *Renames
 }
 
 // New returns a user without any permissions, who cannot sign in.

@@ -1,9 +1,6 @@
 package httpapi
 
-import (
-	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/api/access"
-)
+import "github.com/katakv/katakv"
 
 // refreshUser updates the request's ACL user from the current cluster map, and fails if the user was deleted. Requests
 // call it after they have waited for their client, which could otherwise keep revoked permissions by sending or reading
@@ -16,7 +13,7 @@ func (x *exchange) refreshUser() *katakv.Error {
 	case record == nil, record.Since != x.user.Since() && record.Name != katakv.DefaultUser:
 		return katakv.Errorf(katakv.CodeAuth, "the user was deleted during this request: authenticate as another one")
 	case record.Changed != x.user.Changed():
-		x.user = access.Compile(record)
+		x.user = x.user.Recompile(record)
 	}
 	return nil
 }

@@ -53,6 +53,24 @@ func TestUserChangesDuringUpload(t *testing.T) {
 	}
 }
 
+func TestDisabledCommandStaysDeniedIfUserChanges(t *testing.T) {
+	d := open(t, httpapi.Config{})
+	m := d.node.topology.Map
+	m.Users = []placement.User{{Name: "app", Since: 1, Changed: 1, Rules: allRules}}
+	var renames access.Renames
+	if err := renames.Add("del", ""); err != nil {
+		t.Fatal(err)
+	}
+	ctx := auth.WithUser(t.Context(), renames.Restrict(access.Compile(&m.Users[0])))
+	change := onRead(func() { m.Users = []placement.User{{Name: "app", Since: 1, Changed: 2, Rules: allRules}} })
+	body := io.MultiReader(change, strings.NewReader(`{"do":[{"delete":{"key":"k"}}]}`))
+	w := httptest.NewRecorder()
+	d.api.ServeHTTP(w, httptest.NewRequestWithContext(ctx, "POST", "/v1/kv", body))
+	if w.Code != http.StatusForbidden {
+		t.Errorf("got %d %s, want %d", w.Code, w.Body, http.StatusForbidden)
+	}
+}
+
 func TestUserIsDeletedDuringStream(t *testing.T) {
 	d := openWithFeed(t)
 	f := d.follow("follow=false")
