@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// auditBytesPerSecond is how fast an audit reads. That takes a few hundredths of a processor, and little of what
-	// disks can do.
+	// auditBytesPerSecond is how fast an audit reads. That takes a few percent of one CPU, and little of a disk's
+	// bandwidth.
 	auditBytesPerSecond = 32 << 20
 	// auditChunkBytes is how much it reads between two pauses.
 	auditChunkBytes = 256 << 10
@@ -40,9 +40,9 @@ type auditor struct {
 	stats struct{ states, differences, undecided atomic.Uint64 }
 }
 
-// AuditCounts counts since the start: States are the replicas of this node for which a checksum was computed.
-// Differences and Undecided are the audits, of shards that this node led, that found a replica that differs, or no
-// majority.
+// AuditCounts are counters since the node's start. States counts the checksums that it has computed of its replicas.
+// The others count audits of shards that it led: Differences those in which a replica differed from the majority, and
+// Undecided those in which no majority had the same checksum.
 type AuditCounts struct{ States, Differences, Undecided uint64 }
 
 func (a *auditor) counts() AuditCounts {
@@ -51,7 +51,9 @@ func (a *auditor) counts() AuditCounts {
 	}
 }
 
-// start computes a checksum in its own goroutine. If too many wait, the audit continues without this replica.
+// start computes a replica's checksum for an audit on a new goroutine, so that the core is not blocked, and passes the
+// result to the core l. It takes ownership of audit.View, an engine snapshot. If maxAudits are pending already, or the
+// node is stopping, the audit continues without this replica.
 func (a *auditor) start(l machine.Core, audit replica.Audit) {
 	started := a.count.Add(1) <= maxAudits && a.group.Start(func() {
 		defer a.count.Add(-1)
@@ -73,7 +75,8 @@ func (a *auditor) start(l machine.Core, audit replica.Audit) {
 	}
 }
 
-// run waits until no other audit reads, computes a checksum, and verifies the search indexes. It closes the view.
+// run computes one replica's result for an audit: its checksum, and whether its search indexes are damaged. It first
+// waits until no other audit reads, to limit the load on the disk. It closes audit.View in every case.
 func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 	select {
 	case a.running <- struct{}{}:
@@ -86,7 +89,8 @@ func (a *auditor) run(audit *replica.Audit) (internode.AuditSum, error) {
 	return internode.AuditSum{Replica: audit.Replica, Sum: sum, DamagedIndexes: damaged}, err
 }
 
-// checksum computes a checksum, and closes the view.
+// checksum hashes a replica's state in the engine snapshot audit.View at a limited rate, and closes the snapshot. It
+// fails unless that state is at the audit's log index, since only checksums at the same index are comparable.
 func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	defer func() { err = errors.Join(err, audit.View.Close()) }()
 	reader := &pacedReader{
@@ -99,7 +103,8 @@ func (a *auditor) checksum(audit *replica.Audit) (sum uint64, err error) {
 	return sum, err
 }
 
-// reportVerdict logs and counts the result of an audit: an error if replicas differ.
+// reportVerdict logs and counts the outcome of an audit of a shard that this node leads. It only reports: it does not
+// quarantine or rebuild replicas.
 func (a *auditor) reportVerdict(v *replica.Verdict) {
 	log := a.log.With("shard", uint64(v.Shard), "index", uint64(v.Index))
 	if len(v.Differ) > 0 {
@@ -123,7 +128,8 @@ type pacedReader struct {
 	limiter pace.Limiter
 }
 
-// Scan implements [engine.Reader].
+// Scan implements [engine.Reader]. It sleeps after every auditChunkBytes, so that an audit's scan keeps to its rate
+// limit. If the node stops meanwhile it returns an error, so that a partial scan never yields a checksum.
 func (r *pacedReader) Scan(span engine.Span, visit func(key, value []byte) bool) error {
 	read, stopped := 0, false
 	err := r.Reader.Scan(span, func(key, value []byte) bool {

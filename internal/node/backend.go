@@ -39,7 +39,9 @@ type backend struct {
 	haltOnce sync.Once
 }
 
-// assemble opens the engine and the logs, checks them against the cluster map, and builds the cores.
+// assemble recovers a cluster member from its data directory, at startup or once the node has joined. It opens the
+// engine, the search indexes and the Raft logs, checks them against the cluster map, builds the cores, and publishes
+// the result as n.backend. [Node.launch] starts the goroutines afterwards.
 func (n *Node) assemble() error {
 	clusterMap, err := n.dir.Map()
 	if err != nil {
@@ -53,9 +55,9 @@ func (n *Node) assemble() error {
 	if err := membership.Check(clusterMap, id.Node, n.dir.Path()); err != nil {
 		return err
 	}
-	// The new boot id and the longest grant of this start are synced before it gives any grant. Leases on other nodes
-	// may still rely on grants that the previous process gave, and this one does not know to whom. So it neither votes
-	// nor campaigns until all of those must have expired.
+	// The new boot id, and the longest duration of a lease grant in this run, are synced before the node gives any
+	// grant. Leases on other nodes may still rely on grants of the previous process, and this one does not know who
+	// holds them. So it neither votes nor campaigns until all of those must have expired.
 	boot, earlierGrant, err := n.dir.NextBoot(liveness.LongestFirm(clusterMap.Settings.Leases()))
 	if err != nil {
 		return err
@@ -107,6 +109,9 @@ func (n *Node) assemble() error {
 	return nil
 }
 
+// openEngine opens the Pebble state engine of a cluster member, and creates its flusher. The engine must exist already,
+// since it was created when the node joined. Each finished flush wakes the flusher, which then truncates the Raft logs.
+// A fatal error of the engine stops the node.
 func (n *Node) openEngine(m *backend) error {
 	var err error
 	m.engine, err = pebble.Open(n.dir.StatePath(), pebble.Options{
@@ -124,6 +129,7 @@ func (n *Node) openEngine(m *backend) error {
 			}
 		},
 		Fatal: func(err error) {
+			// Goroutines that are in a failed engine never return, so the shutdown must know not to wait for them.
 			n.engineOnce.Do(func() { close(n.engineFailed) })
 			n.failDisk(err)
 		},
@@ -135,7 +141,9 @@ func (n *Node) openEngine(m *backend) error {
 	return nil
 }
 
-// buildCore builds core i with its share of the replicas.
+// buildCore creates core i and its event loop, and gives it the recovered replicas of the shards that it owns. metas
+// are all replicas in the engine, and logged all those in the Raft logs. cfg has the settings that all cores share. The
+// node's memory budgets are divided evenly among the cores.
 func (n *Node) buildCore(
 	m *backend, i int, metas []inventory.ShardMeta, logged []raftlog.RecoveredReplica, cfg core.Config,
 ) error {
@@ -163,7 +171,8 @@ func (n *Node) buildCore(
 	return l.core.AddReplicas(shards, slices.DeleteFunc(slices.Clone(logged), foreign))
 }
 
-// Activate implements [membership.Host].
+// Activate implements [membership.Host]. It opens and starts the backend of a running node that has just become a
+// member of a cluster. An error stops the node.
 func (h host) Activate() error {
 	if err := h.markIfUntrustworthy(h.assemble()); err != nil {
 		h.Fail(err)
@@ -173,8 +182,10 @@ func (h host) Activate() error {
 	return nil
 }
 
-// launch starts the backend, once no other node has found this data directory to be an old copy. Until then peers can
-// connect, but get no answers: a node that has forgotten its votes and entries must not take part in Raft.
+// launch starts the backend's goroutines, after the other nodes have been asked whether this data directory is an
+// outdated copy, such as a restored disk image. Until then peers can connect, but get no answers: a node that has
+// forgotten its votes and entries must not take part in Raft. The check runs in the background, and stops the node if
+// it fails.
 func (n *Node) launch(m *backend) {
 	addresses := n.admission.AddressesToAsk()
 	if len(addresses) == 0 {
@@ -191,7 +202,8 @@ func (n *Node) launch(m *backend) {
 	})
 }
 
-// takePart starts the goroutines of the backend.
+// takePart makes the node an active member of its cluster. It starts failure detection, the log writers, the core loops
+// and all background services. A fatal error in one of them stops the node.
 func (n *Node) takePart(m *backend) {
 	n.takesPart.Store(true)
 	t := n.Topology()
@@ -227,8 +239,9 @@ func (n *Node) takePart(m *backend) {
 	n.group.Start(func() { n.Invalidations.Maintain(n.ctx, n.Doze) })
 }
 
-// close closes the logs and the engine, after their goroutines have ended. An engine that has failed stays open:
-// goroutines that met the failure are in it for ever, and Pebble panics if it is closed while they read.
+// close closes the logs, the search indexes and the engine, after their goroutines have ended. An engine that has
+// failed stays open: the goroutines that hit the failure are blocked in it forever, and Pebble panics if it is closed
+// while they read.
 func (m *backend) close(engineFailed <-chan struct{}) error {
 	var errs []error
 	for _, w := range m.writers {
@@ -246,15 +259,16 @@ func (m *backend) close(engineFailed <-chan struct{}) error {
 	return errors.Join(errs...)
 }
 
-// newSeed returns a random number that owes nothing to the data directory or the clock.
+// newSeed returns a random number that is independent of the data directory or the clock.
 func newSeed() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// checkOwnMap returns an error if this program does not support the newest map, which is in the meta shard's replica.
-// The copy of the map in the data directory may be older.
+// checkOwnMap returns an error if the cluster map in this node's replica of the meta shard needs a higher feature level
+// than this program supports, as after a downgrade. The map file in the data directory may be older, so checking that
+// file is not enough.
 func checkOwnMap(e engine.Engine) error {
 	encoded, err := layout.ReadMap(e)
 	if err != nil {

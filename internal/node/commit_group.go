@@ -32,7 +32,8 @@ type commitGroup struct {
 	written, durable uint64
 }
 
-// deferrable reports whether requests may wait in a group. Steps of cross-shard transactions do not: they hold locks.
+// deferrable reports whether all requests may wait in a [commitGroup], and returns their size if so. Only writes may.
+// Steps of cross-shard transactions may not, because those transactions hold locks meanwhile.
 func deferrable(requests []*replica.Request) (bytes int, ok bool) {
 	for _, r := range requests {
 		if !r.Writes() || r.EndsTransactions() {

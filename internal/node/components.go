@@ -51,7 +51,8 @@ type components struct {
 	transport   *transport.Transport
 }
 
-// wireCommands builds the components that execute clients' commands.
+// wireCommands constructs the components that serve clients' commands, such as pub/sub, search, scripts, blocking
+// commands and the cross-shard executor. It starts none of them. boot is the id of this start of the node.
 func (n *Node) wireCommands(boot katakv.BootID) {
 	h := host{n}
 	n.Activity = activity.New(activity.Config{
@@ -75,7 +76,9 @@ func (n *Node) wireCommands(boot katakv.BootID) {
 	})
 }
 
-// wireOperations builds the components that change the cluster and copy its data.
+// wireOperations constructs the components that change the cluster map and copy data: Raft snapshots, audits, backups,
+// standby replication, the archive and client steering. It starts none of them. archiveKeys is nil if the archive is
+// not encrypted.
 func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	h, log, rate := host{n}, n.cfg.Logger, n.cfg.SnapshotBytesPerSecond
 	n.sender, n.receiver = snapshots.NewSender(h, rate, log), snapshots.NewReceiver(h, n.machine, log)
@@ -99,7 +102,8 @@ func (n *Node) wireOperations(archiveKeys *archive.Keys) {
 	})
 }
 
-// wirePeers builds the components that connect the node to its cluster. It needs those of wireOperations.
+// wirePeers constructs the membership components and the transport, which connect the node to its cluster. It must run
+// after wireOperations, whose components it uses.
 func (n *Node) wirePeers() {
 	cfg := &membership.Config{
 		Host: host{n}, Machine: n.machine, Group: n.group, Logger: n.cfg.Logger, Change: n.Changes.Change,
@@ -112,6 +116,7 @@ func (n *Node) wirePeers() {
 		MapVersion: n.Directory.MapVersion, Resolve: n.Directory.Resolve, Admit: n.admission.Admit,
 		Outdated: n.admission.Outdated, Handler: peerHandler{n, n.Directory, n.Joiner},
 	})
+	// Membership and transport depend on each other. The membership components keep cfg, so they see this field.
 	cfg.Transport = n.transport
 }
 

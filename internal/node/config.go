@@ -71,12 +71,12 @@ type Config struct {
 	// Without it nothing is encrypted.
 	ArchiveKeyFile string
 
-	// LoadTime is set for a new node that only loads Redis's files: it is the present, in milliseconds since 1970.
-	// As in a Redis that loads, nothing expires. The clocks of the shards start when the directory is opened again.
-	// The log is not synced: the caller syncs the directory after Stop, and discards it after a crash.
+	// LoadTime is nonzero only for a new node that does nothing but load Redis's files. It is the current time in Unix
+	// milliseconds. As in a Redis that is loading, no key expires. The shards' clocks start when the directory is
+	// opened again. The log is not synced: the caller syncs the directory after Stop, and discards it after a crash.
 	LoadTime int64
 
-	// Follow is for another cluster, if the own one follows it.
+	// Follow is how this node connects to the primary cluster, if its own cluster is a standby.
 	Follow link.Access
 
 	Logger *slog.Logger
@@ -86,9 +86,9 @@ type Config struct {
 	CertificateExpiry func() time.Time
 }
 
-// DefaultCores returns how many cores suit a number of processors: two for five, rounded, since cores take two fifths
-// of the time that a node spends on writes. On two processors a second core costs a tenth, since each then handles
-// fewer events at a time.
+// DefaultCores returns how many cores (event loops) suit a number of CPUs: two for every five CPUs, rounded, since the
+// cores take two fifths of a node's CPU time for writes. On two CPUs a second core costs a tenth, since each core then
+// handles fewer events in a pass.
 func DefaultCores(processors int) int { return max(1, (2*processors+2)/5) }
 
 func (cfg *Config) setDefaults() {

@@ -7,7 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// control runs the cluster's controller until the node stops. It acts only while this node leads the meta shard.
+// control is the goroutine that drives the cluster's controller and the search for restore points, until the node
+// stops. Both are state machines that act only while this node leads the meta shard. They are stepped after each tick,
+// new cluster map and finished task. Tasks' callbacks run here too, so the state machines need no lock.
 func (n *Node) control() {
 	ticks := n.Doze.NewTicker(machine.ControlInterval)
 	defer ticks.Stop()
@@ -27,7 +29,8 @@ func (n *Node) control() {
 	}
 }
 
-// Run executes a task in its own goroutine. The controller's loop then calls Done.
+// Run executes a task, a batch that the node itself sends, on a new goroutine so that the caller does not block. It
+// then passes the task's Done callback to [Node.control], because only that goroutine may touch the controller's state.
 func (h host) Run(e *machine.Task) {
 	h.group.Start(func() {
 		h.execute(h.ctx, e.Batch)
@@ -42,7 +45,9 @@ func (h host) Run(e *machine.Task) {
 	})
 }
 
-// logTask logs the result of a task. The controller tries again whatever has failed.
+// logTask logs the outcome of each call in a task that the node itself has sent. A task either proposes changes of the
+// cluster map, one for each call, or has no Changes and sends requests to shards' leaders. Failures are only logged,
+// because the controller retries them.
 func (n *Node) logTask(e *machine.Task) {
 	for i := range e.Batch.Calls {
 		call := &e.Batch.Calls[i]

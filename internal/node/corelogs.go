@@ -24,7 +24,8 @@ type coreLogs struct {
 	durable []uint64
 }
 
-// logsOf returns the logs that a core needs. If there are as many logs as cores, or one, that is one.
+// logsOf returns the Raft logs that hold a core's shards. Shards are assigned to both cores and logs by their id, so if
+// the number of logs divides the number of cores, all shards of a core are in one log. Otherwise it needs all logs.
 func logsOf(core, cores int, writers []*logWriter) []*logWriter {
 	if cores%len(writers) == 0 {
 		return writers[core%len(writers):][:1]
@@ -32,7 +33,8 @@ func logsOf(core, cores int, writers []*logWriter) []*logWriter {
 	return writers
 }
 
-// put queues a batch. If the core's shards have several logs, each gets the updates of its shards, which may be empty.
+// put queues a core's log batch, whose sequence number is seq, for writing. Data directories of earlier releases have
+// several Raft logs. The batch is then split, so that each shard's updates go to that shard's log.
 func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	if len(l.writers) == 1 {
 		l.writers[0].put(core, batch, seq)
@@ -50,7 +52,8 @@ func (l *coreLogs) put(core int, batch *raftlog.Batch, seq uint64) {
 	}
 }
 
-// synced records that a log has synced its share of the batches up to seq. It returns up to which batch all logs have.
+// synced records that the log writer w has synced its share of the core's batches up to the sequence number seq. It
+// returns the highest number that all of the core's logs have synced: only batches up to that one are durable.
 func (l *coreLogs) synced(w *logWriter, seq uint64) uint64 {
 	if len(l.writers) == 1 {
 		return seq
@@ -65,9 +68,12 @@ func (l *coreLogs) stalled(limit time.Duration) bool {
 	return slices.ContainsFunc(l.writers, func(w *logWriter) bool { return w.stalled(limit) })
 }
 
-// openLogs opens all logs of the node, and returns what they hold of each replica.
+// openLogs opens and recovers the node's Raft logs, adds a log writer for each to m, and returns the Raft state that
+// they hold for each replica. There is one log, except in directories of earlier releases, which have Identity.Cores
+// logs. metas are the replicas in the engine.
 func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raftlog.RecoveredReplica, err error) {
-	// On a small disk, the next segments of all logs together take at most one step.
+	// On a small disk, the next segments of all logs together must fit into one step, a fraction of the disk reserve.
+	// The size is rounded down to whole MiB.
 	segmentBytes := min(raftlog.DefaultSegmentBytes, n.disk.fixedStep()/int64(max(n.dir.Identity().Cores, 1)))
 	options := raftlog.Options{SegmentBytes: max(segmentBytes&^(1<<20-1), 1<<20), Logger: n.cfg.Logger}
 	// The engine has the effects of the entries up to each replica's applied index. Recovery needs only their terms, to
@@ -84,6 +90,8 @@ func (n *Node) openLogs(m *backend, metas []inventory.ShardMeta) (replicas []raf
 			n.cfg.Logger.Info("truncated a torn write at the end of the raft log",
 				"log", i, "bytes", recovered.TornBytes)
 		}
+		// After each sync the writer tells the core which of its batches are durable. On a small node it also runs the
+		// core's next pass itself; see [inlineRunner].
 		var w *logWriter
 		w = newLogWriter(log, func(core int, seq uint64) {
 			l := m.loops[core]

@@ -14,8 +14,10 @@ type demand struct {
 	last  usage.Demand
 }
 
-// limitLoadSplits removes the split points for load from a node's measurements, if the cluster has shards on demand and
-// there is no demand. The controller splits a busy shard only at such a point.
+// limitLoadSplits keeps the controller from splitting busy shards when more shards would not help. It applies while
+// every node holds all data (see [placement.Map.SplitsOnDemand]), where a split adds no capacity and makes multi-slot
+// commands slower. Unless this node's recent load would gain from a split, it clears HalfLoad in replicas: the
+// controller splits a busy shard only at that slot.
 func (n *Node) limitLoadSplits(d *demand, replicas []usage.Replica) {
 	m := n.Topology().Map
 	if !m.SplitsOnDemand() {

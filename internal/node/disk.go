@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Free space is measured as often as a disk that fills at fillBytesPerSecond needs to use up what is spendable,
-	// within these limits.
+	// The interval between measurements of the free space is the time in which writes at fillBytesPerSecond would use
+	// up the spendable space, within these limits.
 	minDiskInterval, maxDiskInterval = 20 * time.Millisecond, 250 * time.Millisecond
 	fillBytesPerSecond               = 2 << 30
 
@@ -54,7 +54,8 @@ func (d *diskWatch) spendable() int64 {
 	return d.marks().Spendable(d.freeBytes.Load())
 }
 
-// fixedStep returns the step by which files are sized when they are opened. It depends only on the size of the disk.
+// fixedStep returns how much space one log segment, flush or compaction should take; see [space.Marks.Step]. The logs
+// and the engine are configured with it when they are opened, so it depends only on the size of the disk.
 func (d *diskWatch) fixedStep() int64 {
 	if total := d.totalBytes.Load(); total > 0 {
 		return space.MarksOf(total, 0).Step()
@@ -62,7 +63,9 @@ func (d *diskWatch) fixedStep() int64 {
 	return math.MaxInt64
 }
 
-// watchDisk reports a nearly full disk to the cores and the other nodes, and stops the node before the disk is full.
+// watchDisk polls the free disk space until the node stops. It reports a nearly full disk to the cores and the other
+// nodes, and stops the node before the disk is full. It polls more often as the space shrinks, so that fast writes
+// cannot fill the disk between two measurements.
 func (n *Node) watchDisk() {
 	for interval := time.Duration(0); n.Doze.Sleep(n.group.Stopped(), interval); {
 		if interval = maxDiskInterval; !n.measureDisk() {
@@ -88,7 +91,8 @@ func (n *Node) measureDisk() bool {
 	return true
 }
 
-// measureCompactable returns how much compactions may write. They are too fast to rely on the last measurement.
+// measureCompactable returns how many bytes compactions may still write. It measures the free space anew, because
+// compactions write too fast for the last periodic measurement to be reliable.
 func (n *Node) measureCompactable() int64 {
 	free, _, err := disk.Space(n.dir.Path())
 	if err != nil { // watchDisk logs it
@@ -97,8 +101,9 @@ func (n *Node) measureCompactable() int64 {
 	return n.disk.marks().Compactable(int64(min(free, math.MaxInt64)))
 }
 
-// judgeSpace derives the status of the disk from the last measurement, and reports whether it has changed. If almost
-// nothing is free, the node stops.
+// judgeSpace decides from the last measurement whether the disk is nearly full, publishes and logs that status, and
+// reports whether it has changed. The previous status is an input, for hysteresis. If almost no space is free, it stops
+// the node before a write can fail.
 func (n *Node) judgeSpace() (changed bool) {
 	d := &n.disk
 	marks, free, before := d.marks(), d.freeBytes.Load(), d.status()

@@ -13,7 +13,7 @@ import (
 	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
-// limited has what the leaders on this node report of databases with a limit.
+// limited holds the sizes and eviction counts that this node's leaders report for databases with a size limit.
 type limited struct {
 	sizes   shardMap[atomic.Pointer[replica.DatabaseSizes]]
 	evicted atomic.Uint64
@@ -30,7 +30,8 @@ func (l *limited) record(reports []replica.DatabaseSizes) {
 	}
 }
 
-// databases returns the sizes of the databases with a limit, by internal number. Others are zero.
+// databases returns the size of each database that has a size limit, summed over the shards that this node leads and
+// indexed by internal database number. Databases without a limit are zero.
 func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
 	for _, of := range l.sizes.known() {
 		report := of.Load()
@@ -45,14 +46,15 @@ func (l *limited) databases() (sums [slot.Single + 1]DatabaseSize) {
 	return sums
 }
 
-// SharedBytes returns the size of all databases as their shared limit counts it. It is false until this node has
-// counted every shard, which requires that it leads them all.
+// SharedBytes returns the total size of all databases, as it counts toward the limit that they share. counted is false
+// until this node has a current report for every shard, which requires that it leads them all.
 func (n *Node) SharedBytes() (bytes int64, counted bool) {
 	for _, shard := range n.Topology().Map.Shards {
 		if shard.Slots == nil {
 			continue
 		}
 		report := n.limited.sizes.of(shard.ID).Load()
+		// A report for other slots is from before a split, or is the empty report of a former leader.
 		if report == nil || report.Usage.Slots != *shard.Slots {
 			return 0, false
 		}
@@ -93,7 +95,9 @@ func (e *accessStats) get(shard katakv.ShardID) *shardAccessStats {
 	return nil
 }
 
-// track records the tables that leaders report, and starts the fetch for each new leader.
+// track follows leadership changes, so that the LRU and LFU statistics for eviction survive them. It stores the table
+// that each local leader reports. A new leader's first report starts a fetch of its predecessor's table. A report
+// without a table retires the stored one, which stays available to the successor for accessStatsLife.
 func (e *accessStats) track(reports []replica.DatabaseSizes) {
 	for _, r := range reports {
 		place := e.of(r.Shard)
@@ -101,6 +105,7 @@ func (e *accessStats) track(reports []replica.DatabaseSizes) {
 		case r.AccessStats == nil && h.inUse():
 			retired := &shardAccessStats{table: h.table, retired: true}
 			place.Store(retired)
+			// The swap fails if this node has become the leader again meanwhile.
 			e.group.After(accessStatsLife, func() { place.CompareAndSwap(retired, nil) })
 		case r.AccessStats == nil:
 		case !h.inUse():
@@ -113,7 +118,9 @@ func (e *accessStats) track(reports []replica.DatabaseSizes) {
 	}
 }
 
-// receive serves a new leader's request for a page of access statistics, or merges a page and asks for the next.
+// receive handles the transfer of a shard's LRU and LFU statistics from a former leader to the new one. It answers a
+// request with one page of the table. It merges a received page if this node still leads the shard, and requests the
+// next page. Lost messages are not retried, because the statistics are only a hint for eviction.
 func (e *accessStats) receive(from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
 	case *wire.AccessStatsRequest:

@@ -17,8 +17,8 @@ import (
 // maxComputingLanes limits how many lanes run commands at a time, because a script may take 128 MiB.
 const maxComputingLanes = 8
 
-// driverLife is for how long a goroutine takes further lanes. Growing a new stack for each would add a tenth to the CPU
-// time of a short script.
+// driverLife is how long a goroutine that has driven one lane stays available for further lanes. Growing a new stack
+// for each lane would add a tenth to the CPU time of a short script.
 const driverLife = time.Second
 
 var errStopped = katakv.Errorf(katakv.CodeClusterDown,
@@ -35,7 +35,9 @@ type executorHost struct {
 // ClusterTime returns the time on which the nodes agree.
 func (h executorHost) ClusterTime() (now int64, agreed bool) { return h.machine.ClusterTime() }
 
-// Compute keeps the engine open while run reads a snapshot.
+// Compute implements [executor.Host]. It calls run, which executes cross-shard commands, with a snapshot of the local
+// engine, and keeps the engine open meanwhile. If the engine is not open or the node is stopping, run gets nil and
+// reads from the shards' leaders instead. At most maxComputingLanes calls run at a time, to bound scripts' memory.
 func (h executorHost) Compute(run func(engine.Reader)) {
 	h.computing <- struct{}{}
 	defer func() { <-h.computing }()
@@ -53,7 +55,9 @@ func (h executorHost) Compute(run func(engine.Reader)) {
 	run(snapshot)
 }
 
-// Drive runs a lane on a goroutine of its own.
+// Drive implements [executor.Host]. It hands a lane, a queue of dependent cross-shard commands, to an idle goroutine or
+// else to a new one. If the node is stopping, it drives the lane on the caller's goroutine, so that the lane's commands
+// still get their error replies.
 func (h executorHost) Drive(l *executor.Lane) {
 	select {
 	case h.idleDrivers <- l:
@@ -64,7 +68,8 @@ func (h executorHost) Drive(l *executor.Lane) {
 	}
 }
 
-// driveLanes drives a lane, and further ones until driverLife is over.
+// driveLanes is a short-lived worker goroutine of the cross-shard executor. It runs l to its end, and then accepts
+// further lanes until driverLife has passed. Reusing the goroutine saves the cost of growing a new stack for each lane.
 func (h executorHost) driveLanes(l *executor.Lane) {
 	life := clock.NewTimer(driverLife)
 	defer life.Stop()
@@ -80,6 +85,9 @@ func (h executorHost) driveLanes(l *executor.Lane) {
 	}
 }
 
+// drive executes the batches that a lane of the cross-shard executor produces, one at a time, until it has no more.
+// While the node is stopping it fails each batch instead of leaving the loop, so that the lane still finishes and
+// answers its clients.
 func (h executorHost) drive(l *executor.Lane) {
 	for batch := l.Next(); batch != nil; batch = l.Next() {
 		select {
@@ -91,13 +99,16 @@ func (h executorHost) drive(l *executor.Lane) {
 	}
 }
 
-// executeStage executes a batch that needs no ordering by package pipeline.
+// executeStage executes one stage of a pipeline, a batch whose calls need no further ordering, and waits for its
+// replies. A transaction or script that needs keys of several shards at once goes to the cross-shard executor, and
+// anything else to [Node.execute]. Cross-shard scripts are recorded for the activity summary.
 func (n *Node) executeStage(ctx context.Context, stage router.Batch) {
 	if !executor.Needed(&stage) || n.Topology().Map == nil {
 		n.execute(ctx, stage)
 		n.recordRefusedScripts(stage.Calls)
 		return
 	}
+	// The executor asks the batch's Client whether the caller has gone. Without a connection, ctx decides.
 	if stage.Client == nil {
 		stage.Client = &waiter{ctx: ctx}
 	}
@@ -123,7 +134,9 @@ func (n *Node) recordRefusedScripts(calls []router.Call) {
 	}
 }
 
-// recordScripts takes a copy of the operation, because EachScript may rebuild it.
+// recordScripts adds the cross-shard scripts in op to the activity summary. With undeclared set, it records those whose
+// declared keys are in one shard, and which must therefore have used undeclared keys. Otherwise it records those whose
+// declared keys span shards. op is a copy, because EachScript may rebuild it.
 func (n *Node) recordScripts(op command.Operation, undeclared bool) {
 	txn.EachScript(&op, func(script *command.Operation) {
 		inOneShard := script.NumKeys() == 0 || n.Topology().InOneShard(script)

@@ -29,7 +29,9 @@ type flusher struct {
 	wake    chan struct{} // has a token when a flush has ended
 }
 
-// run flushes the engine when a log is large or flushInterval has passed, and truncates the logs after each flush.
+// run flushes the state engine when a Raft log exceeds logPressureBytes or flushInterval has passed, until stop is
+// closed. The engine has no write-ahead log, so log entries can be deleted only once their effects are flushed. After
+// each flush run therefore truncates the logs.
 func (f *flusher) run(stop <-chan struct{}) error {
 	pressure := f.gate.NewTicker(logPressureInterval)
 	defer pressure.Stop()
@@ -55,7 +57,9 @@ func (f *flusher) run(stop <-chan struct{}) error {
 	}
 }
 
-// EmptyCaches frees the memory of the state engine that an idle node does not need. It returns early if the node stops.
+// EmptyCaches flushes the state engine and drops its caches, so that an idle node can return the memory to the
+// operating system. The work runs in the node's goroutine group, which keeps the engine open. The caller stops waiting
+// if the node stops, because a call into a failed engine never returns.
 func (n *Node) EmptyCaches() {
 	m, done := n.backend.Load(), make(chan struct{})
 	started := m != nil && n.takesPart.Load() && n.group.Start(func() {

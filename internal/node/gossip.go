@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Own returns the part of this node's gossip that the machine does not know.
+// Own returns the fields of this node's gossip message that come from its components, such as the disk status, the
+// archive lag and the replicas' sizes. [machine.Machine.Gossip] adds the rest and sends the message.
 func (h host) Own() wire.Gossip {
 	archivedUntil, archiveProblem := h.Archive.Gossip()
 	disk := h.disk.status()
@@ -45,7 +46,8 @@ func (n *Node) IndexBuildsOf(id katakv.NodeID) (count, percent int) {
 // ClockOffsetOf returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
 func (n *Node) ClockOffsetOf(id katakv.NodeID) time.Duration { return n.machine.ClockOffset(id) }
 
-// ClockStepsOf returns the step of a node's wall clock that it does not follow yet, and its latest recent step.
+// ClockStepsOf returns two jumps of a node's wall clock: held is one that key expiry does not follow yet, and recent is
+// the latest recent one.
 func (n *Node) ClockStepsOf(id katakv.NodeID) (held, recent time.Duration) {
 	steps := n.machine.ClockSteps(id)
 	return steps.Held, steps.Recent

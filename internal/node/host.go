@@ -41,7 +41,8 @@ func (h host) Time() replica.Time {
 // Send hands a message to the transport.
 func (h host) Send(to katakv.NodeID, message wire.Message) bool { return h.transport.Send(to, message) }
 
-// Broadcast sends a message to all other nodes if the cluster has a feature level, and returns to how many.
+// Broadcast sends a message to all other nodes, and returns for how many the transport has accepted it. It sends
+// nothing while the cluster's feature level is below level, because older nodes may not understand the message.
 func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
 	t := h.Topology()
 	if t.Map == nil || t.Map.FeatureLevel < level {
@@ -55,7 +56,8 @@ func (h host) Broadcast(level katakv.FeatureLevel, m wire.Message) (sent int) {
 	return sent
 }
 
-// Peers implements [channels.Network].
+// Peers implements [channels.Network]. It returns the other nodes, and those of them that are suspected to be down. It
+// returns none until the feature level allows the exchange of subscriber counts.
 func (h host) Peers() (all, suspects []katakv.NodeID) {
 	t := h.Topology()
 	if t.Map == nil || t.Map.FeatureLevel < feature.SubscriberCounts {
@@ -78,7 +80,7 @@ func (h host) Leading() []wire.Leading {
 	return h.router.Leading()
 }
 
-// ReportWritten makes the cores report what they write, or not any more.
+// ReportWritten turns the cores' reports of written keys on or off. Client-side caching needs them for invalidations.
 func (h host) ReportWritten(wanted bool) {
 	for _, c := range h.backend.Load().loops {
 		c.Put(machine.Event{Do: func(state *core.Core) error { state.ReportWritten(wanted); return nil }})
@@ -127,7 +129,8 @@ func (h host) SetGrants(grants map[katakv.NodeID]replica.Grant) { h.grants.Store
 // Grants returns the lease grants of other nodes.
 func (h host) Grants() map[katakv.NodeID]replica.Grant { return *h.grants.Load() }
 
-// ClockChanged logs a step of the wall clock.
+// ClockChanged logs a jump of the wall clock, and what key expiry does about it: it ignores the jump at first, and
+// follows the new time only if the jump lasts.
 func (h host) ClockChanged(change machine.ClockChange) {
 	log := h.cfg.Logger.With("step", change.Distance.Round(time.Second))
 	switch change.Outcome {
@@ -141,7 +144,8 @@ func (h host) ClockChanged(change machine.ClockChange) {
 	}
 }
 
-// Judged logs that a node is suspected, or answers again.
+// Judged is called when the failure detector begins or ceases to suspect a node. It logs the change and notifies
+// package steering.
 func (h host) Judged(v liveness.Verdict) {
 	h.Steering.SignalMembersChanged()
 	if v.Suspect {

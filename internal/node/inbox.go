@@ -45,7 +45,8 @@ func (b *inbox) Put(e machine.Event) bool {
 	return added
 }
 
-// add is Put without waking the core loop.
+// add queues an event for the core without waking its loop, and returns false if the inbox is closed. For a batch of
+// Raft messages it blocks while maxInboxBatches are queued, which applies backpressure to the peer's connection.
 func (b *inbox) add(e machine.Event) bool {
 	b.mu.Lock()
 	if e.Raft != nil {
@@ -54,6 +55,7 @@ func (b *inbox) add(e machine.Event) bool {
 		}
 		b.mu.batches++
 	}
+	// The commit group waits for the previous log sync, and learns of its end from this event.
 	b.mu.group.durable = max(b.mu.group.durable, e.Durable)
 	closed := b.mu.closed
 	if !closed {
@@ -89,7 +91,8 @@ func (b *inbox) putRequests(requests []*replica.Request) bool {
 	return !closed
 }
 
-// recordWritten must be called before a batch is handed to the log, which later puts an event with its number.
+// recordWritten tells the commit group that log batch seq is about to be synced, so that new writes wait for that sync.
+// It must be called before the batch is handed to the log, which later puts an event with its number.
 func (b *inbox) recordWritten(seq uint64) {
 	now := clock.BootByNow()
 	b.mu.Lock()
@@ -105,7 +108,8 @@ func (b *inbox) releaseDue(now time.Duration) {
 	}
 }
 
-// release is releaseDue without waking the core loop. It reports whether there are new events.
+// release moves the deferred writes of the [commitGroup] to the core's events if they have nothing left to wait for,
+// and reports whether it did. It does not wake the core loop: the caller must do that, or run the pass itself.
 func (b *inbox) release(now time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,7 +134,8 @@ func (b *inbox) stampLocked() {
 	}
 }
 
-// WaitingSince returns when the oldest event arrived that the core has not taken; zero: there is none.
+// WaitingSince returns the arrival time, by clock.Boot, of the oldest event that the core has not taken yet, or zero if
+// there is none. It shows whether the core is stuck. Writes that are deferred in the commit group do not count.
 func (b *inbox) WaitingSince() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,7 +150,9 @@ func (b *inbox) Wake() {
 	notify(b.wake)
 }
 
-// take returns all events, and when the oldest arrived. It keeps spare, emptied, for the next ones.
+// take removes all queued events for the core's next pass, and returns them with the arrival time of the oldest. spare
+// is the slice of the previous pass, which is reused for the next events. Producers that were blocked at
+// maxInboxBatches are woken.
 func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.Duration) {
 	clear(spare)
 	b.mu.Lock()
@@ -159,8 +166,8 @@ func (b *inbox) take(spare []machine.Event) (events []machine.Event, since time.
 	return events, since
 }
 
-// close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that are
-// left.
+// close makes the inbox refuse events, and wakes callers of Put that wait for capacity. It returns the events that no
+// pass has taken, including deferred writes, so that the caller can reject their requests.
 func (b *inbox) close() []machine.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()

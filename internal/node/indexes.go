@@ -13,7 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/engine/pebble"
 )
 
-// openIndexes opens the search indexes. The cores need them before they replay the log.
+// openIndexes opens the search indexes. The cores need them before they replay the log. The indexer calls Resume when
+// it has worked off a shard's backlog of changed keys, and the callback passes that on to the shard's core.
 func (n *Node) openIndexes(m *backend) (err error) {
 	m.indexes, err = indexing.Open(indexing.Config{
 		Dir: filepath.Join(n.dir.StatePath(), pebble.SearchName), Engine: m.engine, MemoryBytes: n.cfg.MemoryBytes,
@@ -48,7 +49,8 @@ func (h host) IndexSources(shard katakv.ShardID) []katakv.NodeID {
 // ReserveBandwidth implements [indexing.Cluster].
 func (h host) ReserveBandwidth(bytes int) time.Duration { return h.sender.Reserve(bytes) }
 
-// receiveIndexTransfer keeps the connection free while a request is served.
+// receiveIndexTransfer handles a peer's message about copying a search index. It uses a new goroutine, because serving
+// a request may block, and the connection's reader must not.
 func (n *Node) receiveIndexTransfer(from katakv.NodeID, m *wire.IndexTransfer) {
 	n.group.Start(func() { n.backend.Load().indexes.Receive(n.ctx, from, m) })
 }

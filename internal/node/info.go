@@ -64,7 +64,7 @@ type Metrics struct {
 	// on this node have evicted.
 	Databases [slot.Single + 1]DatabaseSize
 	Evicted   uint64
-	// Gaps has, for each other node, how old its signs of life became.
+	// Gaps has, for each other node, a histogram of the times between its answers to probes.
 	Gaps []liveness.Gaps
 	// Delay is the longest delay of this process in the last ten to twenty seconds.
 	Delay time.Duration
@@ -110,7 +110,8 @@ func (n *Node) Metrics() Metrics {
 	return out
 }
 
-// Info returns the facts that the INFO command shows about this node.
+// Info returns this node's sections of the INFO command, with Redis's field names where they exist. Every node reports
+// the role master, because each accepts writes. On a standby cluster it reports the role of a Redis replica instead.
 func (n *Node) Info() []Section {
 	t, x := n.Topology(), n.Metrics()
 	replication := Section{Name: "Replication", Fields: []Field{
@@ -121,6 +122,7 @@ func (n *Node) Info() []Section {
 		{"master_repl_offset", strconv.FormatUint(x.Applied, 10)},
 	}}
 	if f := n.Standby.Replicator().Status(); f != nil {
+		// followInfo replaces the first field, the role.
 		replication.Fields = append(followInfo(f), replication.Fields[1:]...)
 	}
 	storage := Section{Name: "Persistence", Fields: []Field{
@@ -223,7 +225,9 @@ func (n *Node) Checksums() ([]Checksum, error) {
 	return rows, nil
 }
 
-// followInfo returns the fields with which a replica of Redis describes its master.
+// followInfo returns the INFO replication fields for a node of a standby cluster. It describes the primary cluster as a
+// Redis replica describes its master, so that Redis tools can monitor the link. -1 seconds means that the lag is
+// unknown.
 func followInfo(f *link.Status) []Field {
 	other, err := placement.ParseFollowed(f.Follow)
 	if err != nil {

@@ -30,12 +30,14 @@ func newInlineRunner(cores []*coreLoop, logs []*logWriter, replies []*replyLoop)
 	return &inlineRunner{core: cores[0], log: logs[0], replies: replies[0]}
 }
 
-// synced is called by the log writer, with the event that reports its sync.
+// synced runs on the log writer's goroutine after a sync, and does the work that the sync has unblocked, which saves
+// waking two other goroutines. It runs the core's pass for the durable event, delivers the replies, and runs another
+// pass for the writes that were deferred meanwhile.
 func (r *inlineRunner) synced(durable machine.Event) {
 	if !r.core.add(durable) {
 		return
 	}
-	// The log writer goes on only while no batch waits, since that batch's sync would be delayed. Every path from here
+	// The log writer continues only while no batch waits, since that batch's sync would be delayed. Each path from here
 	// must call unclaim: the pass may have claimed the reply loop, which then sleeps although replies are queued.
 	if !r.tryPass(true) || r.log.hasBatches() {
 		r.replies.unclaim()
@@ -47,7 +49,9 @@ func (r *inlineRunner) synced(durable machine.Event) {
 	}
 }
 
-// tryPass runs a pass, or else wakes the core's goroutine and returns false.
+// tryPass runs a pass of the core on the log writer's goroutine, and reports whether it did. If a log batch waits to be
+// written, or the core is in a pass or has stopped, it wakes the core's own goroutine instead. answers says that the
+// caller will deliver the pass's replies itself, so the reply loop need not be woken.
 func (r *inlineRunner) tryPass(answers bool) (ran bool) {
 	if !r.log.hasBatches() && r.core.owner.TryLock() {
 		r.answers = answers
@@ -61,8 +65,8 @@ func (r *inlineRunner) tryPass(answers bool) (ran bool) {
 	return ran
 }
 
-// beforeAnswers is called at the end of each pass. Claiming the replies only now lets those from other nodes go out
-// during a long pass.
+// beforeAnswers is called at the end of each pass, before its replies are queued. If the log writer will deliver them,
+// it keeps the reply loop asleep. Doing so only now lets replies from other nodes go out during a long pass.
 func (r *inlineRunner) beforeAnswers() {
 	if r != nil && r.answers {
 		r.replies.claim()

@@ -14,7 +14,8 @@ func (n *Node) logMembers(r replica.Reconfigured) {
 		"voters", n.namesOf(r.Shard, r.Members.GetVoters()), "learners", n.namesOf(r.Shard, r.Members.GetLearners()))
 }
 
-// namesOf returns the nodes of replicas. A replica that is not in the newest map appears by its own id.
+// namesOf translates the ids of a shard's replicas into the names of their nodes, for a log message. A replica that is
+// not in the newest cluster map appears by its own id.
 func (n *Node) namesOf(shard katakv.ShardID, replicas []uint64) []string {
 	s := n.Topology().Map.Shard(shard)
 	names := make([]string, len(replicas))
@@ -30,7 +31,8 @@ func (n *Node) namesOf(shard katakv.ShardID, replicas []uint64) []string {
 	return names
 }
 
-// logSilence logs that a node does not answer, as a warning unless it has said that it stops.
+// logSilence logs that the failure detector suspects a peer. That is a warning, unless the peer's last gossip has
+// announced a graceful shutdown. Nothing is logged for a peer that was removed from the cluster.
 func (n *Node) logSilence(id katakv.NodeID) {
 	address, known := n.Directory.Resolve(id)
 	switch gossip := n.machine.LastGossip(id); {
@@ -51,7 +53,9 @@ const (
 	outageTimeout = 10 * time.Second
 )
 
-// logReadiness logs when every shard has a leader, and when some have had none for outageTimeout, until the node stops.
+// logReadiness logs changes of the cluster's availability until the node stops. It logs once when every shard has a
+// leader, at startup and after each reported outage. It warns once when some shard has had no leader for outageTimeout,
+// so that ordinary elections cause no message.
 func (n *Node) logReadiness() {
 	served, warned, since := false, false, clock.Monotonic()
 	for n.Doze.Sleep(n.ctx.Done(), readinessInterval) {
@@ -76,7 +80,8 @@ func (n *Node) logReadiness() {
 	}
 }
 
-// warnOfOutage logs what to do about shards without a leader.
+// warnOfOutage logs that shards have no leader, with advice for the operator. If this node and the peers that it hears
+// from are no majority, the peers' addresses may have changed, so the advice also mentions --join.
 func (n *Node) warnOfOutage(err error) {
 	missing, heard := n.Directory.Unheard()
 	if len(heard)+1 > len(missing) {

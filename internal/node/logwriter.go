@@ -25,8 +25,8 @@ const tidyInterval = 200 * time.Millisecond
 const busyTidyBatches, conservingTidyBatches = 1024, 16
 
 // logYields is how often a log writer lets other goroutines run before it takes the waiting batches. So the batches of
-// a few more passes share one write and one sync. Measured, that saves a tenth of the processor time of a write and
-// gives as much more throughput.
+// a few more passes share one write and one sync. Measured, that saves a tenth of the CPU time of a write and raises
+// the throughput by as much.
 const logYields = 4
 
 // release says that the state engine has a replica on disk up to an index.
@@ -113,7 +113,9 @@ func (w *logWriter) takeWrites() (writes slowness.Writes) {
 	return writes
 }
 
-// run writes batches until stop is closed. After an error the log can no longer be trusted.
+// run is the log writer's goroutine: it writes and syncs the queued batches until stop is closed. It also tidies the
+// log, which deletes obsolete segments, whenever it is idle. Under constant load it tidies after a number of writes,
+// and more often if the disk is nearly full. After an error the log can no longer be trusted.
 func (w *logWriter) run(stop <-chan struct{}) error {
 	idle := clock.NewTimer(tidyInterval)
 	defer idle.Stop()
@@ -142,6 +144,7 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 			}
 			w.publish()
 		}
+		// An idle node frees the log's buffers, and its timer fires less often.
 		if tidy && w.gate.Dozing() {
 			w.log.ReleaseBuffers()
 		}
@@ -150,7 +153,9 @@ func (w *logWriter) run(stop <-chan struct{}) error {
 	}
 }
 
-// write appends all batches that wait, with one write and one sync, and then lets the cores know that they are durable.
+// write appends all queued batches to the Raft log, with one write and one sync, and then notifies the cores that they
+// are durable. It first yields the CPU a few times, so that more batches share the sync. It also passes on which
+// entries the log may delete, and runs a requested probe of the disk.
 func (w *logWriter) write() error {
 	for range logYields {
 		runtime.Gosched()
@@ -182,7 +187,9 @@ func (w *logWriter) write() error {
 	return nil
 }
 
-// timedAppend makes batches durable, or probes the disk if there are none, and records how long that took.
+// timedAppend appends and syncs batches, or makes a probe write to measure an idle disk if there are none. It publishes
+// the start time while the write runs, so that [logWriter.stalled] can detect a hung disk. It records the duration for
+// the metrics and for the detection of slow nodes.
 func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 	began, before := clock.Monotonic(), w.log.WrittenBytes()
 	w.began.Store(int64(began))
@@ -202,8 +209,8 @@ func (w *logWriter) timedAppend(batches []*raftlog.Batch) (err error) {
 	return err
 }
 
-// stalled reports whether the current write has taken longer than limit, plus an allowance for its size. Tidying
-// counts only while it delays a batch.
+// stalled reports whether the log's disk seems hung: the current write has taken longer than limit, plus an allowance
+// for its size. Tidying the log counts as such a write only while a batch waits behind it.
 func (w *logWriter) stalled(limit time.Duration) bool {
 	began := w.began.Load()
 	w.mu.Lock()

@@ -54,7 +54,9 @@ func (l *coreLoop) markBusy() { l.busyUntil.Store(int64(clock.BootByNow() + repl
 // Busy reports whether the core has recently reported large work.
 func (l *coreLoop) Busy() bool { return clock.BootByNow() < time.Duration(l.busyUntil.Load()) }
 
-// run handles events until stop is closed. It returns nil then, or earlier the reason why the node must stop.
+// run is a core's goroutine: it runs a pass whenever its inbox wakes it. Before each pass it yields the CPU, so that
+// more requests arrive and share the pass. It returns nil once stop is closed, or earlier the error with which the node
+// must stop.
 func (l *coreLoop) run(stop <-chan struct{}) error {
 	for running := true; running; {
 		select {
@@ -75,7 +77,9 @@ func (l *coreLoop) run(stop <-chan struct{}) error {
 	return l.failure
 }
 
-// pass gives the core all events that wait. It returns false if the core has stopped. The caller holds owner.
+// pass runs one pass of the core over all events in its inbox, and records the queueing and processing times. It
+// returns false if the core has stopped. An error, or a panic that reports lost data (see [Node.explainPanic]), stops
+// the core and is kept in l.failure. The caller holds owner.
 func (l *coreLoop) pass() (running bool) {
 	if l.stopped {
 		return false
@@ -119,7 +123,9 @@ func (l *coreLoop) PutLater(after time.Duration, e machine.Event) {
 	})
 }
 
-// Passed counts, logs and publishes what a pass has produced.
+// Passed implements [machine.Core]. It distributes a pass's side effects to the node's components: log messages,
+// snapshots pinned for backups, keyspace events, cache invalidations and statistics. It runs before the pass's replies
+// are sent, so a pinned snapshot is stored before its requester can ask for it.
 func (l *coreLoop) Passed(fx core.Effects) {
 	for _, r := range fx.Reconfigured {
 		l.node.logMembers(r)
@@ -152,7 +158,8 @@ func (l *coreLoop) Stream(s core.SnapshotSend) { l.node.sender.Start(l, s) }
 // Audit computes a checksum in its own goroutine.
 func (l *coreLoop) Audit(a *replica.Audit) { l.node.auditor.start(l, *a) }
 
-// Do carries out work in its own goroutine.
+// Do implements [machine.Core]. It runs disk work that would block the core on a new goroutine, such as installing a
+// Raft snapshot or making a split durable, and reports the completion to the core. An error stops the node.
 func (l *coreLoop) Do(w *machine.Work) {
 	l.node.group.Start(func() {
 		if err := w.Run(l.node.backend.Load().engine); err != nil {
@@ -163,19 +170,22 @@ func (l *coreLoop) Do(w *machine.Work) {
 	})
 }
 
-// maxCounts limits how many requests that count keys run at a time, so that processors stay free for others.
+// maxCounts limits how many requests that count keys run at a time, so that CPUs stay free for others.
 const maxCounts = 2
 
 // counting limits the requests that count keys, and reading those that read many keys. They are separate, so that reads
 // need not wait for counts, which take longer.
 var counting, reading = semaphore.NewWeighted(maxCounts), semaphore.NewWeighted(maxCounts)
 
-// longQueueWait is how long a long read may be queued before the node checks whether its client has gone, and may have
-// asked again. Before that a client that has closed only its sending side, which counts as gone, gets its answer.
+// longQueueWait is how long a long read may be queued before the node checks whether its client has disconnected, and
+// perhaps retried. The check is not made earlier, because a client that has closed only its sending side also counts as
+// disconnected, and should get its answer.
 const longQueueWait = 500 * time.Millisecond
 
-// RunLongRead answers a long read in a goroutine of its own, once fewer than maxCounts of its kind run. If nobody waits
-// for the answer by then, the read is dropped.
+// RunLongRead implements [machine.Core]. It executes a read that would block the core for too long, such as KEYS or the
+// read of a large collection, on a new goroutine. At most maxCounts reads of named keys run at a time, and as many
+// other long reads. Searches have their own path. A read that was queued for long is dropped if its client no longer
+// waits.
 func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 	if c.Request().Searches() {
 		l.node.answerSearch(c)
@@ -189,6 +199,7 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 			return
 		}
 		done := c.Answer(goOn)
+		// The read has met a key that is locked or may have expired. The core must evaluate it like a write.
 		if c.NeedsLeader() {
 			l.Submit([]*replica.Request{done.Request})
 			return
@@ -204,6 +215,7 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 			defer limiter.Release(1)
 		}
 		answer()
+		// The semaphore stays held while the send queues to other nodes are full, which delays the next long read.
 		for c.Reads() && goOn() && n.machine.Clogged() { // another answer now would only take memory
 			<-clock.After(machine.RouterInterval)
 		}
@@ -213,7 +225,9 @@ func (l *coreLoop) RunLongRead(c *replica.LongRead) {
 	}
 }
 
-// answerSearch answers a search in a goroutine of its own.
+// answerSearch runs a search on one shard's index on a new goroutine, outside the core, and passes the reply to the
+// router. It first waits while the send queues to other nodes are full, since another large reply would only take
+// memory.
 func (n *Node) answerSearch(c *replica.LongRead) {
 	gone := func() bool { return !n.machine.Awaited(c.Request()) }
 	started := n.group.Start(func() {
@@ -229,10 +243,13 @@ func (n *Node) answerSearch(c *replica.LongRead) {
 	}
 }
 
-// Measure counts what databases hold in a goroutine of its own, once fewer than maxCounts counts run.
+// Measure implements [machine.Core]. It scans a shard on a new goroutine to find the sizes of the databases that have a
+// size limit, and passes the result to the core. It shares the limit of maxCounts with the requests that count keys. A
+// read error stops the node.
 func (l *coreLoop) Measure(m *kv.Measure) {
 	n := l.node
 	started := n.group.Start(func() {
+		// Acquire fails only if the node is stopping. Run is called even then, to close its engine snapshot.
 		if counting.Acquire(n.ctx, 1) == nil {
 			defer counting.Release(1)
 		}
@@ -250,13 +267,14 @@ func (l *coreLoop) Measure(m *kv.Measure) {
 	}
 }
 
-// coreAnswered gives answers to the router that a core has made outside of its passes.
+// coreAnswered passes replies to the router that were produced for a core outside of its passes.
 func (n *Node) coreAnswered(completions []replica.Completion) {
 	n.survey.completed(completions)
 	n.machine.Answered(nil, completions)
 }
 
-// rejectStopped answers requests that arrived after their core had stopped, and were not executed.
+// rejectStopped fails requests that arrived after their core had stopped. They were not executed, so the error is "not
+// leader", after which a retry on another node is safe.
 func (n *Node) rejectStopped(requests []*replica.Request) {
 	completions := make([]replica.Completion, len(requests))
 	for i, r := range requests {
@@ -278,14 +296,17 @@ func (n *Node) publishKeyEvents(events []keyevent.Event) {
 	}
 }
 
-// explainPanic returns the error for the panic of a core with a ContradictionError: a replica has found proof that an
-// old copy, here or on another node, has replaced data. Any other panic goes on.
+// explainPanic converts a core's panic with a ContradictionError into an error for the operator, and re-raises any
+// other panic. Such an error proves that some node was started from an old copy of its data directory. If this node has
+// lost entries, its directory is marked as outdated. If the others have, this directory may hold the only copy of
+// acknowledged writes, and is left untouched.
 func (n *Node) explainPanic(cause any) error {
 	contradiction, ok := cause.(*replica.ContradictionError)
 	if !ok {
 		panic(cause)
 	}
 	if contradiction.Forgotten {
+		// true: the node has already exchanged messages with its peers from this old copy.
 		return n.dir.Outdate(contradiction.Error(), true)
 	}
 	return fmt.Errorf("the other nodes have lost acknowledged writes that %s still has (%w): one of them was started "+

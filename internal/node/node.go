@@ -40,7 +40,7 @@ type Node struct {
 	disk      diskWatch
 	expired   atomic.Int64 // keys that have expired in shards that this node led
 	failing   atomic.Bool
-	takesPart atomic.Bool // this node takes part: its data directory is not an old copy
+	takesPart atomic.Bool // set once the data directory is known to be no old copy, and Raft may run
 	stopping  atomic.Bool // the node is handing over the shards that it leads
 	// engineFailed is closed when the state engine has reported a fatal error. Goroutines that are in the engine then
 	// never return.
@@ -108,7 +108,8 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// openOrFail calls open in another goroutine, because open never returns if the engine finds a damaged file.
+// openOrFail runs [Node.open] and returns its result, or the node's first fatal error if that comes earlier. It uses
+// another goroutine, because open never returns if the engine finds a damaged file.
 func (n *Node) openOrFail() error {
 	opened := make(chan error, 1)
 	n.group.Start(func() { opened <- n.open() })
@@ -120,6 +121,9 @@ func (n *Node) openOrFail() error {
 	}
 }
 
+// open constructs the node's components, and completes a join that a crash has interrupted. If the node is a member of
+// a cluster, it then recovers the engine, the logs and the cores. Otherwise that happens in [host.Activate], once the
+// node has joined.
 func (n *Node) open() (err error) {
 	var archiveKeys *archive.Keys
 	if n.cfg.ArchiveKeyFile != "" {
@@ -127,6 +131,7 @@ func (n *Node) open() (err error) {
 			return err
 		}
 	}
+	// The stored boot id is that of the previous start. assemble increments it later.
 	n.wireCommands(n.dir.Identity().Boot + 1)
 	n.wireOperations(archiveKeys)
 	n.wirePeers()
@@ -157,8 +162,9 @@ func (n *Node) Start() {
 	n.group.Start(n.logReadiness)
 }
 
-// Replicas returns the state of every replica on this node, by core and shard; nil while the node waits for a cluster
-// or stops.
+// Replicas returns the state of every replica on this node, ordered by core and shard. Only a core's loop may read its
+// replicas, so Replicas queues an event for each core and waits for the answer. It returns nil while the node waits for
+// a cluster or is stopping.
 func (n *Node) Replicas() []core.Status {
 	m := n.backend.Load()
 	if m == nil {

@@ -15,7 +15,9 @@ import (
 // adoptInterval is how long a node waits before it tries again to store a cluster map after a disk error.
 const adoptInterval = time.Second
 
-// Receive handles a message from a peer. transport calls it.
+// Receive dispatches a message from a peer to the component that handles its type. Raft messages, forwarded requests
+// and all other types go to the machine. Several components take their part of a gossip message first. The transport
+// calls Receive, which drops all messages until this node is a member of a cluster.
 func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 	if n.backend.Load() == nil {
 		return
@@ -36,7 +38,7 @@ func (n *Node) Receive(from katakv.NodeID, message wire.Message) {
 		n.accessStats.receive(from, m)
 	case *wire.Gossip:
 		if n.Directory.Removed(from) {
-			n.transport.Refresh(from) // it connected just before this node had the map without it
+			n.transport.Refresh(from) // it connected just before this node learned of its removal
 			return
 		}
 		n.Directory.RecordAddress(from, m.Peer) // the map may have an old address until there is a majority
@@ -57,7 +59,8 @@ func (n *Node) PeerUp(node katakv.NodeID, class wire.Class) {
 	}
 }
 
-// PeerDown is called by transport when an established connection has broken.
+// PeerDown is called by the transport when an established connection to a peer has broken. Raft snapshots and search
+// indexes are copied over the bulk connection, so its loss is also reported to those transfers.
 func (n *Node) PeerDown(node katakv.NodeID, class wire.Class) {
 	if class == wire.ClassBulk {
 		n.sender.PeerDown(node)
@@ -74,7 +77,8 @@ func (n *Node) PeerRefused(node katakv.NodeID) {
 	n.machine.Watch(func(w *liveness.Watch) { w.Refused(clock.Boot(), node) })
 }
 
-// Adopt adopts a newer cluster map: on disk first, then everywhere in the node.
+// Adopt decodes a cluster map and has [Node.adopt] install it in the background. If the map needs a newer program, the
+// node stops. Any other map that cannot be decoded is logged and ignored.
 func (h host) Adopt(encoded []byte) {
 	clusterMap, err := placement.Decode(encoded)
 	if err != nil {
@@ -87,7 +91,8 @@ func (h host) Adopt(encoded []byte) {
 }
 
 // adopt makes a newer cluster map durable, and then passes it to the cores, the router and the components. It ignores
-// older maps and those of other clusters, and stops the node if the map says that it must not go on.
+// older maps and those of other clusters. It stops the node if the map shows that the node was removed, or that the
+// cluster was recovered from quorum loss without it.
 func (n *Node) adopt(clusterMap *placement.Map) {
 	n.Steering.RecordFailover(clusterMap) // before the lock, whose holder may hang on the disk
 	n.dirMu.Lock()
@@ -101,7 +106,8 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		return
 	}
 	if err := n.dir.SetMap(clusterMap); err != nil {
-		// A start with an older map would miss the replicas that this one no longer names.
+		// The map must not be used before it is durable. The node would delete the replicas that it no longer names,
+		// and a restart with the older map would find them missing.
 		n.cfg.Logger.Warn("could not write the new cluster map; retrying: check the disk", "error", err)
 		n.group.After(adoptInterval, func() { n.adopt(clusterMap) })
 		return
@@ -110,6 +116,8 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 		n.Fail(err)
 		return
 	}
+	// If the map changes users, this node must not confirm its epoch until blocked clients have been checked against
+	// the new permissions. That check blocks, so it runs on another goroutine.
 	enforce := n.Changes.BeginEnforcing(before.Map, clusterMap)
 	n.machine.SetMap(clusterMap)
 	n.machine.Follow(before.Self, clusterMap)
@@ -123,8 +131,9 @@ func (n *Node) adopt(clusterMap *placement.Map) {
 	notify(n.newMap)
 }
 
-// announceEpoch schedules gossip about a map that this node has just published. Earlier gossip may have read the
-// previous epoch.
+// announceEpoch tells the other nodes by gossip that this node has published a new cluster map. Earlier gossip may have
+// reported the previous epoch. If a client waits for all nodes to confirm the change, the gossip goes to all of them at
+// once.
 func (n *Node) announceEpoch(before, now *placement.Map) {
 	if !mapchange.ClientAwaits(before, now) {
 		n.machine.GossipSoon()

@@ -15,10 +15,11 @@ func (n *Node) readAhead(m *backend, batch *router.Batch) {
 }
 
 // With fewer keys than leastPrefetched there is little to overlap. With more than mostPrefetched, the first records
-// could leave the processor's cache before they are read.
+// could leave the CPU cache before they are read.
 const leastPrefetched, mostPrefetched = 3, 256
 
-// prefetch is readAhead for reads of what is in memory: their waits for the processor's cache overlap.
+// prefetch loads the in-memory records that a batch of reads needs into the CPU cache, all at once, so that their cache
+// misses overlap. It skips batches with too few keys to gain, or so many that the records would be evicted again.
 func (w *waiter) prefetch(m *backend, calls []router.Call) {
 	keys := 0
 	for i := range calls {
@@ -34,7 +35,9 @@ func (w *waiter) prefetch(m *backend, calls []router.Call) {
 	m.engine.Prefetch(w.keys)
 }
 
-// recordsRead returns the engine keys of the records that are worth reading ahead for a batch.
+// recordsRead returns the engine keys that [Node.readAhead] should load from the disk for a batch. It includes only
+// keys that this node will read itself: those of shards that it leads, and of its other replicas if the consistency
+// level lets any replica answer.
 func recordsRead(batch *router.Batch, t *router.Topology) (keys [][]byte) {
 	if t.Map == nil || batch.Meta || isOneRead(batch) {
 		return nil

@@ -62,7 +62,7 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 		batch.Refuse(kv.ErrPanicked)
 		answered = true
 	})
-	// The lock keeps the engine open. It does not exclude the cores, which go on applying entries during the read.
+	// The lock keeps the engine open. It does not exclude the cores, which keep applying entries during the read.
 	m.readLeases.reading.RLock()
 	defer m.readLeases.reading.RUnlock()
 	n.readAhead(m, batch)
@@ -90,8 +90,8 @@ func (n *Node) read(batch *router.Batch, w *waiter, wall time.Time) (answered bo
 	return true
 }
 
-// Read answers reads that a peer has forwarded, on the goroutine that has received them; see [Node.read]. It returns
-// false if the router must handle them instead.
+// Read is the fast path for strong reads that a peer has forwarded: it answers them under read leases, on the
+// transport's goroutine; see [Node.read]. It returns false if the router must handle them instead.
 func (h host) Read(from katakv.NodeID, f *wire.Forward) bool {
 	batch := router.ForwardedReads(f)
 	if batch == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/base/doze"
 )
 
-// reclaimInterval is how often a node with a nearly full disk flushes what was deleted. longestReclaim is for how
-// long it starts further compactions before it flushes again.
+// reclaimInterval is how often a node with a nearly full disk flushes the engine, so that compactions see recent
+// deletions. longestReclaim is for how long it starts further compactions before it flushes again.
 const reclaimInterval, longestReclaim = 500 * time.Millisecond, 2 * time.Second
 
 // suspendedFlushInterval replaces reclaimInterval for flushes while compactions are suspended, so that level 0 grows
@@ -37,8 +37,10 @@ func (r *reclaimer) run(ctx context.Context) error {
 	return nil
 }
 
-// plan keeps the engine's fences and the low-water mark up to date. It runs apart from the rounds, which wait for
-// compactions, and from watchDisk, which must not wait for the engine.
+// plan runs until ctx ends, and regularly has the engine size its compactions for the remaining disk space. It
+// publishes the engine's size and the extra space that pending compactions need, which both determine the disk's
+// low-water mark. It has its own goroutine, because [reclaimer.round] waits for compactions, and watchDisk must not
+// wait for the engine.
 func (r *reclaimer) plan(ctx context.Context) error {
 	d, e := r.disk, r.backend.engine
 	for interval := time.Duration(0); r.gate.Sleep(ctx.Done(), interval); {
@@ -49,13 +51,16 @@ func (r *reclaimer) plan(ctx context.Context) error {
 			return err
 		}
 		d.excessBytes.Store(excess)
+		// The less space is left, the sooner a growing engine makes the plan obsolete.
 		untilGrown := time.Duration(max(step, spendable/planShare)/(planBytesPerSecond/1000)) * time.Millisecond
 		interval = min(max(untilGrown, minDiskInterval), reclaimInterval)
 	}
 	return nil
 }
 
-// round flushes the engine, which lets the logs delete segments, and then compacts while that frees space.
+// round makes one attempt to free space on a nearly full disk. It flushes the engine, which lets the logs delete
+// segments, and then runs compactions while they free space, for up to longestReclaim. It sets d.compacted if no space
+// is left to reclaim. If the disk has enough space, it only returns the logs and the engine to normal operation.
 func (r *reclaimer) round(ctx context.Context) error {
 	d, e := r.disk, r.backend.engine
 	full := d.status().NearlyFull
@@ -67,6 +72,7 @@ func (r *reclaimer) round(ctx context.Context) error {
 		d.compacted.Store(false)
 		return nil
 	}
+	// Each flush adds to level 0, which nothing shrinks while compactions are suspended.
 	if now := clock.Monotonic(); !e.CompactionsSuspended() || now-r.flushedAt >= suspendedFlushInterval {
 		r.flushedAt = now
 		if err := e.Flush(); err != nil {

@@ -34,7 +34,8 @@ func (l *replyLoops) start(delivered func()) {
 // next returns the loop for a new submission.
 func (l *replyLoops) next() *replyLoop { return l.loops[int(l.count.Add(1)/replyRun)%len(l.loops)] }
 
-// delivering reports whether the node has a single loop, which is busy. With more CPUs the cores work meanwhile.
+// delivering reports whether writes should wait in a [commitGroup] because replies are being sent. That applies only to
+// a node with a single reply loop. With more CPUs, the cores work during the delivery.
 func (l *replyLoops) delivering() bool { return len(l.loops) == 1 && l.loops[0].busy.Load() }
 
 // stop ends the loops once they have delivered what is queued.
@@ -61,7 +62,8 @@ type replyLoop struct {
 	}
 }
 
-// put queues a submission that the router has answered. It does not block.
+// put queues a submitted batch whose replies are ready, for delivery to its client. It does not block. It wakes the
+// loop only for the first queued batch, and not while the log writer has claimed the delivery; see [inlineRunner].
 func (l *replyLoop) put(s *submission) {
 	l.mu.Lock()
 	stopped, wakes := l.mu.stopped, len(l.mu.answered) == 0 && !l.mu.claimed
@@ -84,7 +86,8 @@ func (l *replyLoop) claim() {
 	l.mu.claimed = true
 }
 
-// unclaim wakes the loop if submissions are left.
+// unclaim ends a claim, during which the log writer delivers replies in place of this loop. put has not woken the loop
+// meanwhile, so unclaim does that if replies are still queued.
 func (l *replyLoop) unclaim() {
 	l.mu.Lock()
 	left := len(l.mu.answered) > 0
@@ -95,6 +98,8 @@ func (l *replyLoop) unclaim() {
 	}
 }
 
+// run is the goroutine of a reply loop: it delivers the queued replies whenever it is woken, and makes one last round
+// after stop. It calls delivered after each round, which releases the writes that were deferred meanwhile.
 func (l *replyLoop) run(delivered func()) {
 	var spare []*submission
 	for stopped := false; !stopped; {
@@ -107,7 +112,8 @@ func (l *replyLoop) run(delivered func()) {
 	}
 }
 
-// deliver finishes the queued submissions. spare is empty memory for the next ones, and so is the result.
+// deliver sends the replies of all queued submissions to their clients. It swaps two slices to avoid allocations: spare
+// must be empty and becomes the queue, and the result is the spare for the next call.
 func (l *replyLoop) deliver(spare []*submission) []*submission {
 	l.mu.Lock()
 	answered := l.mu.answered

@@ -53,9 +53,9 @@ func (w *waiter) answered() { w.done <- struct{}{} }
 func (w *waiter) Gone() bool { return w.ctx.Err() != nil }
 
 // Run executes a client's batch and fills in its replies. It returns when every call has one, which takes at most the
-// request timeout unless an operation waits for elements or reads much. When ctx ends, writes that still wait for
-// capacity or for a leader are dropped. The batch's session is used until Run returns. The caller must not change the
-// operations afterwards either: one with an unknown outcome may still be in a queue.
+// request timeout, except for blocking commands and long reads. When ctx ends, writes that still wait for capacity or
+// for a leader are dropped. The batch's session is used until Run returns. The caller must not change the operations
+// afterwards either: one with an unknown outcome may still be in a queue.
 func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	if batch.Meta { // not client traffic
 		n.execute(ctx, batch)
@@ -78,12 +78,13 @@ func (n *Node) Run(ctx context.Context, batch router.Batch) {
 	}
 	n.afterReplies(batch.Calls, scripted)
 	if batch.Waits() {
-		return // waiting does not count as latency
+		return // the wait of a blocking command does not count as latency
 	}
 	n.traffic.record(batch.Mode, batch.Calls, clock.Monotonic()-begun)
 }
 
-// afterReplies carries out what the replies to a client's calls mean for this node. scripted is set if the calls have
+// afterReplies applies the node-local side effects of a client's answered calls: it publishes scripts' messages,
+// updates the script cache, and records databases that have rejected writes as full. scripted is set if the calls have
 // scripts.
 func (n *Node) afterReplies(calls []router.Call, scripted bool) {
 	if scripted {
@@ -108,7 +109,9 @@ func (n *Node) AskWith(ctx context.Context, level katakv.Consistency, ops []comm
 	return calls
 }
 
-// dispatch executes a batch whose scripts are prepared.
+// dispatch chooses how to execute a client's batch, once its script hashes are resolved, and waits for the replies. A
+// transaction runs as one stage. A blocking command or stream read on several slots goes to package blocking. Any other
+// batch is a pipeline, which is divided into stages that preserve the order of its commands.
 func (n *Node) dispatch(ctx context.Context, batch router.Batch) {
 	switch {
 	case batch.Atomic != nil:
@@ -128,8 +131,9 @@ func (n *Node) executeStages(ctx context.Context, sequence *pipeline.Sequence) {
 	}
 }
 
-// TryRead answers a batch if it only reads and this node can answer at once, because it leads the shards. Else it
-// returns false, and the batch is unchanged.
+// TryRead is a connection's shortcut for strong reads: it answers a batch on the caller's goroutine if the batch only
+// reads and this node holds read leases for all its shards. Otherwise it returns false with the batch unchanged, and
+// the caller uses [Node.Run]. Scripts, and reads that need a standby's read fence, always need Run.
 func (n *Node) TryRead(batch router.Batch) bool {
 	if n.fence.Needed(&batch) {
 		return false
@@ -165,9 +169,11 @@ func (n *Node) execute(ctx context.Context, batch router.Batch) {
 	waiters.Put(w)
 }
 
-// awaitReplies gives a batch to the router, and waits until it has its replies.
+// awaitReplies passes a batch to the router, and waits until it has its replies. The batch first reserves its size from
+// [Config.InflightBytes], which bounds the memory of requests in progress. If ctx ends before that, the batch fails as
+// overloaded. Blocking commands are exempt, since they may wait indefinitely.
 func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
-	// The time that the batch waits for capacity below counts.
+	// The request trace and the arrival time start here, so that they include the wait for capacity below.
 	if w.batch.Journey != nil {
 		w.batch.Journey.Begin(clock.Monotonic())
 	}
@@ -187,7 +193,8 @@ func (n *Node) awaitReplies(ctx context.Context, w *waiter) {
 	w.ctx = nil
 }
 
-// inflightBytes returns what calls take of [Config.InflightBytes].
+// inflightBytes returns how much of [Config.InflightBytes] the calls must reserve. It is capped at that limit, so that
+// a larger batch can still run, alone.
 func (n *Node) inflightBytes(calls []router.Call) int64 {
 	size := 0
 	for i := range calls {
@@ -205,8 +212,10 @@ func (n *Node) route(ctx context.Context, w *waiter) {
 	n.machine.Route(func(r *router.Router) { r.Start(clock.Monotonic(), &w.batch) })
 }
 
-// awaitElements is awaitReplies for an operation that waits for elements of a list or sorted set. It does not count
-// towards InflightBytes, and ends with ctx.
+// awaitElements routes a blocking command, such as BLPOP, and waits for its reply. It does not count toward
+// InflightBytes. When ctx ends, it cancels the command, or ends it like a timeout if the cause is
+// [router.ErrUnblocked]. It waits for the router's reply even then, because the router uses the batch until it has
+// answered.
 func (n *Node) awaitElements(ctx context.Context, w *waiter) {
 	n.route(ctx, w)
 	select {
@@ -228,8 +237,9 @@ func (n *Node) Topology() *router.Topology { return n.topology.Load() }
 // Conflicts returns the keys for which this node's transactions over several slots have competed most.
 func (n *Node) Conflicts() []coordinator.Conflict { return n.machine.Conflicts() }
 
-// publishScripts publishes what scripts have published, now that they have taken effect. It moves the keys that
-// they have read from the replies to the calls.
+// publishScripts sends the pub/sub messages of scripts that have called PUBLISH. The messages come back in the scripts'
+// replies, so that they are sent only once the scripts have taken effect. It also moves the lists of keys that the
+// scripts have read from the replies to the calls.
 func (n *Node) publishScripts(calls []router.Call) {
 	for i := range calls {
 		calls[i].ScriptReads = scripting.ReadsOf(&calls[i].Reply)

@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// admitChange makes the checks of an operator's change that need more than the cluster map.
+// admitChange validates an operator's change of the cluster map before it is proposed. It makes the checks that need
+// I/O, such as querying shards or trying the archive's object store, which the map's own validation cannot do.
 func (n *Node) admitChange(ctx context.Context, c *placement.Change) (err error) {
 	for _, step := range c.Steps() {
 		switch {
@@ -38,6 +39,8 @@ func (n *Node) checkPlainDatabase0(ctx context.Context, wanted placement.PlainDa
 	if m.Settings.PlainDatabase0.OrDefault() == wanted.OrDefault() {
 		return nil
 	}
+	// The current database 0 is checked. The unsharded one has a single slot. The sharded one, which is current if the
+	// unsharded one is wanted, needs a query for each shard.
 	ops := []command.Operation{internode.HoldsKeys(slot.Single, slot.In(slot.Single, nil))}
 	if wanted == placement.DatabaseSingle {
 		ops = ops[:0]

@@ -32,7 +32,8 @@ func (p *shardMap[T]) known() map[katakv.ShardID]*T {
 	return nil
 }
 
-// of returns the T of a shard, and makes it if there is none.
+// of returns the T of a shard, and creates it if there is none. Readers take no lock, so it publishes a new copy of the
+// map instead of changing the old one. Shards with low ids are also stored in the array first, for faster lookups.
 func (p *shardMap[T]) of(shard katakv.ShardID) *T {
 	if place := p.find(shard); place != nil {
 		return place

@@ -24,9 +24,9 @@ const (
 	evacuateStall = 1500 * time.Millisecond
 	// evacuatePoll is how often it checks.
 	evacuatePoll = 20 * time.Millisecond
-	// stopLinger is how long a node that leads no shard any more still refuses requests from others before it closes
-	// its connections. They learn of the new leaders a moment later. They send refused requests there, but the outcome
-	// of requests that are lost with a connection is unknown.
+	// stopLinger is how long a node that has given up its leaderships keeps its connections open, and rejects forwarded
+	// requests. The other nodes learn of the new leaders a little later. They can resend a rejected request to the new
+	// leader, whereas the outcome of a request that is lost with its connection is unknown.
 	stopLinger = 200 * time.Millisecond
 )
 
@@ -34,7 +34,9 @@ const (
 // exit.
 func (n *Node) Failed() <-chan error { return n.failed }
 
-// Fail records why the node cannot continue. Writes that were not acknowledged yet never will be.
+// Fail reports a fatal error on the channel of [Node.Failed], whose reader then stops the node. It does nothing for
+// nil, and never blocks: only the first error is kept and logged. Errors of a full disk or too many open files get
+// advice for the operator. Writes that were not acknowledged yet never will be.
 func (n *Node) Fail(err error) {
 	if err == nil {
 		return
@@ -60,10 +62,10 @@ func (n *Node) Fail(err error) {
 // failDisk is Fail for errors of disk writes; see markIfUntrustworthy.
 func (n *Node) failDisk(err error) { n.Fail(n.markIfUntrustworthy(err)) }
 
-// markIfUntrustworthy returns err. If a sync has failed or a file is corrupt, it first marks the data directory, which
-// then is never used again. Otherwise the next start could read data from the page cache that is on no disk, and its
-// syncs would succeed; or it would meet the damage during its work. After other errors all synced data is intact, and
-// the next start cuts off the rest.
+// markIfUntrustworthy returns err. If err is a failed sync or a corrupt file, it first marks the data directory as
+// unusable for good. After a failed sync, the next start could read data from the page cache that is on no disk, and
+// its own syncs would succeed. After corruption, it would hit the damage again while it serves. After other errors all
+// synced data is intact, and the next start truncates the rest.
 func (n *Node) markIfUntrustworthy(err error) error {
 	if disk.Broken(err) {
 		err = errors.Join(err, n.dir.Fail(err))
@@ -72,8 +74,8 @@ func (n *Node) markIfUntrustworthy(err error) error {
 }
 
 // GiveUp stops the replicas of a node that has failed, so that other nodes lead their shards at once, and answers the
-// requests that wait for them. Until Stop, requests are still forwarded to other nodes. Without GiveUp, the shards
-// would take no writes until all clients of this node have been sent away.
+// requests that wait for those replicas. Until Stop, requests are still forwarded to other nodes. Without GiveUp, the
+// shards would accept no writes until all clients of this node have been disconnected.
 func (n *Node) GiveUp() {
 	n.unlessEngineFails(func() {
 		if m := n.backend.Load(); m != nil {
@@ -82,9 +84,9 @@ func (n *Node) GiveUp() {
 	})
 }
 
-// unlessEngineFails calls work, which may wait for the state engine, and returns early if the engine fails: goroutines
-// in it then never return, and the process must exit without them. Nothing is lost, because the log has all
-// acknowledged writes.
+// unlessEngineFails runs a step of the shutdown and waits until it is done or the state engine has failed. Calls into a
+// failed engine never return, so work runs on its own goroutine, which the exiting process abandons. Nothing is lost,
+// because the Raft log has all acknowledged writes.
 func (n *Node) unlessEngineFails(work func()) {
 	done := make(chan struct{})
 	go func() {
@@ -108,7 +110,9 @@ func (n *Node) Stop() {
 	})
 }
 
-// stopAll stops the parts of the node in the order in which they need each other.
+// stopAll shuts the node down. It transfers the node's leaderships unless the node has failed, and closes the cores. It
+// then stops the transport and the goroutines, and only then closes the logs, the engine and the data directory, which
+// those use.
 func (n *Node) stopAll() {
 	m := n.backend.Load()
 	if m != nil && !n.failing.Load() {
@@ -117,6 +121,7 @@ func (n *Node) stopAll() {
 	}
 	if m != nil {
 		n.closeCores(m)
+		// Requests that peers still forward get a rejection, which they can retry, instead of a broken connection.
 		if !n.failing.Load() && len(n.Topology().Map.Nodes) > 1 {
 			<-clock.After(stopLinger)
 		}
@@ -134,8 +139,9 @@ func (n *Node) stopAll() {
 	}
 }
 
-// stopGroup ends the node's goroutines. Some may wait for replies of the router, whose clock has stopped: stopGroup
-// advances its time, so that they get a timeout.
+// stopGroup stops the node's goroutines and waits for them. Some may wait for replies from the router, whose timer
+// goroutine is among those that stop. So stopGroup ticks the router itself, one request timeout into the future, which
+// fails the pending requests.
 func (n *Node) stopGroup() {
 	ended := make(chan struct{})
 	go func() {
@@ -150,8 +156,9 @@ func (n *Node) stopGroup() {
 	}
 }
 
-// evacuate hands over the shards that this node leads. It waits, within limits, until they have other leaders and the
-// outcome of all writes that were proposed here is known.
+// evacuate transfers this node's leaderships before a graceful shutdown. It waits until the shards have other leaders
+// and the outcome of all writes that were proposed here is known. It gives up after evacuateTimeout, after
+// evacuateStall without progress, or when all other nodes are stopping too.
 func (n *Node) evacuate() {
 	n.stopping.Store(true)
 	n.machine.Evacuate()
@@ -188,7 +195,9 @@ func (n *Node) unsettled() int {
 	return count
 }
 
-// closeCores answers everything that waits for a core, and closes the cores' inboxes.
+// closeCores stops the node's replicas and answers every request that waits for them. It first stops answering probes,
+// so that other nodes elect new leaders at once, and invalidates the read leases. Each core then closes in a pass of
+// its own loop, and the requests that are left in its inbox are rejected.
 func (n *Node) closeCores(m *backend) {
 	n.machine.StopProbing()
 	m.readLeases.closed.Store(true)
@@ -204,6 +213,7 @@ func (n *Node) closeCores(m *backend) {
 		}
 		select {
 		case <-done:
+		// A loop that has failed never runs the event.
 		case <-m.halted:
 		}
 		for _, left := range l.close() {

@@ -70,7 +70,8 @@ func (n *Node) TrySubmit(ctx context.Context, batch router.Batch, done func()) b
 // answered implements [caller].
 func (s *submission) answered() { s.loop.put(s) }
 
-// finish continues after the router has answered the first stage.
+// finish completes a batch from [Node.TrySubmit] after the router has answered it. It runs on a reply loop that many
+// clients share, so it must not block: if calls are left to execute, they continue on a new goroutine.
 func (s *submission) finish(now time.Duration) {
 	s.node.inflight.Release(s.bytes)
 	if stage, more := s.secondStage(); more { // a shard has postponed calls, or lacks a script's keys
@@ -100,6 +101,8 @@ func (s *submission) runRest(stage router.Batch) {
 	s.node.executeStages(s.ctx, &s.sequence)
 }
 
+// deliver applies the side effects of the replies, records the latency, and calls done, which sends the replies. The
+// deferred calls make sure that the client is answered even after a panic.
 func (s *submission) deliver(now time.Duration) {
 	defer s.done()
 	defer s.release()

@@ -14,7 +14,8 @@ import (
 // The gate must not stretch timers further than the machine expects.
 const _ = uint64(machine.DozeInterval - doze.Interval)
 
-// runClock calls the machine's timers for the cores, the router and gossip, until the node stops.
+// runClock drives the node's timers until the node stops: the Raft ticks, and the router's deadlines and gossip. It
+// also sends gossip when the TLS certificate has been renewed.
 func (n *Node) runClock() {
 	ticks := clock.NewTicker(n.cfg.TickInterval)
 	defer ticks.Stop()
@@ -35,11 +36,13 @@ func (n *Node) runClock() {
 			return
 		case <-ticks.C:
 			tick()
+		// A client waits for this node to confirm a new cluster map. CheckDeadlines sends that gossip.
 		case <-n.announced:
 			routes.Reset(0)
 		case <-routes.C:
 			routes.Reset(n.machine.CheckDeadlines())
 		}
+		// On an idle node, both timers are replaced by the rare wake-ups that all periodic work shares, to save CPU.
 		if n.Doze.Dozing() {
 			ticks.Stop()
 			routes.Stop()
@@ -65,7 +68,9 @@ func (n *Node) pulse() {
 	}
 }
 
-// monitorLatency passes this node's measurements to the detector of slowness, until the node stops.
+// monitorLatency feeds the detection of slow nodes, until the node stops. At each interval it reports the durations of
+// the recent log writes, and how late this goroutine was scheduled. It requests a probe write if the detector needs one
+// to measure an idle disk, and logs when the node becomes slow or recovers.
 func (n *Node) monitorLatency() {
 	monitor := machine.LatencyMonitor{Machine: n.machine}
 	var before wire.Latency

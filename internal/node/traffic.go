@@ -39,7 +39,8 @@ type latencies struct {
 	sum    atomic.Int64
 }
 
-// record adds the operations of a batch. Each counts with the time of the whole batch.
+// record adds a client's batch to the latency histograms of reads and writes. Each operation counts with the latency of
+// the whole batch. Operations of cluster clients, which follow redirects, are also counted separately.
 func (t *traffic) record(mode router.Mode, calls []router.Call, took time.Duration) {
 	if mode == router.Redirect {
 		t.redirected.Add(uint64(len(calls)))
@@ -54,6 +55,8 @@ func (t *traffic) record(mode router.Mode, calls []router.Call, took time.Durati
 	t.writes.record(writes, took)
 }
 
+// record adds a number of operations with the same latency to the histogram. The buckets' limits double, so the bucket
+// is the bit length of the latency in units of firstLatency.
 func (l *latencies) record(operations int, took time.Duration) {
 	if operations == 0 {
 		return

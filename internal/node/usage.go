@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// copyInterval is how often the progress of copies is sent to the other nodes.
+	// copyInterval is how often the progress of replica moves is sent to the other nodes.
 	copyInterval = time.Second
 
 	// sizeInterval is the shortest time between two measurements of the replicas' sizes. Sizes change with flushes, at
@@ -55,19 +55,25 @@ type answered struct {
 	samples [usage.Samples]atomic.Uint32
 }
 
-// sample counts the next operations, and records the slot of one of them if it is time for a sample.
+// sample counts the next count operations of a shard, and records the slot of every usage.SampleEvery-th operation in a
+// ring buffer. The samples show where a split would halve the shard's load. operation returns the i-th of the
+// operations. One call records at most one sample.
 func (a *answered) sample(count int, operation func(i int) *command.Operation) {
 	now := a.seen.Add(uint64(count))
 	last := now - now%usage.SampleEvery // the newest operation that is to be a sample
+	// That operation belongs to an earlier call.
 	if now-last >= uint64(count) {
 		return
 	}
 	if op := operation(count - 1 - int(now-last)); op.NumKeys() > 0 {
+		// One is added so that zero means an unused entry.
 		a.samples[last/usage.SampleEvery%usage.Samples].Store(uint32(op.Slot()) + 1)
 	}
 }
 
-// halfLoad returns the slot at which a split would halve the load.
+// halfLoad returns the slot at which a split would halve a shard's load, estimated from the sampled slots of recent
+// operations. Samples are stored plus one, so that zero means an unused entry. It returns 0 for the meta shard, which
+// has no slots.
 func (a *answered) halfLoad(slots *slot.Range) katakv.Slot {
 	if slots == nil {
 		return 0
@@ -90,7 +96,9 @@ func (s *survey) total() uint64 {
 	return sum
 }
 
-// countLeaseReads counts reads that were answered under read leases, without the cores.
+// countLeaseReads adds reads that were answered under read leases to their shards' load statistics. These reads bypass
+// the cores, so [survey.completed] does not see them. Consecutive calls to one shard are counted together, to save
+// atomic operations.
 func (s *survey) countLeaseReads(calls []router.Call) {
 	for i := 0; i < len(calls); {
 		first, shard := i, calls[i].Served.Shard
@@ -103,7 +111,9 @@ func (s *survey) countLeaseReads(calls []router.Call) {
 	}
 }
 
-// completed counts operations that the cores have answered.
+// completed adds the requests that the cores have answered to their shards' load statistics, by which the controller
+// splits and balances shards. Failed requests and the node's own operations do not count as reads or writes. Writes
+// that may span slots are also counted separately, because a split would make them cross-shard.
 func (s *survey) completed(completions []replica.Completion) {
 	for i := range completions {
 		c := &completions[i]
@@ -132,7 +142,9 @@ func (s *survey) completed(completions []replica.Completion) {
 	}
 }
 
-// measure measures this node's replicas regularly, and sends gossip if the results have changed.
+// measure is the goroutine that takes the node's periodic measurements, until the node stops: the sizes and load of its
+// replicas, its clients' traffic, and the progress of replica moves. Each has its own interval, a multiple of the tick.
+// It sends gossip only when a result has changed. It also enforces the memory limit of the search indexes.
 func (n *Node) measure() {
 	ticks := n.Doze.NewTicker(copyInterval)
 	defer ticks.Stop()
@@ -189,8 +201,8 @@ type size struct {
 	half  katakv.Slot
 }
 
-// sizeOf measures the size of a replica. It looks for the middle only if the replica is at least half as large as one
-// that needs a split.
+// sizeOf measures a replica's size on disk, and finds the slot at which a split would halve it. large is the size at
+// which shards are split. The search for that slot is skipped for a replica of less than half that size.
 func sizeOf(e engine.Engine, m *inventory.ShardMeta, large int64) (size, error) {
 	bytes, err := inventory.DiskUsage(e, m.Shard, m.Slots)
 	if err != nil || m.Slots == nil || bytes < large/2 {
@@ -200,8 +212,9 @@ func sizeOf(e engine.Engine, m *inventory.ShardMeta, large int64) (size, error) 
 	return size{bytes, half}, err
 }
 
-// measureReplicas returns the size of each replica on this node, and how often it was read and written. Sizes are
-// measured again only after sizeInterval, and if the disk or the map has changed.
+// measureReplicas returns the size, the read and write counts and the split points of each replica on this node. Sizes
+// are expensive to measure, so s caches them. They are measured again only after sizeInterval, and only if the engine's
+// size has changed by sizeStep or the cluster map has changed.
 func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
 	e := n.backend.Load().engine
 	metas, err := inventory.ListMetas(e)
@@ -232,7 +245,8 @@ func (n *Node) measureReplicas(s *sizes) ([]usage.Replica, error) {
 	return replicas, nil
 }
 
-// Survey combines the measurements of all nodes from which this one has gossip.
+// Survey returns the sizes and load of the cluster's shards, as the nodes have reported them in gossip. It adds what
+// this node knows locally: the rate limit of replica copies, the archive's last verification, and a standby's progress.
 func (n *Node) Survey() usage.Survey {
 	s := n.machine.Survey()
 	s.CopyLimit = float64(n.cfg.SnapshotBytesPerSecond)
@@ -245,8 +259,9 @@ func (n *Node) Survey() usage.Survey {
 	return s
 }
 
-// copyLags returns a row for each shard that this node leads and that is being copied to a new replica, with how many
-// entries that replica lacks.
+// copyLags returns the progress of replica moves, for gossip: a row for each shard that this node leads and is copying
+// to a new replica, with the number of log entries that the replica lacks. It checks the cluster map first, because
+// Replicas has to wait for every core.
 func (n *Node) copyLags() []wire.Copy {
 	t := n.Topology()
 	moves := func(s *placement.Shard) bool { return s.MoveStage() == placement.MoveCopying }
@@ -263,7 +278,8 @@ func (n *Node) copyLags() []wire.Copy {
 	return copies
 }
 
-// measureLoad samples the traffic of this node's clients, and gossips it if it has changed.
+// measureLoad passes this node's cumulative client operations, CPU time and cache misses to package steering, which
+// gossips the resulting load if it has changed. The placement of leaders near their clients depends on it.
 func (n *Node) measureLoad(meter *affinity.Meter) {
 	s := affinity.Sample{At: clock.Monotonic(), CPU: clock.CPU(), Processors: runtime.GOMAXPROCS(0)}
 	reads, writes := n.Traffic()

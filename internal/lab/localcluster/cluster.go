@@ -73,9 +73,9 @@ type Options struct {
 	// Hosts are the addresses on which the nodes listen, by number; the default is 127.0.0.1. A node on an address
 	// beyond loopback gets --insecure-listen, so the address should be in a network made for the cluster.
 	Hosts []string
-	// Gated are the numbers of nodes that the others reach through a proxy in this process, so that Node.Cut can cut
-	// them off without special rights. They must be on loopback, and among the nodes with which the cluster starts. If
-	// such a node is down, the proxy closes connections instead of refusing them.
+	// Gated are the numbers of nodes that the others reach through a proxy in this process, so that Node.Cut can
+	// partition them without root privileges. They must be on loopback, and among the nodes with which the cluster
+	// starts. If such a node is down, the proxy closes connections instead of refusing them.
 	Gated []int
 	// DataDirs are the nodes' data directories, by number; the default is a directory within Dir.
 	DataDirs []string
@@ -128,8 +128,8 @@ type Cluster struct {
 	once     sync.Once
 }
 
-// Start starts a process for every node and returns once they form a cluster. If it fails, it leaves no process
-// running.
+// Start starts a process for every node and returns once they form a cluster. It resumes the cluster in options.Dir if
+// there is one, and otherwise creates one. If it fails, it leaves no process running.
 func Start(ctx context.Context, options Options) (*Cluster, error) {
 	dir, err := filepath.Abs(options.Dir)
 	if err != nil {
@@ -142,6 +142,8 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 	}
 	kept, err := readLayout(dir)
 	joining := 0
+	// A resumed cluster starts with its stored nodes, and additional ones join afterwards. It cannot shrink here.
+	// joining is -len(kept.Nodes) if options.Nodes was zero, which accepts the stored number.
 	if err == nil && kept != nil {
 		joining, options.Nodes = options.Nodes-len(kept.Nodes), len(kept.Nodes)
 		if err = errors.Join(kept.checkPorts(&options), kept.checkPortsFree()); joining < 0 &&
@@ -159,6 +161,8 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 			c.lock = lock
 			return c.joinAll(ctx, max(joining, 0)+len(c.Lost))
 		}
+		// Another process may take a port before the node listens on it. Only a new cluster that is free to choose its
+		// ports can retry with other ones.
 		if kept != nil || options.RequirePorts || attempt == startAttempts || !errors.Is(err, errPortTaken) {
 			return nil, errors.Join(err, filelock.Close(lock))
 		}
@@ -168,7 +172,8 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 // errPortTaken is the error of a first start if another process takes a port after it was chosen.
 var errPortTaken = errors.New("a port was taken meanwhile")
 
-// start starts the nodes of a new cluster, or of the one in kept, and makes them a cluster.
+// start makes one attempt to start the nodes' processes and form a cluster. kept is the stored layout of a cluster to
+// resume, or nil for a new cluster. After an error no process is left running.
 func start(ctx context.Context, options Options, kept *layout) (*Cluster, error) {
 	l, taken := kept, ""
 	if l == nil {
@@ -201,11 +206,14 @@ func start(ctx context.Context, options Options, kept *layout) (*Cluster, error)
 		c.add(n)
 	}
 	err := c.startNodes(ctx)
+	// A new layout is stored only once all nodes answer, so that a failed start does not fix unusable ports. A resumed
+	// layout is stored again because its Sentinel ports may have changed.
 	if err == nil && (kept == nil || options.Sentinel) {
 		c.layoutMu.Lock()
 		err = l.write(options.Dir)
 		c.layoutMu.Unlock()
 	}
+	// create also resumes a cluster, but only one that still has its original nodes, each with its data.
 	changed := l.changed()
 	if err == nil && !changed {
 		err = c.create(ctx)
@@ -223,7 +231,8 @@ func start(ctx context.Context, options Options, kept *layout) (*Cluster, error)
 	return c, nil
 }
 
-// setDialer sets how this process connects to nodes.
+// setDialer sets up the dialer for peer ports and the HTTP client with which this process polls the nodes. With
+// Options.TLS it prefers TLS, but also reaches nodes that do not use TLS yet.
 func (c *Cluster) setDialer() {
 	c.dial = transport.DialTCP
 	if keeper := c.options.TLS; keeper != nil {
@@ -300,7 +309,9 @@ func (o *Options) SetCluster(settings bootstrap.Options) {
 		settings.StrongReads
 }
 
-// processExited is called when a process has ended.
+// processExited handles the end of a node's process: it reports an [Event], and restarts the node if the options ask
+// for that. meant says that this package has ended the process on purpose. A node that has exited because it was
+// removed from the cluster is dropped from the layout, and never restarted.
 func (c *Cluster) processExited(n *Node, p *process, meant bool) {
 	removed := strings.Contains(n.LogTail(), removedMessage)
 	if removed {
@@ -349,6 +360,7 @@ func (c *Cluster) Stop() {
 			n.mu.Unlock()
 			if p != nil && !p.ended() {
 				_ = p.cmd.Process.Signal(syscall.SIGTERM)
+				// A paused process handles SIGTERM only after it is resumed.
 				_ = p.cmd.Process.Signal(syscall.SIGCONT)
 			}
 		}
@@ -389,6 +401,8 @@ type spawner struct {
 	done  chan struct{}
 }
 
+// newSpawner starts the goroutine that spawns all node processes. It is locked to its OS thread until stop, because
+// Linux kills a child with a parent-death signal as soon as the thread that spawned it ends.
 func newSpawner() *spawner {
 	s := &spawner{tasks: make(chan func()), done: make(chan struct{})}
 	go func() {
@@ -414,7 +428,8 @@ func (s *spawner) stop() {
 	<-s.done
 }
 
-// exitError returns an error with the reason for the end of a node's process and the last lines of its log.
+// exitError returns an error with the reason for the end of a node's process and the last lines of its log. If the log
+// shows that a port was in use, the error wraps errPortTaken, so that [Start] can retry with other ports.
 func (n *Node) exitError(p *process) error {
 	tail := strings.TrimSpace(n.LogTail())
 	if strings.Contains(tail, syscall.EADDRINUSE.Error()) {

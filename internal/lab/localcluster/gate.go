@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/base/freeport"
 )
 
-// gateBufferBytes is how much a gate reads at a time. So much does it hold for a connection while it is shut, besides
-// the buffers of the kernel.
+// gateBufferBytes is how much a gate reads at a time. A shut gate holds at most that much for each direction of a
+// connection, in addition to the kernel's buffers.
 const gateBufferBytes = 32 << 10
 
 // gate is a proxy for the peer port of a node. The other nodes connect to it, and it forwards data in both directions.
@@ -31,7 +31,8 @@ type gate struct {
 	}
 }
 
-// openGate listens at an address and forwards to target.
+// openGate starts a TCP proxy from a node's advertised peer address to target, where the node really listens. The proxy
+// forwards data until [gate.shut] simulates a network partition.
 func openGate(address, target string) (*gate, error) {
 	listener, err := net.Listen("tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -48,7 +49,8 @@ func openGate(address, target string) (*gate, error) {
 	return g, nil
 }
 
-// shut stops forwarding.
+// shut makes the proxy stop forwarding, to simulate a network partition. It replaces the closed channel mu.open by a
+// new one, on which the forwarding goroutines then block. It does nothing after close, which waits for them.
 func (g *gate) shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -76,7 +78,8 @@ func (g *gate) openLocked() {
 	}
 }
 
-// close closes all connections and waits until all goroutines have ended.
+// close stops the proxy for good: it closes all connections and waits until all goroutines have ended. It first opens a
+// shut gate, because goroutines that are blocked in wait would not notice their closed connections.
 func (g *gate) close() {
 	_ = g.listener.Close()
 	g.mu.Lock()
@@ -99,7 +102,8 @@ func (g *gate) accept() {
 	}
 }
 
-// serve connects a peer with the node. If the node does not accept the connection, it closes that of the peer.
+// serve proxies one connection from a peer to the node, in both directions. While the gate is shut, the node is not
+// dialed yet. If the node does not accept the connection, serve closes that of the peer.
 func (g *gate) serve(outside net.Conn) {
 	if !g.track(outside) {
 		return
@@ -123,6 +127,8 @@ func (g *gate) pass(to, from net.Conn) {
 	defer from.Close()
 	buffer := make([]byte, gateBufferBytes)
 	for {
+		// The wait comes after the read, because the gate may be shut while Read blocks. A partition must hold back
+		// that data, and also the end of the connection.
 		n, err := from.Read(buffer)
 		g.wait()
 		if n > 0 {
@@ -167,8 +173,8 @@ func (g *gate) untrack(conn net.Conn) {
 // errNoGate is returned by Cut and Heal for a node without a gate.
 var errNoGate = errors.New("the node has no gate: name it in Options.Gated")
 
-// Cut keeps everything from reaching the node's peer port, without special rights; connections are not refused. The
-// node's own connections to others still work, as when a cable is broken in one direction.
+// Cut simulates a one-way network partition, without root privileges: no data reaches the node's peer port, but
+// connections are not refused. The node's own connections to others still work.
 func (n *Node) Cut() error {
 	if n.gate == nil {
 		return fmt.Errorf("cut node %d off: %w", n.ID, errNoGate)
@@ -186,7 +192,8 @@ func (n *Node) Heal() error {
 	return nil
 }
 
-// openGates opens the gates of the nodes in Options.Gated. Each such node listens on another free port.
+// openGates starts a proxy on the advertised peer address of each node in Options.Gated, so that [Node.Cut] can
+// partition the node later. The node itself listens on another free port, behind the proxy.
 func (c *Cluster) openGates() error {
 	for _, n := range c.Nodes {
 		if !slices.Contains(c.options.Gated, n.ID) {

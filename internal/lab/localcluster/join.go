@@ -66,8 +66,9 @@ func (c *Cluster) removeFromLayout(n *Node) {
 	}
 }
 
-// resumeChanged resumes a cluster whose nodes are not exactly those with which it was created. It leaves out nodes that
-// have lost their data; the others must be a majority.
+// resumeChanged resumes a cluster whose nodes have joined, left or lost their data since its creation, and checks its
+// settings against the options. Nodes with an empty data directory are killed and moved to c.Lost, and [Start] then
+// lets as many new nodes join. The nodes that still have their data must be a majority.
 func (c *Cluster) resumeChanged(ctx context.Context) error {
 	var lost []*Node
 	var has *placement.Map
@@ -120,7 +121,8 @@ func (c *Cluster) joinAll(ctx context.Context, count int) (*Cluster, error) {
 	return c, nil
 }
 
-// add adds a node of the layout, without starting it.
+// add appends a Node for an entry of the layout, without starting its process. A node that is not one of the cluster's
+// original nodes gets the peer addresses of all earlier ones, for its --join flag.
 func (c *Cluster) add(place layoutNode) *Node {
 	dir := filepath.Join(c.options.Dir, fmt.Sprintf("node-%d", place.ID))
 	n := &Node{

@@ -87,7 +87,7 @@ func readLayout(dir string) (*layout, error) {
 	return l, nil
 }
 
-// Addresses returns the addresses of the nodes of the cluster in dir; none if it has no readable cluster.
+// Addresses returns the addresses of the nodes of the local cluster in dir, or nil if dir has no readable cluster.json.
 func Addresses(dir string) []placement.Addresses {
 	l, err := readLayout(dir)
 	if err != nil || l == nil {
@@ -121,8 +121,9 @@ func (l *layout) write(dir string) error {
 	return nil
 }
 
-// newLayout assigns ports to the nodes, on the given hosts or on loopback. A port that is free on loopback is assumed
-// to be free on an address that was made for the cluster. taken is as in choosePorts.
+// newLayout assigns addresses to the nodes of a new cluster, on the given hosts or on loopback. A port that is free on
+// loopback is assumed to be free on an address that was made for the cluster. taken is the preferred address that was
+// in use, if that has forced other ports.
 func newLayout(options *Options) (l *layout, taken string, err error) {
 	ports, taken, err := choosePorts(options, 1, options.Nodes)
 	if err != nil {
@@ -166,7 +167,8 @@ func onLoopback(address string) bool {
 	return err == nil && ip != nil && ip.IsLoopback()
 }
 
-// checkPorts returns an error if certain ports are required and the cluster has others.
+// checkPorts returns an error if the user requires the ports from options.FirstPort on, but the stored cluster has
+// other ports. A resumed cluster keeps its ports. Only the first node's peer port is compared.
 func (l *layout) checkPorts(options *Options) error {
 	first := l.Nodes[0]
 	if _, port, err := net.SplitHostPort(first.Peer); !options.RequirePorts || err != nil ||

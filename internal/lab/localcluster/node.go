@@ -134,7 +134,9 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// spawn starts a process.
+// spawn starts `katakv serve` for this node, with its output appended to the node's log. The process must not outlive
+// this one: it stops when the pipe on its standard input closes, and it is started from the spawner's thread, whose end
+// triggers the parent-death signal.
 func (n *Node) spawn() (*process, error) {
 	if err := os.MkdirAll(filepath.Dir(n.Log), 0o700); err != nil {
 		return nil, err
@@ -161,6 +163,7 @@ func (n *Node) spawn() (*process, error) {
 		if p.watchdog, err = newWatchdogPipe(cmd); err != nil {
 			return nil, err
 		}
+		// Only the child may keep the write end open, so that the reader gets EOF when the child ends.
 		defer p.watchdog.writeEnd.Close()
 	}
 	err = n.cluster.spawner.run(func() (err error) {
@@ -177,7 +180,7 @@ func (n *Node) spawn() (*process, error) {
 // pidFile returns the file that holds the process id while the process runs.
 func (n *Node) pidFile() string { return filepath.Join(filepath.Dir(n.Log), "pid") }
 
-// processorsVariable is the environment variable that limits the processors of a Go program.
+// processorsVariable is the environment variable that limits the CPUs of a Go program.
 const processorsVariable = "GOMAXPROCS"
 
 // nodesVariable tells a node how many share the machine, so that each takes its share of the memory.
@@ -191,9 +194,11 @@ var notInherited = []string{
 	"KATAKV_TLS_CERT", "KATAKV_TLS_KEY", "KATAKV_TLS_CA",
 }
 
-// environment gives each node its share of the machine's processors, unless the user has set GOMAXPROCS. A process that
-// uses all processors spends much time on looking for work and waking threads: with three nodes on two processors, a
-// sixth of the processor time of a write.
+// environment returns the environment of a node's process: that of this process without notInherited, plus the number
+// of nodes that share the machine.
+//
+// It gives each node its share of the CPUs, unless the user has set GOMAXPROCS. A process that uses all CPUs spends
+// much time on looking for work and waking threads: with three nodes on two CPUs, a sixth of the CPU time of a write.
 func environment(nodes int) []string {
 	env := slices.DeleteFunc(os.Environ(), func(line string) bool {
 		variable, _, _ := strings.Cut(line, "=")
@@ -206,7 +211,8 @@ func environment(nodes int) []string {
 	return env
 }
 
-// wait waits for the end of a process.
+// wait runs on its own goroutine for each process of the node. It waits for the process to exit, wakes those who wait
+// for p.done, and reports the exit to the cluster, which may restart the node.
 func (n *Node) wait(p *process) {
 	p.err = p.cmd.Wait()
 	p.release()
@@ -239,7 +245,8 @@ func (n *Node) end(signal syscall.Signal) error {
 	return nil
 }
 
-// beginEnd sends a signal that ends the node's process.
+// beginEnd sends a signal that ends the node's process, and returns that process without waiting for its exit. It first
+// marks the exit as requested, so that the cluster does not treat it as a crash and restart the node.
 func (n *Node) beginEnd(signal syscall.Signal) (*process, error) {
 	n.mu.Lock()
 	p := n.mu.process

@@ -36,6 +36,8 @@ func PauseProcess(p *os.Process) error {
 	return awaitStop(system.Proc(), p.Pid)
 }
 
+// awaitStop polls /proc until SIGSTOP has taken effect on a process, for at most maxPauseWait. Until then the process
+// may still answer requests. proc is nil on systems without /proc, where awaitStop returns at once.
 func awaitStop(proc fs.FS, pid int) error {
 	for deadline := time.Now().Add(maxPauseWait); proc != nil && executes(proc, pid); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -48,8 +50,8 @@ func awaitStop(proc fs.FS, pid int) error {
 // Resume continues a paused process.
 func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
 
-// executes reports whether a process exists and none of its threads has stopped. Once one has, the others stop before
-// they return to user mode.
+// executes reports whether a process exists and has not been stopped by SIGSTOP yet. One thread in state T (stopped) is
+// enough: the others then stop before they return to user mode.
 func executes(proc fs.FS, pid int) bool {
 	threads, _ := fs.Glob(proc, fmt.Sprintf("%d/task/*/status", pid)) // only a malformed pattern is an error
 	for _, thread := range threads {

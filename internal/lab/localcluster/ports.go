@@ -24,14 +24,16 @@ func portsFrom(first, id, count int) []int {
 	return ports
 }
 
-// choosePorts returns ports for count nodes from number id on: those from options.FirstPort on if all are free,
-// otherwise free ones. taken is the first address that was not free, if that is the reason.
+// choosePorts returns portsPerNode ports for each of count nodes, the first of which has the number id. It prefers the
+// predictable ports that [portsFrom] derives from options.FirstPort. If one is unavailable it picks arbitrary free
+// ports for all, or fails if options.RequirePorts is set. taken is the address in use that caused this fallback.
 func choosePorts(options *Options, id, count int) (ports []int, taken string, err error) {
 	if options.FirstPort == 0 {
 		ports, err = freeport.Reserve(portsPerNode * count)
 		return ports, "", err
 	}
 	ports = portsFrom(options.FirstPort, id, count)
+	// With more than portDistance nodes, the ports of one kind would run into those of the next kind.
 	if last := ports[len(ports)-1]; id+count-1 > portDistance || last > maxPort {
 		err = fmt.Errorf("too few ports for %d nodes from port %d: lower --first-port", id+count-1, options.FirstPort)
 	}

@@ -20,6 +20,7 @@ func (n *layoutNode) assignSentinel(options *Options) error {
 		return err
 	}
 	port := portOf(n.Sentinel)
+	// The node's ports form a sequence only if they come from portsFrom. Otherwise they are arbitrary free ones.
 	if port == 0 && portOf(n.HTTP) == portOf(n.Peer)+(portsPerNode-1)*portDistance {
 		port = portOf(n.HTTP) + portDistance
 	}

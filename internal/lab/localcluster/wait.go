@@ -31,8 +31,8 @@ func (n *Node) WaitAnswering(ctx context.Context) error {
 	})
 }
 
-// checkIdentity returns an error if another node answers at this node's peer address. It may have taken the port before
-// this node's process could, which then ends.
+// checkIdentity returns an error unless a status reply comes from this node. A node of another cluster may have taken
+// the peer port first. This node's process then exits, and the other node's reply must not count as a successful start.
 func (n *Node) checkIdentity(answer wire.Message) error {
 	status, ok := answer.(*wire.NodeStatus)
 	if !ok || status.Addresses != n.Addresses {

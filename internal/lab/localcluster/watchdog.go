@@ -19,7 +19,9 @@ type watchdogPipe struct {
 	fired chan bool
 }
 
-// newWatchdogPipe attaches a pipe to the command of a node that has not started yet.
+// newWatchdogPipe attaches a pipe to the command of a node that has not started yet. The node writes each deadline of
+// its Sentinel watchdog to the pipe, as a line with Unix milliseconds, or 0 when the watchdog is disarmed. EOF means
+// that the process has ended. If the last deadline has passed by then, the watchdog has killed it.
 func newWatchdogPipe(cmd *exec.Cmd) (*watchdogPipe, error) {
 	r, w, err := os.Pipe()
 	if err != nil {

@@ -102,7 +102,8 @@ func Create(dir string, options Options) (*Disk, error) {
 	return d, nil
 }
 
-// format creates the image with its file system.
+// format creates the disk's sparse image file and makes an ext4 file system in it. It locks the image for as long as
+// this process owns the disk, so that [SweepStale] does not remove it. After an error the image is removed.
 func (d *Disk) format(sizeMiB int) error {
 	lock, err := os.OpenFile(d.image, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
@@ -137,10 +138,10 @@ func (d *Disk) Cut() error {
 	})
 }
 
-// ReadOnly makes the kernel find an error on the disk: from now on all writes fail with EROFS or EIO, and unsynced data
-// may be lost. Restore ends it.
+// ReadOnly injects an ext4 error, to which the kernel responds by making the file system read-only. From now on all
+// writes fail with EROFS or EIO, and unsynced data may be lost. Restore makes the disk writable again.
 //
-// A remount would not do: the kernel refuses it while a file is open for writing.
+// A read-only remount would not work: the kernel refuses it while a file is open for writing.
 func (d *Disk) ReadOnly() error {
 	return d.do("find an error on", func(*os.File) error {
 		return os.WriteFile(filepath.Join("/sys/fs/ext4", d.mu.device, "trigger_fs_error"), []byte("power cut"), 0o200)
@@ -161,7 +162,8 @@ func (d *Disk) Restore() error {
 	return d.mountLocked()
 }
 
-// Fill takes space with a file until about leaveBytes are left. A later call replaces that file.
+// Fill simulates a nearly full disk: it allocates a filler file so that about leaveBytes stay free. A later call
+// replaces that file.
 func (d *Disk) Fill(leaveBytes int64) error {
 	return d.do("fill", func(*os.File) error {
 		if err := d.free(); err != nil {
@@ -179,7 +181,8 @@ func (d *Disk) Fill(leaveBytes int64) error {
 	})
 }
 
-// takeSpace allocates that much space for a new file, or as much as there is.
+// takeSpace allocates bytes of disk space for a new file, or as much as is available. After ENOSPC it retries with half
+// the size, down to one block, because ext4 needs some of the reported free space for its metadata.
 func takeSpace(fd int, bytes int64) error {
 	const block = 4096
 	at := int64(0)
@@ -225,7 +228,8 @@ func (d *Disk) freeBytes() (int64, error) {
 	return int64(stat.Bavail * uint64(stat.Bsize)), err
 }
 
-// Close unmounts and removes the disk. It may be called more than once.
+// Close unmounts the disk and removes its image. If a process still uses the disk, Close detaches the mount anyway, so
+// that none is left behind, and returns an error. It may be called more than once.
 func (d *Disk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -246,8 +250,9 @@ func (d *Disk) removeLocked() error {
 	return errors.Join(os.Remove(d.image), filelock.Close(d.lock))
 }
 
-// do calls f with the root of the disk. It checks first that the disk is mounted: otherwise f would affect the file
-// system that has the directory. what describes the operation, for errors.
+// do calls f with the open root directory of the mounted disk, under the disk's lock. It first checks that the disk is
+// really mounted there: otherwise f would shut down or fill the host's file system, which contains the mount point.
+// what describes the operation, for errors.
 func (d *Disk) do(what string, f func(root *os.File) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

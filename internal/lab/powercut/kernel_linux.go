@@ -37,6 +37,7 @@ func attach(image string) (device string, f *os.File, err error) {
 		return "", nil, err
 	}
 	defer control.Close()
+	// Finding a free device does not reserve it. If another process configures it first, EBUSY causes a retry.
 	for range attachAttempts {
 		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {

@@ -30,11 +30,13 @@ const (
 	mountOptions = "commit=300,noauto_da_alloc,errors=remount-ro"
 )
 
-// copiesTimeout is how long other processes with mounts of their own may have a copy of the disk. On a busy machine it
-// takes them seconds to leave it to others: see [LeaveToOthers].
+// copiesTimeout is how long other mount namespaces may keep a copy of the disk's mount. On a busy machine their
+// processes need seconds to unmount it: see [LeaveToOthers].
 var copiesTimeout = 30 * time.Second
 
-// unmountLocked unmounts the disk and waits until its device is free, so that the kernel keeps nothing of it.
+// unmountLocked unmounts the disk and waits until the kernel has released its loop device, so that no cached state
+// survives into the next mount. It retries briefly on EBUSY, since the kernel may keep the disk in use after its users
+// have exited.
 func (d *Disk) unmountLocked() error {
 	if d.mu.device == "" {
 		return nil
@@ -48,6 +50,7 @@ func (d *Disk) unmountLocked() error {
 	if err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: it is no longer mounted
 		return fmt.Errorf("unmount %s, end the processes that use it first: %w", d.dir, err)
 	}
+	// The device stays attached while another mount namespace has a copy of the mount.
 	deadline = time.Now().Add(copiesTimeout)
 	for attached(d.mu.device, d.image) {
 		if time.Now().After(deadline) {
@@ -60,9 +63,9 @@ func (d *Disk) unmountLocked() error {
 	return nil
 }
 
-// LeaveToOthers returns a line of shell script for a process with mounts of its own. These begin as copies of all
-// others: without it the process would use the disks of tests that run at the same time, which then cannot restore
-// them. It keeps what is mounted at one directory, if that is not "".
+// LeaveToOthers returns a line of shell script for a process in a new mount namespace. The line unmounts everything
+// below the temporary directory, except the mount point keep. A new namespace starts with a copy of every mount, so the
+// process would otherwise keep the disks of concurrent tests in use, and their Restore would fail.
 func LeaveToOthers(keep string) string {
 	// The list is read whole first: each unmount shortens it, and the shell would skip the next line.
 	return fmt.Sprintf(`printf '%%s\n' "$(cat /proc/self/mounts)" | while read -r _ d _; do d=$(printf %%b "$d"); `+
@@ -75,7 +78,8 @@ func attached(device, image string) bool {
 	return backingFile(device) == image
 }
 
-// onDevice returns an error unless a file is on a loop device.
+// onDevice returns an error unless f is in the file system on the given loop device. It keeps faults from being
+// injected into the host's file system when the disk is not mounted.
 func onDevice(f *os.File, device string) error {
 	var file, block unix.Stat_t
 	if device == "" {
@@ -118,7 +122,8 @@ func SweepStale(dir string) error {
 	return failed
 }
 
-// sweep removes the disk of one directory if no process owns it.
+// sweep unmounts and removes the disk that a killed process has left at dir. A live owner holds the lock on the image,
+// and then sweep does nothing.
 func sweep(dir string) error {
 	image := dir + ImageSuffix
 	lock, err := os.OpenFile(image, os.O_RDWR, 0)
@@ -143,13 +148,15 @@ func sweep(dir string) error {
 	return os.Remove(image)
 }
 
-// mountedFrom reports whether the file system mounted at dir is in an image.
+// mountedFrom reports whether dir is the mount point of a loop device that is backed by image. [sweep] checks this so
+// that it never unmounts an unrelated file system.
 func mountedFrom(image, dir string) bool {
 	table, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return false
 	}
 	for line := range strings.Lines(string(table)) {
+		// The mount point is the fifth field before the separator, and the device is the second after it.
 		mounted, details, _ := strings.Cut(line, " - ")
 		fields, source := strings.Fields(mounted), strings.Fields(details)
 		if len(fields) < 5 || len(source) < 2 || unescape.Replace(fields[4]) != dir {

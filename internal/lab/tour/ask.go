@@ -38,7 +38,8 @@ func (a *userInput) readLine(ctx context.Context) (string, bool) {
 // quit is the choice to end the tour.
 const quit = -1
 
-// choose returns the step that an answer selects, or quit. Enter selects next. It returns false for an unknown answer.
+// choose parses the user's answer at the tour's prompt, a step's name or its number from 1, and returns the index in
+// steps, or quit. An empty answer selects next. It returns false for an unknown answer.
 func choose(answer string, next int) (int, bool) {
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	switch answer {

@@ -26,11 +26,12 @@ type readCost struct {
 	name, level string
 	at          *localcluster.Node
 	times       []time.Duration
-	// leader and others are the processor time of the leader and of the other nodes.
+	// leader and others are the CPU time of the leader and of the other nodes.
 	leader, others time.Duration
 }
 
-// cost reads the same keys at every level and measures the cost.
+// cost is the tour step that compares consistency levels. It reads the same keys at each level, and shows the latency,
+// the throughput, and the CPU time per read on the leader and on the other nodes.
 func (t *tour) cost(ctx context.Context) ([]Fact, error) {
 	a, err := t.find(ctx, func(a *keyLocation) bool { return a.leader != 0 && a.leader != cutNode })
 	if err != nil {
@@ -42,6 +43,7 @@ func (t *tour) cost(ctx context.Context) ([]Fact, error) {
 	if err != nil {
 		return nil, err
 	}
+	// This write only provides a session token for the readers.
 	token, err := write(ctx, leader, a.key, alice)
 	if err != nil {
 		return nil, err
@@ -80,7 +82,8 @@ func (t *tour) cost(ctx context.Context) ([]Fact, error) {
 	return facts, nil
 }
 
-// keysBetween returns loaded keys that one node leads and of which the other has a replica.
+// keysBetween returns up to readKeys of the tour's keys whose shard is led by leader and has a replica on follower.
+// Both nodes can serve such keys, so the consistency levels can be compared on them.
 func (t *tour) keysBetween(ctx context.Context, leader, follower *localcluster.Node) ([]string, error) {
 	view, err := t.view(ctx, leader)
 	if err != nil {
@@ -98,7 +101,8 @@ func (t *tour) keysBetween(ctx context.Context, leader, follower *localcluster.N
 	return keys, nil
 }
 
-// measure reads at a level for a while, and records the processor time of the nodes.
+// measure runs the read benchmark for one consistency level, and records in p how much CPU time the leader and the
+// other nodes have used meanwhile.
 func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token string, leader *localcluster.Node) error {
 	before, err := t.processorTimes(ctx)
 	if err != nil {
@@ -121,7 +125,7 @@ func (t *tour) measure(ctx context.Context, p *readCost, keys []string, token st
 	return nil
 }
 
-// processorTimes returns the processor time that each node has used so far.
+// processorTimes returns the CPU time that each node has used so far.
 func (t *tour) processorTimes(ctx context.Context) ([]time.Duration, error) {
 	times := make([]time.Duration, len(t.cluster.Nodes))
 	for i, n := range t.cluster.Nodes {
@@ -160,7 +164,7 @@ func (p *readCost) perRead(sum time.Duration) string {
 	return fmt.Sprintf("%.0f µs", float64(sum)/float64(time.Microsecond)/float64(max(len(p.times), 1)))
 }
 
-// measure reads with several clients.
+// measure runs the concurrent clients of the read benchmark, and collects the latencies of all their reads in p.times.
 func (p *readCost) measure(ctx context.Context, keys []string, token string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -176,7 +180,9 @@ func (p *readCost) measure(ctx context.Context, keys []string, token string) err
 	return errors.Join(errs...)
 }
 
-// read is one client.
+// read is one client of the read benchmark. It sets the session token and the consistency level on a new connection,
+// sends one GET at a time for readFor, and returns their latencies. turn is the client's number: the clients start at
+// different keys and advance by the number of clients.
 func (p *readCost) read(ctx context.Context, keys []string, token string, turn int) ([]time.Duration, error) {
 	conn, err := client.Dial(ctx, p.at.Plain, client.Options{})
 	if err != nil {

@@ -19,7 +19,8 @@ const (
 	leadersLimit = 20 * time.Second
 )
 
-// join adds a node while a client writes, and counts what moves.
+// join is the tour step that adds a node while a client writes. It shows how long the rebalance takes, whether writes
+// fail meanwhile, and how many keys move.
 func (t *tour) join(ctx context.Context) ([]Fact, error) {
 	witness := t.cluster.Nodes[0]
 	before, err := t.awaitMoves(ctx, witness, witness, leadersLimit)
@@ -36,6 +37,7 @@ func (t *tour) join(ctx context.Context) ([]Fact, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The reported time covers only the replica moves. The second wait lets the leaders settle before they are counted.
 	if _, err := t.awaitMoves(ctx, witness, n, 0); err != nil {
 		return nil, err
 	}
@@ -58,8 +60,9 @@ func (t *tour) join(ctx context.Context) ([]Fact, error) {
 	return append(moved, facts...), err
 }
 
-// awaitMoves waits until a node has replicas and no replica is left to move, and shows the progress. After that it
-// waits for up to leaders until the preferred node leads each shard.
+// awaitMoves polls the node witness until the rebalance is done, shows the progress, and returns the cluster's state.
+// The rebalance is done when n has replicas and no move is running or planned. awaitMoves also waits for each shard to
+// get its preferred leader, but only until the duration leaders has passed since the call.
 func (t *tour) awaitMoves(
 	ctx context.Context, witness, n *localcluster.Node, leaders time.Duration,
 ) (*adminapi.ClusterView, error) {
@@ -149,10 +152,12 @@ func (t *tour) showNodes(view *adminapi.ClusterView, n *localcluster.Node) {
 // manyNodes is a number of nodes at which most nodes have no copy of most keys.
 const manyNodes = 10
 
-// showMoves compares the moves with those of placement by modulo: the node that leads each key, as measured, and the
-// copies of each key, computed for more nodes than one machine can run.
+// showMoves shows how much data the join of n has moved, compared with placement by hash(key) % nodes, and returns the
+// facts for the summary. One row has the measured share of keys with a new leader. The other has the share of key
+// copies that would move in a cluster of manyNodes, which is computed because one machine cannot run so many.
 func (t *tour) showMoves(m moveCounts, before *adminapi.ClusterView, n *localcluster.Node) ([]Fact, error) {
 	nodes, replicas := len(before.Nodes), before.Settings.Replicas
+	// With one copy of each key, a moved copy corresponds to a new leader. Methods[0] is placement by modulo.
 	homes, err := t.compare(nodes, 1)
 	if err != nil {
 		return nil, err

@@ -20,8 +20,8 @@ type function struct {
 	Bytes uint64 `json:"bytes"` // of machine code
 }
 
-// readFunctions returns the functions of a Go program, sorted by name. Every Go program has a table of them, for stack
-// traces.
+// readFunctions returns the functions of a Go executable, sorted by name and without duplicate names. The tour uses the
+// names as realistic keys that need no data file: every Go program has a table of them, for stack traces.
 func readFunctions(program string) ([]function, error) {
 	file, err := elf.Open(program)
 	if err != nil {

@@ -16,18 +16,21 @@ import (
 const (
 	// minWrites is how many writes must succeed before and after the leader is killed.
 	minWrites = 40
-	// stripGrain is the shortest time that a character of a strip stands for: that of a write or two.
+	// stripGrain is the shortest time that one character of the outage's timeline stands for: that of a write or two.
+	// maxStrip limits the timeline's width.
 	stripGrain = 10 * time.Millisecond
 	maxStrip   = 70
 )
 
-// kill kills the leader of a key while a client writes, and shows when writes continue.
+// kill is the tour step that demonstrates failover. It kills the leader of a key's shard while a client writes through
+// another node, shows how long writes were unavailable, and checks that no acknowledged write is lost. It then restarts
+// the killed node for the later steps.
 func (t *tour) kill(ctx context.Context) ([]Fact, error) {
 	a, err := t.find(ctx, func(a *keyLocation) bool { return a.leader != 0 && a.leader < cutNode })
 	if err != nil {
 		return nil, err
 	}
-	victim, witness := t.node(a.leader), t.cluster.Nodes[2-a.leader] // the two without a gate
+	victim, witness := t.node(a.leader), t.cluster.Nodes[2-a.leader] // nodes 1 and 2, which no proxy delays
 	t.screen.text("%v leads the shard of %s. A client writes to that shard, one key after another, through n%d. "+
 		"Meanwhile %v gets kill -9, so it cannot announce that it stops.", a.leader, a.key, witness.ID, a.leader)
 	w := startWriter(witness.Plain, a.key, failoverTimeout)
@@ -81,7 +84,8 @@ type newLeader struct {
 	at     time.Duration
 }
 
-// awaitNewLeader polls a node until another node leads a key. It returns the zero value if ctx ends first.
+// awaitNewLeader polls n until the shard of before.key has a leader other than before.leader, and returns that leader
+// and when it was seen. It returns the zero value if ctx ends first.
 func (t *tour) awaitNewLeader(ctx context.Context, n *localcluster.Node, before keyLocation) newLeader {
 	for {
 		if view, err := t.view(ctx, n); err == nil {
@@ -102,7 +106,8 @@ type outage struct {
 	lastWrite, resumed time.Duration // the last success before the gap, and the first one after it
 }
 
-// newOutage finds the longest gap between successful writes that ends after the fault at struck.
+// newOutage counts the acknowledged writes, and finds the longest gap between two of them that ends after the fault.
+// struck is the monotonic time of the fault. Gaps that ended earlier cannot be its effect.
 func newOutage(attempts []attempt, struck time.Duration) *outage {
 	o := &outage{attempts: attempts}
 	last := time.Duration(0)
@@ -120,8 +125,8 @@ func newOutage(attempts []attempt, struck time.Duration) *outage {
 
 func (o *outage) gap() time.Duration { return o.resumed - o.lastWrite }
 
-// strip draws the writes between two moments as a row of characters; each stands for a part of that time and is full if
-// a write succeeded in it.
+// strip draws the time between from and to as a timeline of width characters. A character is a full block if a write
+// succeeded in its interval, and a dot otherwise, so the outage appears as a run of dots.
 func (o *outage) strip(from, to time.Duration, width int) string {
 	row := make([]rune, width)
 	for i := range row {
@@ -135,8 +140,10 @@ func (o *outage) strip(from, to time.Duration, width int) string {
 	return string(row)
 }
 
-// showOutage draws the outage and lists its events.
+// showOutage shows a failover on the screen: a timeline of successful writes with a mark at the kill, and a table of
+// events with their times relative to the kill. struck is the monotonic time of the kill.
 func (t *tour) showOutage(o *outage, a keyLocation, next newLeader, struck time.Duration) {
+	// The timeline has a margin on both sides, to show the normal writes before and after the gap.
 	edge := max(o.gap()/3, 50*time.Millisecond)
 	from, to := min(o.lastWrite, struck)-edge, o.resumed+edge
 	width := min(int((to-from)/stripGrain)+2, t.screen.columns()-10, maxStrip)

@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/placement/compare"
 )
 
-// place shows where keys are stored, and how many would move by other placement methods.
+// place is the tour step that explains placement. It shows the slot, shard and nodes of a few keys, and how many keys
+// each placement method would move if a fourth node joined three.
 func (t *tour) place(ctx context.Context) ([]Fact, error) {
 	view, err := t.view(ctx, t.cluster.Nodes[0])
 	if err != nil {
@@ -46,7 +47,9 @@ func (t *tour) place(ctx context.Context) ([]Fact, error) {
 	}, nil
 }
 
-// compare places the loaded keys by all methods, before and after one node is added.
+// compare computes how many of the tour's keys each placement method moves when one node joins a cluster of the given
+// size, with the given number of copies of each key. The result's methods are modulo, consistent hashing, rendezvous
+// hashing and KataKV's, in that order.
 func (t *tour) compare(nodes, copies int) (*compare.Result, error) {
 	c, err := compare.New(compare.Options{Nodes: nodes, Add: 1, Copies: copies})
 	if err != nil {
@@ -70,7 +73,8 @@ func share(m *compare.MethodResult, r *compare.Result) string {
 // movedWidth is the width of the longest bar.
 const movedWidth = 30
 
-// showMoved shows how many copies move by each placement method.
+// showMoved draws a bar chart of the key copies that each placement method moves when a node joins, and of the
+// theoretical minimum. It highlights the first method, modulo, as bad, and the last one, KataKV's, as good.
 func (t *tour) showMoved(r *compare.Result) {
 	var rows [][]cell
 	for i := range r.Methods {

@@ -16,12 +16,14 @@ const alice = `{"name":"Alice"}`
 // puts is the number of writes that are timed.
 const puts = 100
 
-// put shows the journey of a PUT from a node that does not lead the key, and times more writes.
+// put is the tour step that follows one write. It shows the request trace of a SET that is forwarded to the leader, and
+// then measures the median latency of more writes.
 func (t *tour) put(ctx context.Context) ([]Fact, error) {
 	a, err := t.find(ctx, func(a *keyLocation) bool { return a.leader != 0 })
 	if err != nil {
 		return nil, err
 	}
+	// Node ids start at 1, so this is the node after the leader, which has to forward the write.
 	asked := t.cluster.Nodes[int(a.leader)%len(t.cluster.Nodes)]
 	conn, err := client.Dial(ctx, asked.Plain, client.Options{})
 	if err != nil {
@@ -57,7 +59,7 @@ func (t *tour) put(ctx context.Context) ([]Fact, error) {
 	}, nil
 }
 
-// timeOf returns when the last step of a kind happened.
+// timeOf returns the time of the last step of a kind in a request trace, or zero if there is none.
 func timeOf(report journey.Report, kind journey.Kind) time.Duration {
 	last := time.Duration(0)
 	for i := range report.Steps {

@@ -22,7 +22,9 @@ type readResult struct {
 	refused string
 }
 
-// read reads a key through a node at a level, with a session token or "".
+// read reads a key through a node at a consistency level, with a session token or "". KATA WITH makes the reply also
+// say which node served the read and how stale the value may be. An error reply is returned in the result, not as an
+// error, because the tour demonstrates refused reads.
 func read(ctx context.Context, n *localcluster.Node, level, token, key string) (readResult, error) {
 	conn, err := client.Dial(ctx, n.Plain, client.Options{})
 	if err != nil {

@@ -35,7 +35,8 @@ type screen struct {
 	afterBlank  bool // the last line was empty
 }
 
-// columns returns the width for text.
+// columns returns the width at which the tour wraps text: that of the terminal without the margins, between minWidth
+// and maxWidth. Output that is no terminal counts as 80 columns wide.
 func (s *screen) columns() int {
 	width := 0
 	if s.width != nil {

@@ -11,7 +11,9 @@ import (
 // bob is the value that overwrites alice.
 const bob = `{"name":"Bob"}`
 
-// stale cuts off a replica, overwrites a value, and reads it at that replica.
+// stale is the tour step that demonstrates stale reads. It partitions a follower, overwrites a key at the leader, and
+// shows that the follower returns the old value to an eventual read but refuses a read with the writer's session token.
+// It then heals the partition and measures how soon the follower catches up.
 func (t *tour) stale(ctx context.Context) ([]Fact, error) {
 	a, err := t.find(ctx, func(a *keyLocation) bool { return a.leader != 0 && a.leader != cutNode && a.on(cutNode) })
 	if err != nil {
@@ -21,6 +23,8 @@ func (t *tour) stale(ctx context.Context) ([]Fact, error) {
 	if _, err := write(ctx, leader, a.key, alice); err != nil {
 		return nil, err
 	}
+	// The write is acknowledged by a majority, which may not include this follower. It must have the old value before
+	// the partition begins.
 	if err := awaitValue(ctx, replica, "bounded 10s", "", a.key, alice); err != nil {
 		return nil, err
 	}
@@ -60,7 +64,9 @@ func (t *tour) stale(ctx context.Context) ([]Fact, error) {
 	}, nil
 }
 
-// showCut reads at a replica that is cut off, with and without a session token, and returns the result without a token.
+// showCut reads a key at a partitioned replica and at the leader, at several consistency levels, and shows the answers
+// in a table. token is from the session that has replaced alice by bob. It returns the stale result of the eventual
+// read, or an error if an answer differs from what the tour claims.
 func (t *tour) showCut(
 	ctx context.Context, leader, replica *localcluster.Node, key, token string,
 ) (old readResult, err error) {
@@ -105,7 +111,8 @@ func (t *tour) showCut(
 	return old, nil
 }
 
-// awaitValue waits until a node reads a value from its own replica.
+// awaitValue polls a node until it returns want for a key from its own replica. A reply that another node has served
+// does not count, since it does not prove that this replica has caught up.
 func awaitValue(ctx context.Context, n *localcluster.Node, level, token, key, want string) error {
 	for {
 		got, err := read(ctx, n, level, token, key)

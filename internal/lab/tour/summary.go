@@ -25,7 +25,8 @@ type Summary struct {
 	Facts []Fact
 }
 
-// record replaces the facts of a step.
+// record stores the facts that a step of the tour has measured, in place of those of an earlier run of that step. It
+// rebuilds s.Ran in the usual order of the steps, since the user may run them in any order.
 func (s *Summary) record(step string, facts []Fact) {
 	kept := s.Facts[:0]
 	for _, f := range s.Facts {

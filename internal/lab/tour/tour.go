@@ -26,7 +26,7 @@ const (
 	// waits for a refusal.
 	requestTimeout = 2 * time.Second
 
-	// cutNode is the node that the tour can cut off. It is never the one that the tour kills.
+	// cutNode is the node that the tour can partition. It is never the one that the tour kills.
 	cutNode = 3
 )
 
@@ -133,8 +133,8 @@ func Plan(names []string) ([]int, error) {
 	return plan, nil
 }
 
-// Run gives the tour and returns what it has shown, also if there is an error. If the user is asked for steps, the end
-// of ctx is no error.
+// Run starts a temporary cluster, runs the steps of `katakv tour` on it, and stops it. It returns the summary of the
+// completed steps, also after an error. In an interactive tour, cancelling ctx is a normal way to leave and no error.
 func Run(ctx context.Context, options Options) (*Summary, error) {
 	began := clock.Monotonic()
 	t := &tour{options: options, screen: &screen{out: options.Out, width: options.Width, colour: options.Colour}}
@@ -164,7 +164,8 @@ func Run(ctx context.Context, options Options) (*Summary, error) {
 	return &t.summary, err
 }
 
-// open starts the cluster and loads the keys.
+// open prints the tour's introduction, starts a local cluster of three nodes, and loads the keys. Node cutNode runs
+// behind a proxy, so that a later step can partition it. t.cluster may be set even after an error.
 func (t *tour) open(ctx context.Context) error {
 	t.screen.heading("A tour of KataKV")
 	t.screen.text("This tour starts a cluster of three nodes on this machine, each a process of its own, fills it " +
@@ -183,7 +184,7 @@ func (t *tour) open(ctx context.Context) error {
 	if err == nil {
 		err = t.cluster.WaitReady(ctx)
 	}
-	if err == nil { // the steps show leaders on every node, although their client uses one
+	if err == nil { // leaders must stay spread over all nodes, and not follow the tour's client to one
 		even := &placement.SetLeaderPlacement{Placement: placement.LeadersEven}
 		_, err = adminapi.Change(ctx, t.cluster.Nodes[0].HTTP, placement.Change{SetLeaderPlacement: even}, true)
 	}
@@ -198,7 +199,8 @@ func (t *tour) open(ctx context.Context) error {
 	return t.loadKeys(ctx)
 }
 
-// loadKeys writes a record for each function.
+// loadKeys fills the cluster with the tour's sample data, and shows the progress and the throughput. Each function of
+// this program becomes one JSON record, with the function's name as its key.
 func (t *tour) loadKeys(ctx context.Context) error {
 	text, err := records(t.functions)
 	if err != nil {
@@ -285,7 +287,8 @@ func (t *tour) askForStep(ctx context.Context, ask *userInput, next int) int {
 	}
 }
 
-// runStep runs one step.
+// runStep runs one step of the tour within stepTimeout, adds its facts to the summary, and prints its lesson. It first
+// waits until all nodes are ready, because the previous step may have injected a fault.
 func (t *tour) runStep(ctx context.Context, at int) error {
 	s := &steps[at]
 	t.screen.heading(fmt.Sprintf("%d  %s", at+1, s.title))

@@ -32,7 +32,8 @@ func (a *keyLocation) replicas() string {
 	return strings.Join(names, " ")
 }
 
-// locate returns where a key is stored, by the table of shards.
+// locate returns the slot, shard, leader and replica nodes of a key, according to a view of the cluster. The meta shard
+// has no slots, and is skipped.
 func locate(view *adminapi.ClusterView, key string) keyLocation {
 	a := keyLocation{key: key, slot: slot.Of([]byte(key))}
 	for i := range view.Shards {
@@ -59,7 +60,8 @@ func (t *tour) view(ctx context.Context, n *localcluster.Node) (*adminapi.Cluste
 // next ones.
 const firstUser = 101
 
-// find returns the first user key that is stored as a step needs it.
+// find returns the location of the first key of user:101, user:102, ... that satisfies wanted. Steps use it to get an
+// example key with a certain leader or replica.
 func (t *tour) find(ctx context.Context, wanted func(*keyLocation) bool) (keyLocation, error) {
 	view, err := t.view(ctx, t.cluster.Nodes[0])
 	if err != nil {

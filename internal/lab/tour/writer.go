@@ -85,7 +85,8 @@ func (w *writer) Broken() bool { return w.conn.Err() != nil }
 // Close implements [failover.Conn].
 func (w *writer) Close() { _ = w.conn.Close() }
 
-// countLost returns how many acknowledged writes are missing.
+// countLost reads back every acknowledged write of a [writer], and returns how many are missing. Each value equals its
+// key. Failed attempts are skipped, because their outcome is unknown.
 func countLost(ctx context.Context, addr string, attempts []attempt) (int, error) {
 	conn, err := client.Dial(ctx, addr, client.Options{})
 	if err != nil {

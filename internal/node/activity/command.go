@@ -48,7 +48,8 @@ func RequestBytes(args [][]byte) int {
 	return size
 }
 
-// ReplyBytes returns the approximate size of a reply in RESP2.
+// ReplyBytes estimates the size of a reply in RESP2 without encoding it, for the traffic statistics of keys and
+// clients. A reply without an integer, a string or elements counts as +OK.
 func ReplyBytes(r *command.Reply) int {
 	switch {
 	case r.Kind == command.ReplyInt:
@@ -74,7 +75,8 @@ func lineBytes(n int64) int {
 	return size
 }
 
-// key identifies a key in a table. The slot tells most keys apart whose names are the same after shortening.
+// key identifies a key in a table. Long names are truncated, and the slot distinguishes most keys whose truncated names
+// are equal.
 type key struct {
 	DB   uint8
 	Slot katakv.Slot
@@ -85,7 +87,8 @@ func newKey(db uint8, name []byte) key {
 	return key{DB: db, Slot: slot.In(db, name), Name: keycounts.ShortName(name)}
 }
 
-// ShortName returns as much of a name as a summary shows.
+// ShortName truncates a name for the statistics. It keeps one byte more than a summary shows, which marks the name as
+// truncated.
 func ShortName(name string) string {
 	if len(name) <= keycounts.MaxNameBytes {
 		return name
@@ -96,7 +99,9 @@ func ShortName(name string) string {
 // maxCountedKeys bounds the work for a command with many keys.
 const maxCountedKeys = 4
 
-// sampledKeys yields up to limit evenly spaced keys of an operation, each with the number of keys that it stands for.
+// sampledKeys yields up to limit evenly spaced keys of an operation, each with the number of keys that it represents.
+// That bounds the cost of counting a command with many keys. The first position is random, so that every key has the
+// same chance. Internal staging keys are left out.
 func sampledKeys(op *command.Operation, limit int, dice *Dice) iter.Seq2[key, int64] {
 	return func(yield func(key, int64) bool) {
 		n := op.NumKeys()
@@ -117,7 +122,8 @@ type Viewer interface {
 	MaySubscribe(channel []byte, pattern bool) bool
 }
 
-// sees reports whether a viewer may see the key with a shortened name. Key patterns cannot be applied to a cut name.
+// sees reports whether a viewer's ACL allows it to see a key. ACL patterns cannot be matched against a truncated name,
+// so such a key requires access to all keys.
 func sees(v Viewer, name string) bool {
 	return v.SeesAllKeys() || len(name) <= keycounts.MaxNameBytes && v.SeesKey([]byte(name))
 }
@@ -133,6 +139,9 @@ type Subject struct {
 	Channel *string
 }
 
+// subjectOf returns the channel or keys for which a user needs ACL permissions to see a command in MONITOR or among the
+// slow commands. For a command that contains other commands, or has more than maxSubjectKeys keys, it returns no keys.
+// Only users with access to all keys can see such a command.
 func subjectOf(op *command.Operation) (s Subject) {
 	if name := op.Spec.Name; name == "publish" || name == "spublish" {
 		channel := string(op.Args[1][:min(len(op.Args[1]), katakv.MaxKeyBytes)])
@@ -147,7 +156,7 @@ func subjectOf(op *command.Operation) (s Subject) {
 	return s
 }
 
-// VisibleTo reports whether a viewer has the permissions.
+// VisibleTo reports whether a viewer's ACL allows it to see the command's arguments.
 func (s *Subject) VisibleTo(v Viewer) bool {
 	if s.Channel != nil {
 		return v.MaySubscribe([]byte(*s.Channel), false)

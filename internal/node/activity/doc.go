@@ -3,7 +3,7 @@
 //
 // Each node has a [Hub]. The client ports ask [Hub.Pick] about every command, and pass the chosen ones to [Hub.Record]
 // once they have replies. A command is recorded only at the node that received it. Nodes exchange nothing until
-// somebody asks: the asked node then queries the others and merges their responses. All tables have fixed bounds.
+// a user requests a report: that user's node then queries the others and merges their responses. Tables are bounded.
 //
 // # Concurrency
 //

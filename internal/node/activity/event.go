@@ -27,6 +27,8 @@ func (e *Event) bytes() int {
 	return size
 }
 
+// newEvent formats a command as a line of MONITOR output, in Redis's format, and attaches the keys for the permission
+// check. The line is truncated at about maxLineBytes, so that one large command cannot fill a monitor's buffer.
 func newEvent(now time.Time, client Client, c *Command) Event {
 	line := make([]byte, 0, 64+min(RequestBytes(c.Args), maxLineBytes))
 	line = fmt.Appendf(line, "+%d.%06d [%d %s]",
@@ -41,7 +43,8 @@ func newEvent(now time.Time, client Client, c *Command) Event {
 	return Event{Line: append(line, "\r\n"...), Subject: subjectOf(&c.Operation)}
 }
 
-// appendQuoted appends an argument with Redis's escapes.
+// appendQuoted appends a command's argument to a line of MONITOR output, quoted and escaped as Redis does. Once the
+// line reaches maxLineBytes, the rest of the argument is replaced by the number of omitted bytes.
 func appendQuoted(line, arg []byte) []byte {
 	const special, letters, digits = "\\\"\n\r\t\a\b", `\"nrtab`, "0123456789abcdef"
 	line = append(line, '"')

@@ -9,7 +9,7 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// frequencyLife is how long the cluster's key counts are reused: redis-cli --hotkeys asks for every key.
+// frequencyLife is how long the cluster's access counts are cached: redis-cli --hotkeys asks for every key.
 const frequencyLife = time.Second
 
 type frequencies struct {
@@ -18,8 +18,9 @@ type frequencies struct {
 	expires time.Duration
 }
 
-// Frequency estimates Redis's LFU counter of a key from the last minutes' samples. It is zero for a key that is not
-// among the hottest.
+// Frequency answers OBJECT FREQ: it estimates Redis's logarithmic LFU counter of a key from all nodes' samples of the
+// last minutes. It is zero for a key that is not among the hottest. The samples are cached for frequencyLife, because
+// redis-cli --hotkeys asks for every key.
 func (h *Hub) Frequency(ctx context.Context, db uint8, name []byte) int64 {
 	f := &h.frequencies
 	f.mu.Lock()
@@ -37,6 +38,7 @@ func (h *Hub) Frequency(ctx context.Context, db uint8, name []byte) int64 {
 	if uses == 0 {
 		return 0
 	}
-	// The counter starts at 5, and its i-th increment takes 10i uses on average.
+	// Redis's counter starts at 5, and its i-th increment takes 10i uses on average. So n increments take about 5n²
+	// uses.
 	return min(5+int64(math.Sqrt(float64(uses)/5)), math.MaxUint8)
 }

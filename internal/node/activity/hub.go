@@ -63,7 +63,8 @@ func (h *Hub) Pick(now time.Time, dice *Dice) (weight int64, wanted bool) {
 	return weight, weight > 0 || h.listeners.Load() > 0
 }
 
-// Record records executed commands of one client. It keeps none of their memory.
+// Record records executed commands of one client. Sampled commands, which have a weight, go into the statistics of hot
+// keys and clients. All commands go to a running HOTKEYS session and to the monitors. It keeps none of their memory.
 func (h *Hub) Record(now time.Time, client Client, commands ...Command) {
 	for i := range commands {
 		if commands[i].Weight > 0 {

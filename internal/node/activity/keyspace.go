@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// Counts that nobody has explicitly asked for get a small share of one core. Each record that they read, and each
-	// request to a shard, delays the next one by about ten times its CPU time. They may be countBurst ahead.
+	// Key counts that no client has explicitly requested are throttled to a small share of one CPU. Each record that
+	// they read, and each request to a shard, delays the next count by about ten times its CPU time. Counts may run
+	// ahead of that budget by countBurst.
 	restPerRecord, restPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
@@ -34,7 +35,9 @@ type ShardRange struct {
 	Slots slot.Range
 }
 
-// ShardRanges divides a database by shard. If onlyLed is set, it leaves out the shards that other nodes lead.
+// ShardRanges returns the slots of a database, divided into one range for each shard. Internal database 0 is sharded
+// over all slots, and every other database has a single slot. If onlyLed is set, it leaves out the shards that other
+// nodes lead.
 func ShardRanges(t *router.Topology, db uint8, onlyLed bool) (ranges []ShardRange) {
 	slots := slot.All
 	if db != 0 {
@@ -103,7 +106,11 @@ func (k *Keyspace) Current(ctx context.Context) Count { return k.get(ctx, true, 
 // Recent is like Current, but waits less, and returns the previous count while counting has used up its CPU budget.
 func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, false, recentWait) }
 
+// get returns the databases' key counts, from a count that has started after the call if possible. It falls back to the
+// previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force ignores the
+// CPU budget for counting.
 func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Count {
+	// A count that was already running may miss the caller's writes. The next iteration then starts a new one.
 	for asked := clock.Monotonic(); ; {
 		latest, running := k.start(asked, force)
 		if running == nil {
@@ -114,6 +121,7 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 		}
 		select {
 		case <-running.done:
+		// The wait counts from the start of an older count, so that callers do not each wait for one that is stuck.
 		case <-clock.After(min(asked, running.started) + wait - clock.Monotonic()):
 			return latest
 		case <-ctx.Done():
@@ -122,7 +130,9 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 	}
 }
 
-// start returns the latest count, and the one to wait for if that is too old.
+// start returns the latest key count, and the running count to wait for if the latest one began before the time asked.
+// It starts a count unless one is running, so concurrent callers share it. It returns no count to wait for while the
+// node has no cluster, or while counting is throttled and force is not set.
 func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -139,6 +149,9 @@ func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount)
 	return k.latest, k.running
 }
 
+// run performs one count in the background: it queries the shards, sums their key counts by database, ranks their
+// biggest keys, and publishes the result to the waiting callers. Unless the count was forced or is the first, its cost
+// is charged to k.restUntil, which throttles later counts.
 func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount, forced bool) {
 	rest := k.askShards(ctx, t)
 	count := Count{started: r.started, known: true}
@@ -162,7 +175,8 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 	close(r.done)
 }
 
-// askShards renews k.results, and returns how long to rest afterwards.
+// askShards fetches the key counts of all ranges from their shards into k.results, rangesPerBatch at a time. A range
+// whose shard fails keeps its previous result. It returns the delay by which this work should throttle the next count.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
 	operation := keyspace.KeyCountsRange
 	if t.Map.FeatureLevel < feature.KeyCounts {
@@ -182,6 +196,7 @@ func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time
 			if err != nil || next <= int(r.Slots.First) {
 				result = k.results[r]
 			} else if next <= int(r.Slots.Last) { // the shard was split
+				// The reply covers only the slots before next. The others are queried in a later batch.
 				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})
 				r.Slots.Last = katakv.Slot(next - 1)
 			}

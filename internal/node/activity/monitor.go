@@ -62,8 +62,9 @@ type monitors struct {
 	feeds map[feedID]*feed
 }
 
-// Monitor shows the sink all commands that start after it has returned, until stop is called. The sink must be
-// comparable.
+// Monitor implements MONITOR: it passes to sink all commands of the nodes in scope that start after it has returned,
+// until stop is called. Local commands are pushed to the sink. Those of each other node are polled by a goroutine. The
+// sink must be comparable.
 func (h *Hub) Monitor(ctx context.Context, scope Scope, sink Sink) (stop func(), err error) {
 	if !h.monitors.addSink(sink) {
 		return nil, errManyMonitors
@@ -71,6 +72,7 @@ func (h *Hub) Monitor(ctx context.Context, scope Scope, sink Sink) (stop func(),
 	ctx, cancel := context.WithCancel(ctx)
 	var relays, opened sync.WaitGroup
 	id, known := h.queries.newID(), h.peers(scope)
+	// A peer buffers commands only from its first poll on, so Monitor waits for that poll before it returns.
 	for _, peer := range known {
 		opened.Add(1)
 		relays.Go(func() {
@@ -97,7 +99,8 @@ func (h *Hub) Monitor(ctx context.Context, scope Scope, sink Sink) (stop func(),
 	}, nil
 }
 
-// relay passes a node's events to the sink until ctx ends.
+// relay polls a peer for the commands of its clients and passes them to a monitor's sink, until ctx ends. It pauses
+// only when the peer has no more buffered. At the end it tells the peer to stop buffering.
 func (h *Hub) relay(ctx context.Context, peer katakv.NodeID, id uint64, sink Sink) {
 	for more := false; more && ctx.Err() == nil || clock.Sleep(ctx, pollInterval) == nil; {
 		more = h.relayPage(ctx, peer, id, sink, feedLease/2)
@@ -105,7 +108,8 @@ func (h *Hub) relay(ctx context.Context, peer katakv.NodeID, id uint64, sink Sin
 	h.send(peer, 0, encode(&query{Kind: queryEndFeed, ID: id}))
 }
 
-// relayPage polls once, and reports whether more events wait.
+// relayPage fetches one page of the commands that a peer has buffered for a monitor, and passes it to the sink. It
+// reports whether the peer has more. If the peer's buffer has overflowed, the sink is notified of the loss instead.
 func (h *Hub) relayPage(ctx context.Context, peer katakv.NodeID, id uint64, sink Sink, timeout time.Duration) bool {
 	r := Ask[response](ctx, h, peer, query{Kind: queryEvents, ID: id}, timeout)
 	switch {
@@ -119,6 +123,8 @@ func (h *Hub) relayPage(ctx context.Context, peer katakv.NodeID, id uint64, sink
 	return r.Feed.More
 }
 
+// addSink registers a local MONITOR client, or returns false if there are MaxMonitors already. The slice is copied on
+// write, because [monitors.publish] iterates over it without the lock.
 func (m *monitors) addSink(sink Sink) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -137,7 +143,9 @@ func (m *monitors) removeSink(sink Sink) {
 	m.listeners.Add(-1)
 }
 
-// poll takes the next page from a feed. The first poll opens the feed.
+// poll serves a MONITOR client on another node: it removes and returns about maxPageBytes of the commands that are
+// buffered in that monitor's feed. The first poll creates the feed. Each poll renews its lease, without which
+// [monitors.publish] drops it.
 func (m *monitors) poll(now time.Time, id feedID) feedPage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -172,7 +180,10 @@ func (m *monitors) endFeedLocked(id feedID) {
 	}
 }
 
-// publish shows commands to all monitors. As in Redis, administrative commands are left out.
+// publish passes a client's executed commands to all MONITOR clients: directly to those on this node, and into a buffer
+// (feed) for each on another node. As in Redis, administrative commands are left out. A feed that has not been polled
+// for feedLease is dropped, since its node may have failed. One that exceeds maxFeedBytes is emptied and marked as
+// overflowed.
 func (m *monitors) publish(now time.Time, client Client, commands []Command) {
 	m.mu.Lock()
 	sinks, feeds := m.sinks, len(m.feeds)

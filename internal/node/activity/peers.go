@@ -74,7 +74,8 @@ func (q *queries) newID() uint64 {
 	return q.lastID
 }
 
-// Receive handles a message of another node, without blocking.
+// Receive handles an activity message from another node, without blocking the transport. A query is answered on a new
+// goroutine. A response is passed to the call of [Ask] that waits for it, or dropped if that call has timed out.
 func (h *Hub) Receive(from katakv.NodeID, m *wire.Activity) {
 	if !m.Response {
 		h.cfg.Go(func(ctx context.Context) {
@@ -113,7 +114,9 @@ func Handle[Q, R any](h *Hub, kind QueryKind, respond func(context.Context, Q) *
 	}
 }
 
-// respond returns this node's response; nil if it has no fields.
+// respond executes an activity query on this node, such as a request for its hot keys, a HOTKEYS subcommand or a
+// monitor's poll. from is the node that asks. It returns nil if there is nothing to report, which is sent as an empty
+// body.
 func (h *Hub) respond(ctx context.Context, from katakv.NodeID, q query) *response {
 	switch now := clock.Wall(); q.Kind {
 	case queryReport:
@@ -132,7 +135,8 @@ func (h *Hub) respond(ctx context.Context, from katakv.NodeID, q query) *respons
 	return nil
 }
 
-// peers returns the other nodes in a scope, except those that the cluster has given up.
+// peers returns the other nodes that a query with the given scope must reach: none for [Node], and for [Cluster] all
+// that have not been declared dead.
 func (h *Hub) peers(scope Scope) (ids []katakv.NodeID) {
 	t := h.cfg.Shards.Topology()
 	if scope == Node || t.Map == nil || h.cfg.Send == nil {
@@ -151,7 +155,9 @@ func (h *Hub) send(to katakv.NodeID, id uint64, body []byte) bool {
 		h.cfg.Send(to, &wire.Activity{ID: id, Body: body})
 }
 
-// Ask returns another node's response, or nil if there is none in time.
+// Ask sends the query q to another node's hub and waits for the response. It returns nil if the query cannot be sent,
+// or no valid response arrives before the timeout or the end of ctx. The query is registered before it is sent, so that
+// a fast response is not dropped.
 func Ask[R, Q any](ctx context.Context, h *Hub, to katakv.NodeID, q Q, timeout time.Duration) *R {
 	id, arrived := h.queries.newID(), make(chan []byte, 1)
 	h.queries.mu.Lock()
@@ -176,7 +182,8 @@ func Ask[R, Q any](ctx context.Context, h *Hub, to katakv.NodeID, q Q, timeout t
 	return nil
 }
 
-// gather returns the responses of all nodes in a scope, and the nodes that have not responded.
+// gather sends a query to all nodes in a scope concurrently, and executes it on this node too. It returns the
+// responses, and the nodes that have not responded within queryTimeout.
 func (h *Hub) gather(ctx context.Context, scope Scope, q query) (responses []*response, missing []katakv.NodeID) {
 	peers := h.peers(scope)
 	theirs := make([]*response, len(peers))

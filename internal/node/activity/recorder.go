@@ -78,6 +78,9 @@ type recorder struct {
 	history window[history]
 }
 
+// add adds a sampled command to the statistics of busy clients and hot keys. All amounts are multiplied by the sample's
+// weight, to estimate the real traffic. Keys go into the short window, for current rates, and into the long one, for
+// OBJECT FREQ.
 func (r *recorder) add(now time.Time, client Client, c *Command) {
 	op, bytes, name := &c.Operation, c.bytes()*c.Weight, c.Operation.Spec.FullName()
 	r.mu.Lock()
@@ -115,8 +118,9 @@ func slowest(limit int, lists ...[]slowCommand) []slowCommand {
 	return all[:min(len(all), limit)]
 }
 
-// RecordCrossShard records a call of a script that needs several shards. undeclared says that its declared keys are in
-// one shard.
+// RecordCrossShard counts a call of a script that needs several shards, for the activity summary. The first call in a
+// window that declares keys is kept as an example. undeclared says that the declared keys are in one shard, and that
+// the script has used others.
 func (h *Hub) RecordCrossShard(now time.Time, script string, op *command.Operation, undeclared bool) {
 	r := &h.recorder
 	r.mu.Lock()
@@ -143,6 +147,9 @@ type report struct {
 
 const reportUnit = 100 * time.Second
 
+// report returns this node's share of the activity summary: its hottest keys, busiest clients, cross-shard scripts and
+// slow commands. It merges the two generations of each sliding window. Amounts are scaled to reportUnit, so that they
+// can be added to those of nodes whose windows have other lengths.
 func (r *recorder) report(now time.Time) *report {
 	r.mu.Lock()
 	recent, past := r.rates.at(now, ratePeriod), r.history.at(now, historyPeriod)

@@ -21,14 +21,18 @@ type sampler struct {
 	state atomic.Uint64 // the second in the upper half, its samples in the lower half
 }
 
-// pick returns the weight of the next command, or zero if it is no sample.
+// pick decides whether the next command is sampled for the hot key statistics. It returns the sample's weight, the
+// inverse of its probability, or zero if the command is not sampled. The probability starts at 1 in each second and
+// halves after every samplesPerStep samples, which bounds the cost under load.
 func (s *sampler) pick(second uint32, dice *Dice) int64 {
 	state := s.state.Load()
+	// A later second makes the unsigned difference wrap around, and resets the count.
 	if uint32(state>>32)-second > 1 { // callers may lag by a second
 		state = uint64(second) << 32
 		s.state.Store(state)
 	}
 	halvings := min(uint32(state)/samplesPerStep, 32)
+	// The top halvings bits of a 32-bit random number are all zero with a probability of 2^-halvings.
 	if dice.roll()>>(32-halvings) != 0 {
 		return 0
 	}

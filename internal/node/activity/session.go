@@ -101,7 +101,9 @@ func (h *Hub) anyActive(ctx context.Context, scope Scope, kind QueryKind) bool {
 	return slices.ContainsFunc(responses, func(r *response) bool { return r.Session != nil && r.Session.Totals.Active })
 }
 
-// Session returns the latest session with the keys that the viewer may see, or nil.
+// Session answers HOTKEYS GET: it merges the nodes' shares of the latest HOTKEYS session, and returns the top keys that
+// the viewer may see. It returns nil if there is no session. The highest id is the latest session. A node that has
+// missed its start may report an older one, which is ignored.
 func (h *Hub) Session(ctx context.Context, scope Scope, v Viewer) *Session {
 	responses, _ := h.gather(ctx, scope, query{Kind: querySession})
 	var all *sessionReport
@@ -154,7 +156,8 @@ type session struct {
 	byTime, byBytes            table[key, bool]
 }
 
-// handle executes a query, and returns the session as it was before.
+// handle executes a HOTKEYS subcommand (start, stop, reset or get) on this node's share of the session. It returns the
+// session as it was before, from which the requesting node learns whether one was running.
 func (s *sessions) handle(now time.Time, q query) (before *sessionReport) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +169,7 @@ func (s *sessions) handle(now time.Time, q query) (before *sessionReport) {
 		before = &sessionReport{c.id, c.SessionTotals, slices.Clone(c.byTime.rows), slices.Clone(c.byBytes.rows)}
 	}
 	switch {
-	case q.Kind == queryStartSession && (!active || q.ID > c.id): // of concurrent starts the same one wins everywhere
+	case q.Kind == queryStartSession && (!active || q.ID > c.id): // of concurrent starts, the highest id wins
 		if !active {
 			s.listeners.Add(1)
 		}
@@ -210,7 +213,8 @@ func (s *sessions) add(now time.Time, commands []Command) {
 	}
 }
 
-// add counts a command. As in Redis, its keys share its cost evenly, and commands without keys do not count.
+// add counts a command in a HOTKEYS session: in the total of all commands, in that of the selected slots, and for its
+// keys if it is sampled. As in Redis, its keys share its cost evenly, and commands without keys do not count.
 func (c *session) add(cmd *Command, dice *Dice) {
 	op, cost := &cmd.Operation, Cost{cmd.Duration, cmd.bytes()}
 	n := int64(op.NumKeys())

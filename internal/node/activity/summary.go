@@ -101,8 +101,9 @@ type summarizer struct {
 	count  Count
 }
 
-// Summarize returns what the viewer may see, with at most the given number of rows in each list. The node must be part
-// of a cluster.
+// Summarize returns the cluster's hot keys, big keys, busiest clients, slow commands and cross-shard scripts, with at
+// most the given number of rows in each list. It queries all nodes, and counts the big keys concurrently. A list is
+// hidden unless the viewer may run the corresponding Redis command. The node must be part of a cluster.
 func (h *Hub) Summarize(ctx context.Context, v Viewer, rows int) *Summary {
 	s := &summarizer{hub: h, viewer: v, rows: rows, Summary: Summary{
 		Hidden: []string{}, HotKeys: []HotKey{}, BigKeys: []BigKey{}, BigKeysAgeSeconds: -1, Clients: []BusyClient{},
@@ -145,6 +146,8 @@ func (r *report) append(other *report) {
 	r.Scripts, r.Slow = append(r.Scripts, other.Scripts...), append(r.Slow, other.Slow...)
 }
 
+// addHotKeys merges all nodes' key statistics, and adds the hottest keys that the viewer may see to the summary. Keys
+// with fewer than minSamples samples are left out: under load, a single chance sample has a large weight.
 func (s *summarizer) addHotKeys() {
 	topology := s.hub.cfg.Shards.Topology()
 	for _, r := range merged(math.MaxInt, (*keyUse).merge, s.all.Keys) {
@@ -159,6 +162,8 @@ func (s *summarizer) addHotKeys() {
 	}
 }
 
+// addBigKeys adds the biggest keys that the viewer may see to the summary. They come from the latest key count, which
+// may be old, so its age is reported too.
 func (s *summarizer) addBigKeys() {
 	if s.count.known {
 		s.BigKeysAgeSeconds = math.Floor((clock.Monotonic() - s.count.started).Seconds())
@@ -177,6 +182,8 @@ func (s *summarizer) addClients() {
 	}
 }
 
+// addSlowCommands adds the slowest commands of all nodes to the summary. The row limit applies after the permission
+// check, so that commands which the viewer may not see do not use up rows.
 func (s *summarizer) addSlowCommands() {
 	for _, c := range slowest(math.MaxInt, s.all.Slow) {
 		if len(s.SlowCommands) < s.rows && c.Subject.VisibleTo(s.viewer) {

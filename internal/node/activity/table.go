@@ -25,7 +25,9 @@ type row[K comparable, V any] struct {
 	Value  V
 }
 
-// add adds weight to an item, and returns its value, which is valid until the next call.
+// add adds weight to an item of the heavy-hitters table, such as a key or a client. If the item is new and the table is
+// full, the lighter half of the rows is evicted first. It returns a pointer to the item's value, which is valid until
+// the next call.
 func (t *table[K, V]) add(key K, weight int64) *V {
 	at, found := t.index[key]
 	if !found {
@@ -43,6 +45,9 @@ func (t *table[K, V]) add(key K, weight int64) *V {
 	return &t.rows[at].Value
 }
 
+// halve is the eviction step of the Misra-Gries summary: it drops the rows whose rank is at most the median, which
+// frees at least half of the table. It subtracts the median from the remaining ranks, so that formerly heavy items age
+// out and new ones can compete. The reported weights stay unchanged.
 func (t *table[K, V]) halve() {
 	sorted := slices.Clone(t.ranks)
 	slices.Sort(sorted)
@@ -81,6 +86,9 @@ type vote[T comparable] struct {
 	Lead   int64
 }
 
+// merge is the step of the weighted Boyer-Moore majority vote, which finds a key's main client or a client's main
+// command in constant memory. Votes for the same item add up. Votes for different items cancel out, and the heavier
+// item keeps the difference.
 func (v *vote[T]) merge(other vote[T]) {
 	switch {
 	case v.Leader == other.Leader:
@@ -99,7 +107,9 @@ type window[T any] struct {
 	began, since time.Time
 }
 
-// at drops the generations that are too old, and returns the current one.
+// at advances a sliding window of two generations to now, and returns the generation for new samples. After one period
+// the current generation becomes the previous one. After two periods without a call both are obsolete, and the window
+// starts empty.
 func (w *window[T]) at(now time.Time, period time.Duration) *T {
 	switch age := now.Sub(w.began); {
 	case age >= 2*period:

@@ -13,7 +13,7 @@ import (
 // archiveTryTimeout is how long a store may take before it is refused as an archive.
 const archiveTryTimeout = 8 * time.Second
 
-// archiveBegins is the problem of an archive of which a node has just heard.
+// archiveBegins is the reported problem between the configuration of an archive and the start of its archiver.
 const archiveBegins = "archiving is starting"
 
 // archiveLag is what the archive lacks of the shards that a node leads.
@@ -21,13 +21,15 @@ type archiveLag struct {
 	url string
 	// complete is until when the archive has everything.
 	complete time.Time
-	// behind is set if that is longer ago than is usual, or will be, since something fails. problem says what.
+	// behind is set if complete is older than the usual lag, or if a failure will make it so. problem describes the
+	// failure.
 	behind  bool
 	problem string
 }
 
-// updateLag records how far the archive at a URL is behind, and tells the other nodes if that has changed. began is
-// when this node was told of it.
+// updateLag recomputes the archive lag of the shards that this node leads, and triggers gossip if the reported status
+// has changed. url is the archive's location, or "" if there is none. began is when this node learned of the archive,
+// and the lag counts from then until the archiver runs.
 func (s *Service) updateLag(url string, began time.Time) {
 	var lag *archiveLag
 	if url != "" {
@@ -46,7 +48,8 @@ func (s *Service) updateLag(url string, began time.Time) {
 		if lag.problem == "" && failure != nil {
 			lag.problem = archive.Cause(failure)
 		}
-		location, _ := archive.ParseLocation(url) // without one, there is a problem
+		// The archive is behind if it has a problem that does not end by itself, or if the lag is above the usual one.
+		location, _ := archive.ParseLocation(url) // an invalid URL has already set lag.problem
 		lag.behind = lag.problem != "" && !passes || clock.Wall().Sub(lag.complete) > location.Lag()
 	}
 	before := s.lag.Swap(lag)
@@ -56,8 +59,8 @@ func (s *Service) updateLag(url string, began time.Time) {
 	}
 }
 
-// gossip returns what other nodes learn: since when changes are missing, in seconds since 1970, and why. Zero: none
-// are.
+// gossip returns the archive's status for this node's gossip: the Unix time in seconds since which changes are missing,
+// and the reason. Both are zero while the lag is normal, so that a healthy archive causes no gossip.
 func (l *archiveLag) gossip() (since uint64, problem string) {
 	switch {
 	case l == nil || !l.behind:
@@ -68,7 +71,9 @@ func (l *archiveLag) gossip() (since uint64, problem string) {
 	return uint64(l.complete.Unix()), l.problem
 }
 
-// currentLag returns what the archive lacks; nil: there is none. The node may not have noticed yet that it has changed.
+// currentLag returns the archive lag of the shards that this node leads, or nil if the cluster has no archive. The lag
+// is computed periodically, so it may still belong to a previous archive URL. The new archive is then reported as
+// starting, rather than with the old one's status.
 func (s *Service) currentLag() *archiveLag {
 	url := s.url()
 	if url == "" {
@@ -104,10 +109,10 @@ func (s *Service) Losses() int64 {
 	return 0
 }
 
-// storedMoments is until when moments are in the archive at which all shards can be restored together.
+// storedMoments tracks up to which time the archive has restore points.
 type storedMoments struct {
 	mu sync.Mutex
-	// until is the time of the last moment that is stored, or equals it in all but its time.
+	// until is the time of the last stored restore point, or of a later one with the same log positions.
 	until   time.Time
 	problem error // of the last attempt to store one
 }
@@ -124,8 +129,9 @@ func (s *storedMoments) failed(err error) {
 	s.problem = err
 }
 
-// latest returns until when there are moments, and what keeps later ones from being stored. While another node finds
-// them, this one lacks none.
+// latest returns the time of the newest stored restore point, and the error that keeps later ones from being stored.
+// finds says that this node leads the meta shard, and so is the one that stores them. On any other node, and on the
+// first call, the time is reset to now, so that restore points add nothing to the node's archive lag.
 func (s *storedMoments) latest(finds bool) (until time.Time, problem error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +141,9 @@ func (s *storedMoments) latest(finds bool) (until time.Time, problem error) {
 	return s.until, s.problem
 }
 
-// Check refuses a store that this node cannot use. The others tell in their status if they cannot.
+// Check validates a new archive URL before it becomes a cluster setting: it writes, lists, reads and deletes a test
+// object. An empty or unchanged URL is accepted without a test. Only this node's access is tested. Other nodes report
+// in their status if they cannot use the store.
 func (s *Service) Check(ctx context.Context, url string) error {
 	if url == "" || url == s.cfg.Host.Topology().Map.Settings.Archive {
 		return nil
@@ -153,11 +161,12 @@ func (s *Service) Check(ctx context.Context, url string) error {
 	return nil
 }
 
-// watchVerified records when the archive was last verified, until the context ends.
+// watchVerified polls the archive for the result of its last verification, and caches it for [Service.LastVerified],
+// until ctx ends. It then clears the result, which does not apply to the next archive.
 func (s *Service) watchVerified(ctx context.Context, a *archive.Archive) {
 	defer s.verified.Store(nil)
 	for ctx.Err() == nil {
-		if verified, err := a.LastVerified(ctx); err == nil { // a store that fails is reported by those who write
+		if verified, err := a.LastVerified(ctx); err == nil { // the archiver reports a failing store
 			s.verified.Store(verified)
 		}
 		clock.SleepUnless(ctx.Done(), verifiedInterval)

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// cutTimeout is how long a moment may take to be stored. Later ones are better than one that comes late.
+	// cutTimeout is how long storing a restore point may take. After that a newer one is more useful.
 	cutTimeout = 10 * time.Second
-	// idleCutInterval is how often moments are stored that differ in nothing but the time.
+	// idleCutInterval is how often a restore point is stored while no shard has new entries.
 	idleCutInterval = time.Minute
-	// cutsPruneInterval is how often old moments are deleted.
+	// cutsPruneInterval is how often old restore points are deleted.
 	cutsPruneInterval = time.Hour
 )
 
@@ -53,14 +53,16 @@ func (s *cutStorer) run(ctx context.Context) {
 	}
 }
 
-// take stores a restore point, but at most one in each interval, and deletes old ones. While nothing is written, one a
-// minute is enough.
+// take handles a restore point that this node has found: it writes the point to the archive, but at most one in each
+// interval s.every. While no shard has new entries, one in each idleCutInterval is enough. It also checks the store and
+// deletes expired restore points when those are due. Only the first of consecutive failures is logged.
 func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	now := clock.Monotonic()
 	if now >= s.check {
 		s.check = now + archiver.ProbeInterval
 		s.checkStore(ctx)
 	}
+	// The stored restore point has the same state, so the archive is complete up to this one's time.
 	if cut.Time.Sub(s.last.Time) < idleCutInterval && slices.Equal(cut.Shards, s.last.Shards) {
 		s.service.moments.stored(cut.Time)
 		return
@@ -72,6 +74,7 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	if !ok { // a shard is between two leaders; the archive's lag shows if that lasts
 		return
 	}
+	// Restore points arrive once in each cuts.Interval. The slack keeps jitter from skipping the one that is due.
 	s.next = now + s.every - cuts.Interval/2
 	err := s.store(ctx, archive.Cut{Time: cut.Time, Shards: located})
 	if err == nil {
@@ -90,8 +93,9 @@ func (s *cutStorer) take(ctx context.Context, cut cuts.Cut) {
 	s.failing = err != nil
 }
 
-// checkStore checks that the store still has the restore points. After a loss or a failure, the next one is stored at
-// once, also on an idle cluster: that repairs the loss, or reports the failure.
+// checkStore checks that the object store still has the restore points, and reports a loss to the archiver. After a
+// loss or a failure it forgets the last restore point, so that the next one is stored at once, even on an idle cluster.
+// That write repairs the loss, or reports the failure.
 func (s *cutStorer) checkStore(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
@@ -107,8 +111,9 @@ func (s *cutStorer) checkStore(ctx context.Context) {
 	s.checked = began
 }
 
-// locate adds their timelines to the positions of a cut. It asks the shards that have moved since the last one, and
-// returns false if one of them cannot say yet.
+// locate converts the log positions of a restore point into archive positions, by adding each shard's timeline. A
+// rollback begins a new timeline, so an index alone is ambiguous. It queries only the shards whose position has changed
+// since the last stored restore point, and returns false if one of them cannot answer yet.
 func (s *cutStorer) locate(ctx context.Context, cut cuts.Cut) ([]archive.Position, bool) {
 	located := make([]archive.Position, len(cut.Shards))
 	var queries []command.Operation

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// archiveInterval is how often a node looks whether the cluster has another archive.
+	// archiveInterval is how often a node checks whether the archive's URL has changed.
 	archiveInterval = time.Second
-	// verifiedInterval is how often a node looks when the archive was last verified.
+	// verifiedInterval is how often a node checks when the archive was last verified.
 	verifiedInterval = time.Minute
 )
 
@@ -53,13 +53,13 @@ type Config struct {
 type Service struct {
 	cfg Config
 
-	// cuts passes on the moments that this node finds while it leads the meta shard.
+	// cuts passes on the restore points that this node finds while it leads the meta shard.
 	cuts chan cuts.Cut
 	// writer writes the archive; nil: none does.
 	writer atomic.Pointer[archiver.Archiver]
-	// moments are those that this node has stored.
+	// moments tracks the restore points that this node has stored.
 	moments storedMoments
-	// lag is what the archive lacked a moment ago of the shards that this node leads; nil: there is no archive.
+	// lag is the last computed archive lag of the shards that this node leads; nil: there is no archive.
 	lag atomic.Pointer[archiveLag]
 	// verified is how the archive was last verified; nil: it was not, or this is not known.
 	verified atomic.Pointer[archive.Verified]
@@ -70,10 +70,11 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, cuts: make(chan cuts.Cut)}
 }
 
-// WantsCuts reports whether moments are needed at which all shards can be restored together.
+// WantsCuts reports whether the cluster needs restore points, which it does while it has an archive.
 func WantsCuts(m *placement.Map) bool { return m.Settings.Archive != "" && m.KeptHistoryBytes() > 0 }
 
-// FoundCut passes on a moment, unless the one before is still being stored.
+// FoundCut hands a restore point over for storing. It does not block: the point is dropped if the previous one is still
+// being stored.
 func (s *Service) FoundCut(cut cuts.Cut) {
 	select {
 	case s.cuts <- cut:
@@ -81,7 +82,8 @@ func (s *Service) FoundCut(cut cuts.Cut) {
 	}
 }
 
-// Run writes to the cluster's archive whenever there is one, until ctx ends.
+// Run writes to the cluster's archive whenever one is configured, until ctx ends. It polls the setting, and updates the
+// archive lag at each poll. When the URL changes, it stops the old writer and waits for it before it starts the next.
 func (s *Service) Run(ctx context.Context, gate *doze.Gate) {
 	for url := ""; ctx.Err() == nil; url = s.url() {
 		ctx, cancel := context.WithCancel(ctx)
@@ -106,7 +108,8 @@ func (s *Service) url() string {
 	return ""
 }
 
-// writeTo writes to an archive until the context ends.
+// writeTo runs this node's work for one archive until ctx ends: it archives the shards that the node leads, stores
+// restore points, and polls the verification status. If the store cannot be opened, it logs the error and returns.
 func (s *Service) writeTo(ctx context.Context, url string) {
 	location, err := archive.ParseLocation(url)
 	var store archive.Store
@@ -132,13 +135,14 @@ func (s *Service) writeTo(ctx context.Context, url string) {
 	w.Run(ctx)
 }
 
-// retention returns for how long any moment must be restorable; zero: for ever.
+// retention returns how far back point-in-time recovery must reach; zero: forever.
 func (s *Service) retention() time.Duration { return s.cfg.Host.Topology().Map.Settings.ArchiveKeep }
 
 // source is the node as the archiver sees it.
 type source struct{ Host }
 
-// Led implements [archiver.Source].
+// Led implements [archiver.Source]. It returns the data shards that this node leads, and therefore archives, each with
+// the applied index of the local replica.
 func (h source) Led() []archiver.Shard {
 	t, e := h.Topology(), h.Engine()
 	var led []archiver.Shard
@@ -160,7 +164,8 @@ func (h source) View() engine.Snapshot { return h.Engine().NewSnapshot() }
 // Reader implements [archiver.Source].
 func (h source) Reader() engine.Reader { return h.Engine() }
 
-// Stored implements [archiver.Source]. With a feed, the history is kept for its readers, whose positions nobody knows.
+// Stored implements [archiver.Source]. It lets a shard trim the part of its change log that is archived now. With CDC
+// enabled nothing is trimmed here, because the positions of CDC readers are unknown.
 func (h source) Stored(shard katakv.ShardID, next katakv.Index) {
 	if !h.Topology().Map.Settings.HasFeeds() {
 		h.HistoryRead(shard, next)

@@ -67,9 +67,9 @@ func New(ctx context.Context, cfg Config) *Service {
 	return &Service{ctx: ctx, cfg: cfg, streams: make(chan struct{}, maxBackups)}
 }
 
-// Backup writes shards of which this node has replicas to w, in the format of backup.Send. All are from the same
-// moment, with every write that was acknowledged before the call. It sends at most bytesPerSecond, and no faster than
-// the limit for copies of replicas. An error before the first write to w is a *katakv.Error.
+// Backup writes shards of which this node has replicas to w, in the format of backup.Send. All come from one engine
+// snapshot, which has every write that was acknowledged before the call. It sends at most bytesPerSecond, and no faster
+// than the limit for copies of replicas. An error before the first write to w is a *katakv.Error.
 func (s *Service) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, w io.Writer) error {
 	return s.stream(ctx, bytesPerSecond, w, func(ctx context.Context, emit func([]byte) error) error {
 		view, err := s.viewOf(ctx, shards)
@@ -81,7 +81,9 @@ func (s *Service) Backup(ctx context.Context, shards []katakv.ShardID, bytesPerS
 	})
 }
 
-// stream calls send, which may read the engine, and writes the frames that it emits to w at a limited rate.
+// stream runs one backup, export or base copy: it calls send, which may read the engine, and writes the emitted frames
+// to w at a limited rate. It fails at once if maxBackups streams are running. send runs in the node's goroutine group,
+// and w is written by the caller's goroutine, so a stalled client cannot block the node's shutdown.
 func (s *Service) stream(
 	ctx context.Context, bytesPerSecond int, w io.Writer, send func(ctx context.Context, emit func([]byte) error) error,
 ) error {
@@ -103,6 +105,7 @@ func (s *Service) stream(
 		return errNodeStops
 	}
 	var broken error
+	// After a write error the channel is still drained. Its closing shows that send has ended and set failure.
 	for chunk := range chunks {
 		if broken != nil {
 			continue
@@ -117,7 +120,9 @@ func (s *Service) stream(
 	return failure
 }
 
-// pacedEmit returns a function that sends frames to chunks at the limited rate.
+// pacedEmit returns the function with which a backup emits its frames. That function waits for the rate limit, the
+// lower of the request's and the node's, and then sends the frame to chunks. Both waits end with an error when the
+// request is cancelled or the node stops.
 func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan<- []byte) func([]byte) error {
 	limiter := pace.Limiter{BytesPerSecond: min(bytesPerSecond, s.cfg.BytesPerSecond)}
 	return func(frame []byte) error {
@@ -139,7 +144,9 @@ func (s *Service) pacedEmit(ctx context.Context, bytesPerSecond int, chunks chan
 	}
 }
 
-// viewOf returns an engine snapshot with all writes to the shards that were acknowledged so far.
+// viewOf returns a snapshot of the local engine that has all writes to the shards that were acknowledged before the
+// call. The local replicas may be followers, so it gets each leader's index by a strong read, and polls for up to
+// viewPatience until they have applied it. The caller must close the snapshot.
 func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.Snapshot, error) {
 	t := s.cfg.Host.Topology()
 	if t.Map == nil {
@@ -185,7 +192,8 @@ func (s *Service) viewOf(ctx context.Context, shards []katakv.ShardID) (engine.S
 	}
 }
 
-// lagging returns a shard for which the view is older than the read of it; nil: there is none.
+// lagging returns a shard whose replica in view has not applied the index at which its leader served the corresponding
+// strong read, or has no slots yet. It returns nil if all have caught up, so that view can be backed up.
 func lagging(view engine.Reader, shards []katakv.ShardID, reads []router.Call) (*katakv.ShardID, error) {
 	for i := range shards {
 		meta, err := layout.ReadMeta(view, shards[i])

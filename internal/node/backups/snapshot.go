@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// pinLife is how long a node keeps a snapshot that nobody reads. Its reader needs two round trips.
+	// pinLife is how long a node keeps an unread snapshot. Its reader needs two round trips.
 	pinLife = 30 * time.Second
 	// maxUnreadSnapshots bounds the snapshots that wait for their readers: several times as many as can be read.
 	maxUnreadSnapshots = 4 * maxBackups
@@ -38,7 +38,9 @@ func (s *Service) TakeSnapshot(ctx context.Context) (internode.SnapshotID, []cut
 	return s.takeCut(ctx, cuts.SnapshotAttempts, cuts.TakeSnapshot)
 }
 
-// takeCut repeats an attempt at a cut without open transactions until it succeeds.
+// takeCut obtains a consistent cut of all shards, at which no cross-shard transaction is open. try makes one attempt.
+// If that misses the cut, takeCut retries after a pause, up to attempts times in all. It returns the random id of the
+// snapshot and each shard's position.
 func (s *Service) takeCut(
 	ctx context.Context, attempts int,
 	try func(internode.SnapshotID, int, *placement.Map, cuts.Ask) ([]cuts.Pinned, error),
@@ -53,6 +55,8 @@ func (s *Service) takeCut(
 	random := rand.New(rand.NewPCG(uint64(clock.Wall().UnixNano()), uint64(s.cfg.Host.Topology().Self)))
 	id := internode.SnapshotID(1 + random.Int64N(math.MaxInt64))
 	for attempt := 0; ; attempt++ {
+		// On a standby, the shards are inconsistent while a batch of the primary's changes is partly applied. The read
+		// fence is a sequence lock: the attempt counts only if the fence was open before, and is unchanged afterwards.
 		fence, refusal := standby.AwaitFence(s.cfg.Fence(ctx))
 		if refusal != nil {
 			return 0, nil, refusal
@@ -68,7 +72,8 @@ func (s *Service) takeCut(
 		if _, missed := errors.AsType[*cuts.MissedError](err); !missed || attempt == attempts-1 {
 			return 0, nil, katakv.Errorf(katakv.CodeTryAgain, "no consistent snapshot could be taken: %v", err)
 		}
-		// Leaders accept no freeze for as long as the last one lasted. The jitter separates concurrent backups.
+		// After a freeze of writes, leaders refuse the next one for as long as it lasted. The jitter separates
+		// concurrent backups.
 		pause := max(min(clock.Monotonic()-began, cuts.Freeze(attempt)), minAttemptPause)
 		select {
 		case <-clock.After(pause + time.Duration(random.Int64N(int64(pause/2)))):
@@ -80,7 +85,9 @@ func (s *Service) takeCut(
 	}
 }
 
-// askLeaders implements [cuts.Ask]. A canceled request does not end it, because the last round must reach the leaders.
+// askLeaders implements [cuts.Ask]: it sends one round of the snapshot protocol to the shards' leaders and returns
+// their answers. It uses the node's context instead of the request's, because the last round must reach the leaders
+// even if the client has cancelled.
 func (s *Service) askLeaders(ops []command.Operation) []cuts.Answer {
 	calls := s.cfg.Host.Ask(s.ctx, ops...)
 	answers := make([]cuts.Answer, len(calls))
@@ -90,8 +97,9 @@ func (s *Service) askLeaders(ops []command.Operation) []cuts.Answer {
 	return answers
 }
 
-// SendSnapshot writes shards that this node has pinned to w, in the format of [backup.SendSnapshot], and releases the
-// snapshot. Otherwise it is like [Service.Backup].
+// SendSnapshot streams the shards that this node has pinned for [Service.TakeSnapshot] to w, in the format of
+// [backup.SendSnapshot]. It releases the snapshot, which can therefore be read only once. Rate limits and errors are as
+// for [Service.Backup].
 func (s *Service) SendSnapshot(ctx context.Context, request backup.SnapshotRequest, w io.Writer) error {
 	return s.stream(ctx, request.BytesPerSecond, w, func(_ context.Context, emit func([]byte) error) error {
 		pinned := s.pins.take(request.ID)
@@ -128,7 +136,9 @@ func (v pinnedViews) close() {
 	}
 }
 
-// KeepPins stores what a pass has pinned. It runs before the pass's replies are sent.
+// KeepPins takes ownership of the engine snapshots that leaders have pinned for a backup in a core's pass, and keeps
+// them until they are read or expire. It runs before the pass's replies are sent, so the backup's reader finds them. If
+// the node is stopping, no goroutine can expire them, and they are closed at once.
 func (s *Service) KeepPins(all []replica.Pin) {
 	for _, pin := range all {
 		unused, added := s.pins.add(pin)
@@ -141,7 +151,8 @@ func (s *Service) KeepPins(all []replica.Pin) {
 	}
 }
 
-// expirePins releases a snapshot that is not read in time, or before the node stops.
+// expirePins closes the engine snapshots of a backup if no reader takes them within pinLife, or if the node stops.
+// Otherwise they would keep the engine from deleting old data. It loops because each further pin extends the deadline.
 func (s *Service) expirePins(id internode.SnapshotID, taken <-chan struct{}) {
 	for left := pinLife; left > 0; left = s.pins.timeLeft(id) {
 		select {
@@ -156,8 +167,10 @@ func (s *Service) expirePins(id internode.SnapshotID, taken <-chan struct{}) {
 	s.pins.take(id).close()
 }
 
-// add stores a pin. unused is a view for the caller to close: that of an earlier attempt, or the pin's own if
-// maxUnreadSnapshots are stored already. added is set for the first pin of a snapshot.
+// add stores one shard's engine snapshot under the id of its backup, and extends the backup's expiry. unused is an
+// engine snapshot for the caller to close: the one that an earlier attempt pinned for the shard, or the new one if
+// maxUnreadSnapshots are stored already. added is set for the first pin with this id, whose expiry the caller must
+// start.
 func (p *pins) add(pin replica.Pin) (unused engine.Snapshot, added *pinnedSnapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,7 +190,8 @@ func (p *pins) add(pin replica.Pin) (unused engine.Snapshot, added *pinnedSnapsh
 	return unused, added
 }
 
-// take removes a snapshot and returns its views, which the caller must close. There are none if it is unknown.
+// take removes a pinned backup snapshot, ends its expiry goroutine, and returns its engine snapshots by shard. The
+// caller must close them. It returns nil if the id is unknown, has expired or was taken before.
 func (p *pins) take(id internode.SnapshotID) pinnedViews {
 	p.mu.Lock()
 	defer p.mu.Unlock()

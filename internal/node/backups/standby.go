@@ -19,8 +19,9 @@ func (s *Service) SendChanges(ctx context.Context, request *standby.Request, w i
 	return standby.SendChanges(s.Source(ctx), request, standby.WriteTo(w))
 }
 
-// SendCopy writes to w the messages with a base copy of a shard that has a replica on this node. It counts as a backup,
-// and is limited to the same rate. The cluster must have a map.
+// SendCopy streams a base copy of the shard that owns request.Slot to w, for a standby cluster. The shard must have a
+// replica on this node. The copy counts toward maxBackups, and has the rate limit of a backup. The cluster must have a
+// map.
 func (s *Service) SendCopy(ctx context.Context, request *standby.Request, w io.Writer) error {
 	return s.stream(ctx, s.cfg.BytesPerSecond, w, func(ctx context.Context, emit func([]byte) error) error {
 		open := func() (katakv.ShardID, engine.Snapshot, error) {
@@ -57,7 +58,9 @@ func (s source) Ask(operations []command.Operation) []cuts.Answer {
 // Cut implements [standby.Source].
 func (s source) Cut() (cuts.Cut, error) { return s.service.DrainedCut(s.ctx) }
 
-// DrainedCut returns a cut with all acknowledged writes and no open transaction. The error is a *katakv.Error.
+// DrainedCut returns a log position of each shard such that all acknowledged writes are included and no cross-shard
+// transaction is open. A standby replicates up to such cuts. Unlike [Service.TakeSnapshot], it pins no engine snapshot.
+// The error is a *katakv.Error.
 func (s *Service) DrainedCut(ctx context.Context) (cut cuts.Cut, err error) {
 	_, shards, err := s.takeCut(ctx, cuts.DrainedCutAttempts,
 		func(id internode.SnapshotID, attempt int, m *placement.Map, ask cuts.Ask) ([]cuts.Pinned, error) {

@@ -18,7 +18,8 @@ const maxUnprobedKeys = 3
 // executeFunc is [Config.Execute].
 type executeFunc func(context.Context, router.Batch)
 
-// each executes independent operations with the options of a batch.
+// each executes independent operations as one batch, with the options of batch, such as its session and consistency
+// level. It returns their replies, and the distinct shard positions at which they were served.
 func (execute executeFunc) each(
 	ctx context.Context, batch router.Batch, operations []command.Operation,
 ) (replies []command.Reply, served []katakv.Served) {
@@ -48,7 +49,10 @@ type pop struct {
 
 func (*pop) after(int) string { return "" }
 
-// attempt takes from the first key that has elements.
+// attempt tries a blocking pop on several slots, such as BLPOP, once without blocking: it pops from the first key that
+// has elements, and sets the command's reply. With more than maxUnprobedKeys keys, one batch of EXISTS saves the pops
+// of empty keys. blocked says that the command has found its keys empty before. conclusive is set if all keys were
+// empty, so that other waiting clients can rely on this attempt.
 func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 	call := &p.batch.Calls[0]
 	keys := call.Operation.Wait.Keys
@@ -74,6 +78,7 @@ func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 		case result.Reply.NoElements():
 			served = appendServed(append(served, result.ServedByShard...), result.Served)
 		case result.Reply.WrongType() && blocked && keys > 1: // as in Redis, only a new command fails
+			// A newly arrived client would get WRONGTYPE, so it must not rely on this attempt.
 			conclusive = false
 		default:
 			result.Operation = call.Operation
@@ -85,7 +90,8 @@ func (p *pop) attempt(ctx context.Context, blocked bool) (conclusive bool) {
 	return conclusive
 }
 
-// probe reads which of the keys after the first exist.
+// probe sends EXISTS for each key of a blocking pop except the first, which was tried already, so that empty keys need
+// no pop. The reads are strong at any consistency level of the client, because a stale replica could hide an element.
 func (p *pop) probe(ctx context.Context) ([]command.Reply, []katakv.Served) {
 	op := &p.batch.Calls[0].Operation
 	reads := make([]command.Operation, op.Wait.Keys-1)
@@ -98,7 +104,9 @@ func (p *pop) probe(ctx context.Context) ([]command.Reply, []katakv.Served) {
 	return p.execute.each(ctx, strong, reads)
 }
 
-// take executes the command on its i-th key, in a transaction, where it does not block.
+// take executes a blocking pop on its i-th key only, and returns the answered call. It wraps the command in a
+// transaction, because blocking commands do not block there. A command that still spans slots, such as BLMOVE, needs a
+// cross-shard transaction. Otherwise the reply is unwrapped from the transaction's array.
 func (p *pop) take(ctx context.Context, i int) router.Call {
 	batch, op := p.batch, p.batch.Calls[0].Operation.AtOnce(i)
 	batch.Calls = []router.Call{{Operation: op}}
@@ -127,6 +135,9 @@ type streamRead struct {
 
 func (s *streamRead) after(i int) string { return string(s.read.After(i)) }
 
+// attempt tries an XREAD or XREADGROUP on several slots once without blocking: it reads the streams, and joins their
+// replies into the command's. An empty result is conclusive for other waiting clients only if it cannot be stale, that
+// is, for XREADGROUP or a strong read.
 func (s *streamRead) attempt(ctx context.Context, _ bool) (conclusive bool) {
 	if !s.learnLastIDs(ctx) {
 		return false
@@ -137,19 +148,22 @@ func (s *streamRead) attempt(ctx context.Context, _ bool) (conclusive bool) {
 	return call.Operation.Writes() || s.batch.Read.Level == katakv.LevelStrong
 }
 
-// learnLastIDs reads the streams' last ids if the command needs them. If it returns false, the reply is an error.
+// learnLastIDs fetches each stream's last id if the command needs it: a blocking XREAD to resolve $, and XREADGROUP to
+// know after which id to wait. It returns false after it has set an error reply.
 func (s *streamRead) learnLastIDs(ctx context.Context) bool {
 	questions := s.read.AskLastIDs()
 	if len(questions) == 0 {
 		return true
 	}
 	call := &s.batch.Calls[0]
+	// A new entry wakes all XREAD clients of a stream, and they return together. So untraced strong reads of the same
+	// streams share one query.
 	var answers []command.Reply
 	if call.Operation.Writes() || s.batch.Read.Level != katakv.LevelStrong || s.batch.Journey != nil {
 		answers, _ = s.execute.each(ctx, s.batch, questions)
 	} else {
 		answers = s.lastIDs.do(&call.Operation, func() []command.Reply {
-			// Other clients depend on these reads, so they outlive this one's connection.
+			// Other clients depend on these reads, so this client's disconnection must not cancel them.
 			replies, _ := s.execute.each(context.WithoutCancel(ctx), router.Batch{Mode: router.Forward}, questions)
 			return replies
 		})

@@ -20,7 +20,10 @@ type consumers struct {
 // fresh reports whether a consumer was written recently enough.
 func (cs *consumers) fresh(name string, sweep uint64) bool { return sweep < cs.refreshAt[name] }
 
-// written records the attempt of a client in a queue of some length.
+// written records that a consumer's XREADGROUP attempt has just reset its idle time in the stream, and computes until
+// which sweep the consumer may skip further attempts. length is the number of clients in the queue. The interval grows
+// with it, so that the queue causes about refreshesPerSweep writes in each sweep at most. Expired names are pruned now
+// and then.
 func (cs *consumers) written(c *client, length, sweep uint64) {
 	if cs.refreshAt == nil {
 		cs.refreshAt = make(map[string]uint64)

@@ -52,7 +52,9 @@ func New(ctx context.Context, config Config) *Hub {
 	return h
 }
 
-// Handles reports whether a batch must be executed by [Hub.Run].
+// Handles reports whether a batch must be executed by [Hub.Run], because no single shard can serve it. That is so for
+// one command outside a transaction whose keys are in several slots, if it is a blocking command, or a stream read on a
+// port that forwards requests.
 func Handles(batch *router.Batch) bool {
 	if len(batch.Calls) != 1 || batch.Atomic != nil {
 		return false
@@ -61,14 +63,16 @@ func Handles(batch *router.Batch) bool {
 	return (op.Wait != nil || op.Spec.StreamsAt > 0 && batch.Mode == router.Forward) && !op.OneSlot()
 }
 
-// Run executes a batch and fills in its reply. When ctx ends, a blocked command is answered as if it had timed out.
-// An attempt in progress is completed first.
+// Run executes a blocking command or stream read whose keys are in several slots, and fills in its reply. A stream read
+// without BLOCK needs one attempt. Other commands alternate between non-blocking attempts and waiting in the hub's
+// queues. When ctx ends, a blocked command is answered as if it had timed out. An attempt in progress is completed
+// first.
 func (h *Hub) Run(ctx context.Context, batch router.Batch) {
 	op := &batch.Calls[0].Operation
 	w := waiter{attempter: &pop{h.config.Execute, batch}, hub: h, batch: &batch, woken: make(chan struct{}, 1)}
 	if op.Spec.StreamsAt > 0 {
 		s := &streamRead{h.config.Execute, batch, stream.SpreadStreams(op), &h.lastIDs}
-		if !op.Writes() && !s.learnLastIDs(ctx) { // the id for $ selects the queue
+		if !op.Writes() && !s.learnLastIDs(ctx) { // $ must be resolved first: an XREAD's queue depends on its id
 			return
 		}
 		w.attempter, w.consumer = s, string(s.read.Consumer())
@@ -85,6 +89,9 @@ func (h *Hub) readOnly() bool {
 	return m != nil && m.Settings.Closed()
 }
 
+// startWatch starts the watch that all clients blocked on one key share: a read that blocks at the shard's leader until
+// the key has elements. It runs on a new goroutine, because the caller holds h.mu. The outcome goes to
+// [queues.watchEnded], which wakes clients. stop cancels the read.
 func (h *Hub) startWatch(w *watch) (stop func()) {
 	ctx, stop := context.WithCancel(h.ctx)
 	h.config.Go(func() {
@@ -98,6 +105,8 @@ func (h *Hub) startWatch(w *watch) (stop func()) {
 	return stop
 }
 
+// operation returns the internal blocking read that a watch sends to the shard's leader. It takes no element, and
+// returns once the list or sorted set is non-empty, or the stream has entries after w.after.
 func (w *watch) operation() (op command.Operation) {
 	s := &w.queue.source
 	if s.of == command.TypeStream {
@@ -109,7 +118,9 @@ func (w *watch) operation() (op command.Operation) {
 	return op
 }
 
-// sweep runs until no queue is left, so that a node without blocked clients has no timer.
+// sweep is the goroutine that calls [queues.sweep] periodically, to wake the blocked clients that no watch will wake.
+// If the cluster has become read-only, it also wakes all commands that would remove elements, so that they fail. It
+// ends when no queue is left, so that a node without blocked clients has no timer.
 func (h *Hub) sweep() {
 	ticks := clock.NewTicker(sweepInterval)
 	defer ticks.Stop()

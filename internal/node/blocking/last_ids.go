@@ -22,7 +22,10 @@ type round struct {
 	replies []command.Reply
 }
 
-// do returns the result of read, or that of another caller's for the same keys. The replies are read-only.
+// do calls read, which fetches the last ids of op's streams, and shares one call among concurrent callers with the same
+// keys. A caller never joins a read that has already started, since its result could miss a write from before the
+// caller's arrival. It joins the next round instead, which starts when the running one ends. The replies are shared,
+// and must not be changed.
 func (s *sharedReads) do(op *command.Operation, read func() []command.Reply) []command.Reply {
 	keys := []byte{op.DB}
 	for i := range op.NumKeys() {

@@ -18,7 +18,8 @@ const (
 	claimPollSweeps  = 2  // with CLAIM, entries become idle without a write
 )
 
-// source identifies elements that would satisfy any client of a queue.
+// source is a key, together with all that decides whether its elements satisfy a blocked command. Clients with equal
+// sources share a queue.
 type source struct {
 	db  uint8
 	key string
@@ -93,7 +94,8 @@ func (c *client) unchecked() bool {
 	})
 }
 
-// sharedChecks returns the attempts of other clients that stand in for the one that c has skipped.
+// sharedChecks returns the distinct attempts of other clients that have found c's keys empty, and so replace the
+// attempt that c has skipped. It returns nil if c has made an attempt of its own.
 func (c *client) sharedChecks() (checks []*check) {
 	for _, p := range c.places {
 		if c.skipped && p.checked != nil && !slices.Contains(checks, p.checked) {
@@ -140,7 +142,10 @@ func newQueues(startWatch func(*watch) (stop func())) *queues {
 	return &queues{startWatch: startWatch, bySource: make(map[source]*queue), unsettled: make(map[*queue]struct{})}
 }
 
-// join adds a client to the queues of its sources. Unless it is asleep afterwards, it must make an attempt.
+// join adds a newly blocked client to the queue of each of its keys, and creates missing queues. Unless the returned
+// client is asleep, it must make a non-blocking attempt. With maySkip it starts asleep if every queue has a running
+// watch and at least minCrowd clients, which spares the shards an attempt for each idle worker. A group's consumer must
+// also have reset its idle time recently.
 func (qs *queues) join(sources []source, consumer string, maySkip bool, wake func()) *client {
 	qs.arrivals++
 	c := &client{places: make([]place, len(sources)), arrival: qs.arrivals, consumer: consumer, wake: wake}
@@ -161,8 +166,9 @@ func (qs *queues) join(sources []source, consumer string, maySkip bool, wake fun
 	return c
 }
 
-// sleep records that a client's attempt has found nothing. after returns the id for the watch of the i-th source.
-// checked is nil if the attempt proves nothing for other clients.
+// sleep puts a blocked client to sleep after an attempt that has found nothing, and makes sure that each of its keys
+// has a watch: a read that blocks at the shard's leader. after returns the stream id for the watch of the i-th key.
+// checked records the attempt for clients that have skipped theirs, and is nil if it proves nothing for them.
 //
 // Elements may have arrived since the attempt. No wake-up is lost, because a new watch then fires at once.
 func (qs *queues) sleep(c *client, after func(i int) string, checked *check) {
@@ -194,7 +200,8 @@ func (qs *queues) needsAttempt(q *queue) bool {
 	return q.watch == nil || q.of == command.TypeStream && qs.sweeps >= q.pollAt
 }
 
-// leave removes a client. failed says that its attempt has returned an error.
+// leave removes a client whose blocking command has ended from its queues. A watch wakes only one consumer, so a client
+// that was woken passes the wake-up on to the next. failed says that the client's attempt has returned an error.
 func (qs *queues) leave(c *client, failed bool) {
 	c.asleep = false
 	for _, p := range c.places {
@@ -210,7 +217,7 @@ func (qs *queues) leave(c *client, failed bool) {
 			p.relayed = true
 		}
 	}
-	if failed && c.skipped { // those that relied on this attempt need an error of their own
+	if failed && c.skipped { // other clients that skipped their attempt relied on this one, and must make their own
 		for _, other := range qs.skippers {
 			if other.asleep && other.unchecked() {
 				other.rouse()
@@ -219,7 +226,9 @@ func (qs *queues) leave(c *client, failed bool) {
 	}
 }
 
-// watchEnded handles the reply to a watch. After an error only the next sweep wakes a client, to pace the retries.
+// watchEnded handles the end of a watch, the blocking read that the clients of one key share. fired says that the key
+// has elements. It then wakes the longest-waiting client if the commands consume elements, and all clients if they only
+// read. After an error only the next sweep wakes a client, to pace the retries.
 func (qs *queues) watchEnded(w *watch, fired bool) {
 	q := w.queue
 	if q.watch != w {
@@ -234,8 +243,11 @@ func (qs *queues) watchEnded(w *watch, fired bool) {
 	}
 }
 
-// sweep removes unused queues, and wakes enough clients for one attempt on each source that needs one.
-// So a woken client that is stuck on another shard delays its queues only until the next sweep.
+// sweep is the periodic pass over the queues of blocked clients. It wakes just enough clients for one attempt on each
+// key that needs one: a key whose clients have skipped their attempt, one without a watch, or a stream that is due for
+// a poll. So a woken client that is stuck on another shard delays its queues only until the next sweep.
+//
+// An empty queue is removed only by the second sweep that finds it, because workers usually block again at once.
 func (qs *queues) sweep() {
 	qs.sweeps++
 	qs.skippers = slices.DeleteFunc(qs.skippers, func(c *client) bool { return !c.asleep || !c.unchecked() })

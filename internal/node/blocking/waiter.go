@@ -42,7 +42,9 @@ type waiter struct {
 	blocked bool
 }
 
-// run alternates between attempts and sleep until the command has a reply.
+// run executes a blocking command on several slots. It alternates between non-blocking attempts and sleeping in the
+// hub's queues, until the command has a reply, times out or is cancelled. The reply is nil if it ends without elements
+// or an error.
 func (w *waiter) run(ctx context.Context) {
 	call := &w.batch.Calls[0]
 	var timeout <-chan time.Time
@@ -58,6 +60,8 @@ func (w *waiter) run(ctx context.Context) {
 		select {
 		case <-w.woken:
 		case <-timeout:
+			// A client that has skipped its attempt may reply nil only if others have found its keys empty since it
+			// arrived. Otherwise it makes one attempt now.
 			if !w.adoptChecks() {
 				w.try(ctx)
 			}
@@ -141,7 +145,9 @@ func (w *waiter) acquirePermit(ctx context.Context) (release func()) {
 	return func() {}
 }
 
-// try makes an attempt, and reports whether the reply is final. Otherwise the client is asleep.
+// try makes one non-blocking attempt at the blocked command, and reports whether its reply is final: elements, an error
+// or a cancellation. If the keys are empty, it puts the client back to sleep and returns false. On a read-only cluster
+// a command that would remove elements fails instead of waiting.
 func (w *waiter) try(ctx context.Context) (final bool) {
 	call, h := &w.batch.Calls[0], w.hub
 	h.mu.Lock()
@@ -178,8 +184,9 @@ func (w *waiter) try(ctx context.Context) (final bool) {
 	return false
 }
 
-// adoptChecks reports whether all sources were found empty since the command began. What other clients have read for
-// this one becomes part of its session, so that its later reads are monotonic.
+// adoptChecks is called when a blocking command times out. It reports whether all its keys were found empty since it
+// began, by itself or by other clients, so that a nil reply is not stale. The positions of the other clients' reads are
+// added to this client's session, so that its later reads are monotonic.
 func (w *waiter) adoptChecks() bool {
 	defer panics.Fatal()
 	w.hub.mu.Lock()

@@ -52,7 +52,8 @@ func (b *Broker) Publish(kind Kind, channel, data []byte) int {
 	return b.hub.Publish(kind, string(channel), data)
 }
 
-// Receive handles a pub/sub message of another node.
+// Receive handles a pub/sub message from another node: a publication for the local subscribers, a PUBSUB query or its
+// answer, or an update of subscriber counts. Messages with an invalid kind are dropped, and so are late answers.
 func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
 	switch m := message.(type) {
 	case *wire.Publication:
@@ -75,6 +76,8 @@ func (b *Broker) Receive(from katakv.NodeID, message wire.Message) {
 	}
 }
 
+// answerSubscriptions answers another node's PUBSUB query with the local subscriptions and their subscriber counts,
+// sorted by name. The list is truncated at wire.MaxSubscriptionBytes, with 8 bytes of overhead for each name.
 func (b *Broker) answerSubscriptions(m *wire.SubscriptionsRequest) *wire.Subscriptions {
 	answer, bytes := &wire.Subscriptions{ID: m.ID}, 0
 	counts := b.subscriptions(Kind(m.Kind), m.Pattern, m.Names)
@@ -102,7 +105,9 @@ func (b *Broker) subscriptions(kind Kind, pattern []byte, names [][]byte) map[st
 	return counts
 }
 
-// Subscriptions returns the subscribed names of all nodes' clients with the number of subscribers.
+// Subscriptions answers PUBSUB for the whole cluster. It returns the number of subscribers of each of names or, if
+// there are none, of each subscribed name that matches pattern. It queries all other nodes, and leaves out those that
+// do not answer within subscriptionsTimeout.
 func (b *Broker) Subscriptions(ctx context.Context, kind Kind, pattern []byte, names [][]byte) map[string]int {
 	answers := make(chan *wire.Subscriptions, katakv.MaxNodes)
 	id := b.lastQuery.Add(1)

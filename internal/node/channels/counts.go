@@ -18,7 +18,9 @@ func topicOf(kind Kind, name string) wire.Topic {
 	return wire.Topic{Channel: channelHash([]byte(name), kind == ShardChannel)}
 }
 
-// channelHash is never zero. It is part of messages between nodes, so it must not change.
+// channelHash returns the hash by which nodes identify a channel in their subscriber counts. The two low bits
+// distinguish shard channels from others, and keep the hash from being zero, which denotes a pattern. It is part of
+// messages between nodes, so it must not change.
 func channelHash(channel []byte, sharded bool) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(channel) // never fails
@@ -43,6 +45,8 @@ func (t *table) get(topic wire.Topic) int {
 	return t.patterns[topic.Pattern]
 }
 
+// set stores the number of subscribers of a channel or pattern. A count of zero deletes the entry, so that the table
+// holds only current subscriptions. topic.Channel is zero for a pattern.
 func (t *table) set(topic wire.Topic, n int) {
 	switch {
 	case topic.Channel != 0 && n > 0:
@@ -56,6 +60,7 @@ func (t *table) set(topic wire.Topic, n int) {
 	}
 }
 
+// topics returns the set of all channels and patterns that have subscribers, which a peer must be sent after a reset.
 func (t *table) topics() map[wire.Topic]struct{} {
 	all := make(map[wire.Topic]struct{}, len(t.channels)+len(t.patterns))
 	for hash := range t.channels {
@@ -87,6 +92,10 @@ func (c *Counts) Remote(kind Kind, channel []byte) int {
 	return c.count(channel, kind == ShardChannel, &command.MatchBudget{}, false)
 }
 
+// count returns how many subscribers in the cluster get a message on a channel, for the reply of PUBLISH. It includes
+// matching patterns, except for a shard channel, and this node's subscribers only with withLocal. budget limits the
+// pattern matching. If it runs out, the result is at least 1, so that it never wrongly says that there is no
+// subscriber.
 func (c *Counts) count(channel []byte, sharded bool, budget *command.MatchBudget, withLocal bool) int {
 	hash, n, least := channelHash(channel, sharded), 0, 0
 	c.mu.RLock()

@@ -63,7 +63,7 @@ type batch struct {
 type peer struct {
 	suspected bool
 	out       outbound
-	// boot is the start of the peer from which the last reset came.
+	// boot is the peer's boot id in its last reset. A different one means that the peer has restarted.
 	boot katakv.BootID
 	// counted is the peer's last complete table, and filling the one that its updates change. They differ after a
 	// reset, so that no count drops to zero while the table is sent again.
@@ -103,7 +103,8 @@ func (x *Exchange) Receive(from katakv.NodeID, m wire.Message) {
 	}
 }
 
-// Run exchanges counts until stop is closed.
+// Run is the goroutine that replicates pub/sub subscriber counts between this node and its peers, until stop is closed.
+// After each event it sends the updates that are due: a local subscription change, a peer's message, or a tick.
 func (x *Exchange) Run(stop <-chan struct{}, gate *doze.Gate) {
 	defer close(x.stopped)
 	ticks := gate.NewTicker(tickInterval)
@@ -126,6 +127,9 @@ func (x *Exchange) Run(stop <-chan struct{}, gate *doze.Gate) {
 	}
 }
 
+// tick refreshes the list of peers, and times out updates of subscriber counts that have not been acknowledged within
+// ackTimeout. What such a peer has received is unknown, so its state is reset and all counts are sent again. It is also
+// marked as late, so that SUBSCRIBE does not wait for it.
 func (x *Exchange) tick() {
 	x.refreshPeers()
 	for _, p := range x.peers {
@@ -138,6 +142,9 @@ func (x *Exchange) tick() {
 	}
 }
 
+// refreshPeers brings the exchange's peers in line with the cluster's nodes and the failure detector. The subscribers
+// of a removed or suspected node stop counting in PUBLISH replies. A suspected node's table is kept, and counts again
+// when the node returns.
 func (x *Exchange) refreshPeers() {
 	all, suspects := x.network.Peers()
 	current := make(map[katakv.NodeID]*peer, len(all))
@@ -169,6 +176,8 @@ func (x *Exchange) expose(id katakv.NodeID, p *peer) {
 	}
 }
 
+// takeChanges applies the hub's pending subscription changes to the local subscriber counts, and marks those topics as
+// unsent for each peer. The changes get a new version, and their clients wait until the peers have acknowledged it.
 func (x *Exchange) takeChanges() {
 	b := x.hub.takeChanges()
 	if b.deltas == nil {
@@ -177,6 +186,7 @@ func (x *Exchange) takeChanges() {
 	for topic, delta := range b.deltas {
 		x.hub.counts.set(x.local, topic, x.local.get(topic)+delta)
 		for _, p := range x.peers {
+			// A peer that has not acknowledged its reset will get all topics anyway.
 			if p.out.unsent != nil {
 				p.out.unsent[topic] = struct{}{}
 			}
@@ -186,7 +196,9 @@ func (x *Exchange) takeChanges() {
 	x.waiting = append(x.waiting, batch{announced: b.announced, version: x.version})
 }
 
-// advance sends the updates that are due, and releases the clients whose changes have arrived everywhere.
+// advance sends an update of subscriber counts to each peer that is out of date and has none in flight. It then
+// releases the SUBSCRIBE commands whose changes all peers have acknowledged, so that a later PUBLISH on any node counts
+// them. Suspected and late peers are not waited for.
 func (x *Exchange) advance() {
 	everywhere := x.version
 	for id, p := range x.peers {
@@ -203,6 +215,9 @@ func (x *Exchange) advance() {
 	}
 }
 
+// nextUpdate builds the next message with subscriber counts for a peer, and marks it as in flight. A peer whose state
+// is unknown first gets an empty reset. Later messages carry the unsent counts, up to a size limit. Only the message
+// that empties the backlog is Complete, and only its acknowledgment advances the peer's version.
 func (x *Exchange) nextUpdate(out *outbound) *wire.SubscriberCounts {
 	x.sequence++
 	out.inFlight, out.age = x.sequence, 0
@@ -224,6 +239,8 @@ func (x *Exchange) nextUpdate(out *outbound) *wire.SubscriberCounts {
 	return m
 }
 
+// receive handles a peer's update of its subscriber counts, or its acknowledgment of this node's. An acknowledgment is
+// ignored unless it matches this run of the node and the update in flight.
 func (x *Exchange) receive(from katakv.NodeID, message wire.Message) {
 	if p := x.peers[from]; p == nil || p.suspected { // it may have joined or returned since the last tick
 		x.refreshPeers()
@@ -240,12 +257,16 @@ func (x *Exchange) receive(from katakv.NodeID, message wire.Message) {
 			return
 		}
 		p.out.inFlight, p.out.acknowledged, p.out.late = 0, p.out.sent, false
+		// The peer has acknowledged the reset, and now needs all counts.
 		if p.out.unsent == nil {
 			p.out.unsent = x.local.topics()
 		}
 	}
 }
 
+// applyUpdate stores a peer's subscriber counts and acknowledges them. A reset begins a new table, which replaces the
+// visible one only when it is complete, so that no count drops to zero meanwhile. An update is dropped if no reset from
+// the same run of the peer has preceded it.
 func (x *Exchange) applyUpdate(from katakv.NodeID, p *peer, m *wire.SubscriberCounts) {
 	if m.Reset {
 		if m.Boot != p.boot { // a restarted peer has lost this node's counts
@@ -269,7 +290,8 @@ func (x *Exchange) applyUpdate(from katakv.NodeID, p *peer, m *wire.SubscriberCo
 // Counts returns the subscriber counts of the cluster. They are zero if the hub has no exchange.
 func (h *Hub) Counts() *Counts { return &h.counts }
 
-// AwaitAnnounced waits until all reachable nodes count the subscriptions as they are now, for at most ackTimeout.
+// AwaitAnnounced waits until all reachable nodes have acknowledged this node's subscription changes so far, for at most
+// ackTimeout. SUBSCRIBE calls it before it replies, so that a later PUBLISH on any node counts the new subscriber.
 func (h *Hub) AwaitAnnounced() {
 	h.mu.RLock()
 	announced := h.changes.announced
@@ -284,7 +306,9 @@ func (h *Hub) AwaitAnnounced() {
 	}
 }
 
-// recordChangeLocked passes a change in the number of subscribers to the exchange.
+// recordChangeLocked adds a change in a topic's number of subscribers to the pending batch, and wakes the [Exchange],
+// which sends it to the other nodes. The first change of a batch creates the channel on which [Hub.AwaitAnnounced]
+// waits. The caller holds h.mu.
 func (h *Hub) recordChangeLocked(kind Kind, name string, delta int) {
 	if h.exchange == nil {
 		return

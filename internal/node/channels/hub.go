@@ -73,7 +73,8 @@ const (
 	subscriptionBytes = 128
 )
 
-// Subscribe adds a subscription to a channel or pattern; false: there are too many.
+// Subscribe adds a client's subscription to a channel or pattern, and queues the new count for the other nodes. A
+// repeated subscription changes nothing. It returns false if the node's subscriptions exceed the memory limit maxBytes.
 func (h *Hub) Subscribe(kind Kind, name string, s Subscriber) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -110,8 +111,9 @@ func (h *Hub) Unsubscribe(kind Kind, name string, s Subscriber) {
 	}
 }
 
-// Publish sends a message to the subscribers of its channel and of patterns that match it, and returns how many will
-// get it.
+// Publish delivers a message to this node's subscribers of the channel and of matching patterns, and returns how many
+// will get it. Patterns do not match shard channels. The subscribers of one name share a [Message], so that it is
+// encoded only once for each protocol version.
 func (h *Hub) Publish(kind Kind, channel string, data []byte) (receivers int) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
