@@ -24,7 +24,10 @@ type alignment struct {
 // memory.
 const alignmentStep = 128
 
-// newAlignment processes all of b, which gives the length, and stores every alignmentStep-th state.
+// newAlignment computes the length of the longest common subsequence of a and b, for the LCS command. It uses a
+// bit-parallel algorithm whose state has one bit for each byte of a, and processes b byte by byte. The zero bits of the
+// final state count the length. To save memory, only every alignmentStep-th state is stored, and backtracking
+// recomputes those in between.
 func newAlignment(a, b []byte) *alignment {
 	c := &alignment{b: b, step: -1}
 	words := (len(a) + 63) / 64
@@ -51,8 +54,10 @@ func newAlignment(a, b []byte) *alignment {
 	return c
 }
 
-// needs reports whether the LCS of a[:i+1] and b[:j+1] is longer than that of a[:i+1] and b[:j]. j must not increase
-// from one call to the next.
+// needs reports whether the longest common subsequence (LCS) of a[:i+1] and b[:j+1] is longer than that of a[:i+1] and
+// b[:j]. If so, backtracking must not skip b[j]. The answers for a block of alignmentStep bytes of b are recomputed
+// from the block's stored state when j enters the block. That overwrites the stored state, so j must not increase from
+// one call to the next.
 func (c *alignment) needs(i, j int) bool {
 	if step := j / alignmentStep; step != c.step {
 		state := c.states[step]
@@ -67,16 +72,21 @@ func (c *alignment) needs(i, j int) bool {
 	return c.rows[j%alignmentStep*len(c.states[0])+i/64]>>(i%64)&1 != 0
 }
 
-// advance updates the state for the next byte of b, which occurs in a at places. If row is not nil, advance sets the
-// bits of row where the byte makes the LCS longer: those up to which an odd number of bits of the state has changed.
+// advance is one step of the bit-parallel algorithm for the longest common subsequence (LCS) of a and b. It updates the
+// state for the next byte of b, which occurs in a at the bits of places. A zero bit in the state marks a byte of a at
+// which the LCS grows. If row is not nil, advance sets its bit i if the byte makes the LCS with a[:i+1] longer, for
+// backtracking.
 func advance(state, places, row []uint64) {
 	var carry, odd uint64 // odd has all bits set, or none
 	for w, old := range state {
 		found := old & places[w]
 		var sum uint64
+		// In each run of ones with a match, the carry moves the zero that ends the run down to the lowest match.
 		sum, carry = bits.Add64(old, found, carry)
 		state[w] = sum | old&^found
 		if row != nil {
+			// The LCS is longer from a zero's new position up to its old one: where an odd number of bits has changed
+			// so far.
 			row[w] = odd ^ changesUpTo(old^state[w])
 			odd = -(row[w] >> 63)
 		}

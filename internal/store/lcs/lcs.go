@@ -12,6 +12,7 @@ func Common(a, b []byte) (common []byte, matches []Match) {
 	c := newAlignment(a, b)
 	common = make([]byte, c.length)
 	left := c.length
+	// Backtrack from the ends of both strings. A tie skips the byte of b, as in Redis.
 	for i, j := len(a), len(b); left > 0; {
 		switch {
 		case a[i-1] == b[j-1]:

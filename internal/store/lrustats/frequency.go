@@ -10,7 +10,9 @@ const (
 	slowness = 10
 )
 
-// counted returns the counter after one more use.
+// counted returns a key's LFU counter after one more access. As in Redis, the counter is logarithmic: it is incremented
+// only with a probability that falls as it rises above its initial value, so eight bits cover a million accesses.
+// random is a uniformly distributed number.
 func counted(frequency uint8, random uint64) uint8 {
 	if frequency == maxFrequency {
 		return frequency
@@ -27,8 +29,10 @@ func frequencyAt(cell uint64, tick uint32) uint8 {
 	return fallen(uint8(cell>>frequencyShift), uint32(cell), tick)
 }
 
-// fallen returns what is left of a counter after the minutes that have begun between two ticks.
+// fallen returns a key's LFU counter after its decay between the ticks from and to. As in Redis, it loses one for each
+// minute that has begun, so keys that were once hot can be evicted.
 func fallen(frequency uint8, from, to uint32) uint8 {
+	// Ticks wrap around, and another node's clock may be ahead.
 	if int32(to-from) <= 0 {
 		return frequency
 	}

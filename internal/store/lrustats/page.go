@@ -13,7 +13,8 @@ const (
 	MaxPageBytes = pageHeaderBytes + pageCells*pageEntryBytes
 )
 
-// Page encodes the statistics from a cursor on, which starts at zero. next is zero after the last page.
+// Page encodes one page of the table's LRU and LFU statistics, which a leader hands to its successor so that eviction
+// keeps its knowledge. The cursor starts at zero. next is the cursor of the following page, or zero after the last.
 func (t *Table) Page(cursor uint64) (page []byte, next uint64) {
 	page = binary.BigEndian.AppendUint32(nil, t.began.Load())
 	for at := cursor; at < uint64(len(t.cells)); at++ {
@@ -21,13 +22,16 @@ func (t *Table) Page(cursor uint64) (page []byte, next uint64) {
 			return page, at
 		}
 		if cell := t.cells[at].Load(); cell != 0 {
+			// A cell has only the upper 24 bits of the key's hash. The low byte follows from the number of its set, and
+			// the receiver needs it to place the cell in a table of another size.
 			page = binary.BigEndian.AppendUint64(append(page, byte(at/setCells)), cell)
 		}
 	}
 	return page, 0
 }
 
-// Merge adds a page of another table, which may have any size. Merging a page twice changes nothing.
+// Merge adds a page of LRU and LFU statistics from the previous leader's table, which may have any size. See
+// [Table.Page]. Merging a page twice changes nothing.
 func (t *Table) Merge(page []byte) {
 	if len(page) < pageHeaderBytes {
 		return
@@ -40,8 +44,10 @@ func (t *Table) Merge(page []byte) {
 	}
 }
 
-// mergeCell keeps the later use and the higher frequency of a key. In a full set it replaces only a key that was used
-// earlier.
+// mergeCell merges one key's access statistics from the previous leader into the table. low is the low byte of the
+// key's hash, and the cell's tag has the other bits. If the key is known, it keeps the later access time, and the
+// higher of the two LFU counters after decay to that time. Otherwise the cell takes a free place in its set, or
+// replaces the least recently used key if that was used earlier than the merged one.
 func (t *Table) mergeCell(low byte, merged uint64) {
 	tag, tick := merged>>tagShift, uint32(merged)
 	set := t.set(uint32(tag)<<tagFrom | uint32(low))

@@ -10,7 +10,7 @@ const (
 	MaxCells = 1 << 23
 	minCells = 1 << 12
 
-	// setCells is how many cells a key may use: as many as fit into a line of a processor's cache.
+	// setCells is how many cells a key may use: as many as fit into a CPU cache line.
 	setCells = 8
 )
 
@@ -76,8 +76,8 @@ func cellsFor(keys int) int {
 	return cells
 }
 
-// Grown returns a table with the same statistics and capacity for so many keys: t itself if it is large enough. A key
-// that is used meanwhile may lose that update.
+// Grown returns a table with the same LRU and LFU statistics and capacity for the given number of keys: t itself if it
+// is large enough, otherwise a larger copy. An access that is recorded in t during the copy may be lost.
 func (t *Table) Grown(keys int) *Table {
 	wanted := cellsFor(keys)
 	if wanted <= len(t.cells) {
@@ -90,6 +90,8 @@ func (t *Table) Grown(keys int) *Table {
 		if cell == 0 {
 			continue
 		}
+		// Rehashing needs the key's hash. The cell's tag has its upper bits, and the number of the old set its low
+		// byte.
 		low := uint32(i/setCells) & (1<<tagFrom - 1)
 		set := next.set(uint32(cell>>tagShift)<<tagFrom | low)
 		for at := range set {
@@ -111,7 +113,9 @@ func (t *Table) set(hash uint32) []atomic.Uint64 {
 // tickOf returns the unit of time in which a time lies, in milliseconds.
 func tickOf(now int64) uint32 { return uint32(now >> tickBits) }
 
-// Use records that a key is used at a time, in milliseconds. random is a random number.
+// Use records an access to the key with this hash, for LRU and LFU eviction. now is in milliseconds, and random is a
+// random number for the probabilistic LFU counter. The table is set-associative: an unknown key takes a free cell of
+// its set, or else that of the least recently used key. No lock is taken, so concurrent calls may lose an update.
 func (t *Table) Use(hash uint32, now int64, random uint64) {
 	set, tag, tick := t.set(hash), uint64(hash>>tagFrom), tickOf(now)
 	oldest, age := 0, uint32(0)
@@ -119,11 +123,12 @@ func (t *Table) Use(hash uint32, now int64, random uint64) {
 		cell := set[i].Load()
 		if cell>>tagShift == tag && cell != 0 {
 			used := cellOf(tag, counted(frequencyAt(cell, tick), random), tick)
-			if used != cell { // else other processors would lose the line from their caches for nothing
+			if used != cell { // a needless store would invalidate the cache line on other CPUs
 				set[i].Store(used)
 			}
 			return
 		}
+		// A free cell beats any age. An idle time from never on has wrapped around: that cell's time is in the future.
 		switch idle := tick - uint32(cell); {
 		case cell == 0:
 			oldest, age = i, never
@@ -141,7 +146,9 @@ func cellOf(tag uint64, frequency uint8, tick uint32) uint64 {
 	return tag<<tagShift | uint64(frequency)<<frequencyShift | uint64(tick)
 }
 
-// Of returns how a key was used until a time, in milliseconds, and false if it has no statistics.
+// Of returns the idle time and LFU counter of the key with this hash as of now, in milliseconds, for eviction and
+// OBJECT. If the table has no statistics of the key, it returns false, and values as if the key had last been used when
+// the table began.
 func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 	set, tag, tick := t.set(hash), uint64(hash>>tagFrom), tickOf(now)
 	for i := range set {
@@ -153,8 +160,9 @@ func (t *Table) Of(hash uint32, now int64) (Use, bool) {
 	return Use{Idle: millis(began, tick), Frequency: fallen(firstFrequency, began, tick)}, false
 }
 
-// LeastIdle returns for how many milliseconds a key has certainly not been used. A full set drops its least recently
-// used key, so a key without statistics was last used before all keys of its set.
+// LeastIdle returns a lower bound of a key's idle time in milliseconds, for OBJECT IDLETIME in a table that is too
+// small for all keys. A full set drops its least recently used key, so a key without statistics was last used before
+// all keys of its set.
 func (t *Table) LeastIdle(hash uint32, now int64) int64 {
 	use, known := t.Of(hash, now)
 	if known {
@@ -163,6 +171,7 @@ func (t *Table) LeastIdle(hash uint32, now int64) int64 {
 	set, oldest := t.set(hash), int64(0)
 	for i := range set {
 		cell := set[i].Load()
+		// A set with a free cell has dropped nothing, so the key was not used since the table began.
 		if cell == 0 {
 			return use.Idle
 		}

@@ -22,6 +22,8 @@ func newArena() arena {
 	}
 }
 
+// reset zeroes and frees everything that a script has allocated in the arena, so that the next script reuses the
+// memory.
 func (a *arena) reset() {
 	a.strings.reset()
 	a.tables.reset()
@@ -36,7 +38,8 @@ func (a *arena) reset() {
 // slab hands out zero values from its capacity, and from the heap when that is used up.
 type slab[T any] []T
 
-// take returns n zero values.
+// take allocates n zero values for a running script, from the slab if they fit and otherwise from the heap. The
+// result's capacity is n, so an append cannot overwrite the next allocation.
 func (s *slab[T]) take(n int) []T {
 	used := len(*s)
 	if used+n > cap(*s) {
@@ -58,14 +61,16 @@ func (s *slab[T]) reset() {
 	*s = (*s)[:0]
 }
 
-// Reset prepares the state for another run, as if [New] had returned it with these arguments. It invalidates all values
-// of earlier runs; the Go strings that were taken from them stay valid.
+// Reset prepares the interpreter state for another script, as if [New] had returned it with these arguments. It keeps
+// the arena and the first stack segment, so that a typical script allocates nothing. It invalidates all values of
+// earlier runs; the Go strings that were taken from them stay valid.
 func (s *State) Reset(limits Limits, globals, stringMethods *Table) {
 	shared, a := s.sharedState, s.arena
 	if cap(a.strings) == 0 {
 		a = newArena()
 	}
 	a.reset()
+	// Stale references in the reused slices would keep the previous script's memory alive.
 	clear(s.frames)
 	clear(s.segments[0][:min(s.used, len(s.segments[0]))])
 	clear(s.segments[1:])

@@ -74,6 +74,8 @@ type (
 
 func (e *constExpr) eval(*frame) Value { return e.value }
 
+// eval reads a local variable. One that a closure captures is stored in a cell, which the function and the closure
+// share.
 func (e *localExpr) eval(f *frame) Value {
 	v := f.slots[e.variable.slot]
 	if e.variable.captured {
@@ -84,6 +86,8 @@ func (e *localExpr) eval(f *frame) Value {
 
 func (e *upvalueExpr) eval(f *frame) Value { return f.function.upvalues[e.index].value }
 
+// eval reads a global variable. If it is not set and the globals have a metatable, __index decides. The line is
+// recorded only on that slow path, where an error can be raised.
 func (e *globalExpr) eval(f *frame) Value {
 	globals := f.state.globals
 	if v := globals.Get(e.name); !v.IsNil() || globals.meta == nil {
@@ -93,6 +97,8 @@ func (e *globalExpr) eval(f *frame) Value {
 	return f.state.index(Value{ref: globals}, e.name, nil)
 }
 
+// eval evaluates object[key]. The fast path is a table that has the key or has no metatable. All other cases may call
+// __index or raise an error, so they record the line first.
 func (e *indexExpr) eval(f *frame) Value {
 	object, key := e.table.eval(f), e.key.eval(f)
 	if t, ok := object.ref.(*Table); ok {
@@ -104,6 +110,9 @@ func (e *indexExpr) eval(f *frame) Value {
 	return f.state.index(object, key, e.table)
 }
 
+// eval creates a Lua closure, and charges it to the script's memory limit. Each captured variable (upvalue) is a cell
+// of the enclosing function: one of its locals, or one of its own upvalues. The cell is shared, not copied, so both
+// functions see later assignments.
 func (e *functionExpr) eval(f *frame) Value {
 	f.state.Alloc(functionBytes + len(e.proto.upvalues)*8)
 	fn := f.state.arena.functions.add(Function{proto: e.proto, id: f.state.newID()})
@@ -151,6 +160,8 @@ func first(values []Value) Value {
 	return values[0]
 }
 
+// eval evaluates Lua's operator "#" for a string or table. As in Lua 5.1, tables have no __len metamethod. For any
+// other type, typeError raises an error and does not return.
 func (e *lengthExpr) eval(f *frame) Value {
 	v := e.operand.eval(f)
 	switch x := v.ref.(type) {
@@ -164,6 +175,9 @@ func (e *lengthExpr) eval(f *frame) Value {
 	return Nil
 }
 
+// eval evaluates Lua's operators "<", "<=", ">" and ">=". For the last two, the operands are swapped only after their
+// evaluation, which keeps side effects in source order. Two numbers take a fast path. Other operands may call a
+// metamethod or raise an error.
 func (e *lessExpr) eval(f *frame) Value {
 	a, b := e.left.eval(f), e.right.eval(f)
 	if e.swapped {
@@ -181,6 +195,9 @@ func (e *lessExpr) eval(f *frame) Value {
 	return Bool(f.state.less(a, b))
 }
 
+// eval evaluates a chain of Lua's operator "..", whose operands are stored rightmost first. If all are strings or
+// numbers, the result is built in one buffer, without intermediate strings. Otherwise they are joined pairwise from the
+// right, as Lua does, which may call __concat.
 func (e *concatExpr) eval(f *frame) Value {
 	s := f.state
 	before := s.top
@@ -192,6 +209,7 @@ func (e *concatExpr) eval(f *frame) Value {
 		case *str:
 			size += len(x.text)
 		case numberMark:
+			// This is an estimate of the formatted length.
 			size += 16
 		default:
 			texts = false
@@ -217,6 +235,8 @@ func (e *concatExpr) eval(f *frame) Value {
 	return v
 }
 
+// eval evaluates a Lua arithmetic operator. Two numbers take a fast path; [State.arithmetic] handles numeric strings
+// and metamethods. The unary minus ('m') evaluates its operand once and uses it on both sides, as Lua does for __unm.
 func (e *arithmeticExpr) eval(f *frame) Value {
 	a := e.left.eval(f)
 	b := a
@@ -232,6 +252,8 @@ func (e *arithmeticExpr) eval(f *frame) Value {
 	return f.state.arithmetic(e, a, b)
 }
 
+// calculate applies a Lua arithmetic operator to two numbers. The remainder has the sign of the divisor, as in Lua,
+// unlike that of math.Mod. The only other operator is the unary minus ('m'), which ignores b.
 func calculate(operator byte, a, b float64) float64 {
 	switch operator {
 	case '+':
@@ -250,6 +272,9 @@ func calculate(operator byte, a, b float64) float64 {
 	return -a
 }
 
+// eval evaluates a Lua table constructor such as {1, 2, x = 3, f()}. A call or "..." in the last position contributes
+// all its values. The table gets the same initial sizes as in Lua 5.1, because they determine the order of pairs, which
+// scripts can observe.
 func (e *tableExpr) eval(f *frame) Value {
 	s := f.state
 	var last multiExpr
@@ -282,6 +307,8 @@ func (e *tableExpr) eval(f *frame) Value {
 			break
 		}
 		values[n] = field.value.eval(f)
+		// Lua stores positional values in batches, which overwrite earlier fields such as [1] = x. The same batches
+		// give the same result when both kinds of fields set a position.
 		if n++; n%fieldsPerFlush == 0 {
 			copy(t.array[stored:], values[stored:n])
 			stored = n
@@ -296,8 +323,9 @@ func (e *tableExpr) eval(f *frame) Value {
 // overwrites what fields with keys have set at the same positions.
 const fieldsPerFlush = 50
 
-// constructorSize rounds a size up as Lua does, which encodes the sizes of a constructor in one byte each: there are
-// eight steps for each power of two.
+// constructorSize rounds the initial size of a table up as Lua 5.1 does, which encodes the sizes of a constructor in
+// one byte each: there are eight steps for each power of two. Other sizes would change the order in which scripts see
+// the table's keys.
 func constructorSize(n int) int {
 	shift := 0
 	for n >= 16 {
@@ -315,6 +343,9 @@ type callExpr struct {
 	line      int
 }
 
+// evalMulti evaluates a Lua call, f(...) or object:method(...), and returns all its results. A method gets the object
+// as its first argument. A call or "..." in the last position contributes all its values. A value that is no function
+// is called through its __call metamethod.
 func (e *callExpr) evalMulti(f *frame) []Value {
 	s := f.state
 	function := e.function.eval(f)
@@ -334,6 +365,7 @@ func (e *callExpr) evalMulti(f *frame) []Value {
 			if last, ok := argument.(multiExpr); ok {
 				more := last.evalMulti(f)
 				s.Alloc(len(more) * valueBytes)
+				// The stack has only one slot reserved for the last argument.
 				if len(more) > 1 {
 					arguments = append(s.newValues(at + len(more))[:0], arguments[:at]...)
 				}

@@ -19,7 +19,8 @@ type conversion struct {
 	verb                                     byte
 }
 
-// stringFormat is string.format, with the conversions of C's printf.
+// stringFormat implements Lua's string.format, with the conversions of C's printf. The text is charged to the script's
+// memory limit at twice its length, because the builder grows by doubling.
 func stringFormat(s *State, arguments []Value) []Value {
 	format := s.TextArgument(arguments, 1, "format")
 	s.Alloc(2 * len(format))
@@ -46,7 +47,9 @@ func stringFormat(s *State, arguments []Value) []Value {
 	return s.Return(s.String(b.String()))
 }
 
-// conversion parses the conversion that begins behind a percent sign. end is the position of its letter.
+// conversion parses the flags, width, precision and letter of one string.format conversion, such as %-5.2f. i is the
+// position after the percent sign, and end that of the letter. As in Lua, more flags than the five that exist are an
+// error.
 func (s *State) conversion(format string, i int) (c conversion, end int) {
 	from := i
 	for ; i < len(format) && strings.IndexByte("-+ #0", format[i]) >= 0; i++ {
@@ -77,6 +80,8 @@ func (s *State) conversion(format string, i int) (c conversion, end int) {
 	return c, i
 }
 
+// formatNumber parses the width or precision at position i of a string.format conversion, and returns it with the
+// position after it. As in Lua, more than two digits are an error, which also bounds the padding.
 func (s *State) formatNumber(format string, i int) (n, end int) {
 	from := i
 	for ; i < len(format) && isDigit(format[i]); i++ {
@@ -88,7 +93,9 @@ func (s *State) formatNumber(format string, i int) (n, end int) {
 	return n, i
 }
 
-// convert formats the n-th argument.
+// convert formats the n-th argument of string.format by the conversion c. The output must match that of Lua in Redis,
+// so it reproduces the quirks of C's sprintf. In particular, a zero byte ends the text of %c, and that of %s unless the
+// text is long and has no precision.
 func (s *State) convert(arguments []Value, n int, c *conversion) string {
 	switch c.verb {
 	case 'c':
@@ -139,6 +146,8 @@ func (c *conversion) sign() string {
 	return ""
 }
 
+// unsigned formats n for %u, %o, %x or %X of string.format, as C's printf does. The flag "#" (alternate) adds 0x to a
+// nonzero hexadecimal number, and raises the precision of an octal one so that it begins with a zero.
 func (c *conversion) unsigned(n uint64) string {
 	switch c.verb {
 	case 'u':
@@ -160,7 +169,9 @@ func (c *conversion) unsigned(n uint64) string {
 	return c.integer("", prefix, digits)
 }
 
-// integer formats an integer with the zeros that precision or width ask for.
+// integer assembles an integer for string.format from its sign, base prefix and digits, with the leading zeros and
+// padding of C's printf. As in C, zero has no digits at precision 0, and the flag "0" is ignored with a precision or
+// with left alignment.
 func (c *conversion) integer(sign, prefix, digits string) string {
 	if c.precision == 0 && digits == "0" {
 		digits = ""
@@ -172,6 +183,8 @@ func (c *conversion) integer(sign, prefix, digits string) string {
 	return c.pad(sign + prefix + strings.Repeat("0", max(least-len(digits), 0)) + digits)
 }
 
+// float formats x for %e, %E, %f, %g or %G of string.format, as C's printf does. Go's fmt supplies only the digits.
+// Infinity and NaN are spelled as in C, in upper case for an upper-case verb, and are never padded with zeros.
 func (c *conversion) float(x float64) string {
 	sign := c.sign()
 	if math.Signbit(x) {
@@ -217,7 +230,9 @@ func untilZero(text string) string {
 	return text
 }
 
-// quote writes a text as a Lua string literal.
+// quote implements %q of string.format: it returns text as a string literal that Lua can read back, with the escapes of
+// Lua 5.1. A newline becomes a backslash and a real newline. A zero byte gets three digits, so that a following digit
+// cannot extend the escape.
 func quote(text string) string {
 	var b strings.Builder
 	b.WriteByte('"')

@@ -52,7 +52,7 @@ func (l *lexer) fail(near, format string, args ...any) {
 	panic(syntaxError{message})
 }
 
-// peek returns the byte that is ahead bytes after the current one, or 0 behind the end.
+// peek returns the byte that is ahead bytes after the current one, or 0 past the end.
 func (l *lexer) peek(ahead int) byte {
 	if l.at+ahead < len(l.source) {
 		return l.source[l.at+ahead]
@@ -60,7 +60,9 @@ func (l *lexer) peek(ahead int) byte {
 	return 0
 }
 
-// next returns the next token.
+// next scans the next token of a Lua script for the parser. The kind of a keyword or operator is its own text. A
+// malformed string or number panics with a syntaxError. An unknown character becomes a token, so that the parser
+// reports it in Lua's words.
 func (l *lexer) next() token {
 	l.skipSpace()
 	t := token{line: l.line}
@@ -107,7 +109,8 @@ func (l *lexer) next() token {
 	return t
 }
 
-// skipSpace skips white space and comments.
+// skipSpace skips white space and Lua comments, and counts lines for error messages. A comment starts with "--" and
+// ends with its line, unless a long bracket such as [[ or [==[ follows.
 func (l *lexer) skipSpace() {
 	for l.at < len(l.source) {
 		switch c := l.source[l.at]; {
@@ -148,7 +151,9 @@ func (l *lexer) bracketLevel() int {
 	return n - 1
 }
 
-// bracketText reads a string or comment in long brackets of a level.
+// bracketText reads a Lua string or comment in long brackets, such as [==[text]==], and returns the text. level is the
+// number of equals signs, and what names the construct in the error message. As in Lua, a line break directly after the
+// opening bracket is dropped, and CRLF becomes LF.
 func (l *lexer) bracketText(level int, what string) string {
 	l.at += level + 2
 	closing := "]" + strings.Repeat("=", level) + "]"
@@ -169,6 +174,7 @@ func (l *lexer) number() float64 {
 	for isDigit(l.peek(0)) || l.peek(0) == '.' {
 		l.at++
 	}
+	// Setting bit 0x20 converts an ASCII letter to lower case.
 	if l.peek(0)|0x20 == 'e' {
 		if l.at++; l.peek(0) == '+' || l.peek(0) == '-' {
 			l.at++
@@ -186,7 +192,8 @@ func (l *lexer) number() float64 {
 
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
-// quoted reads a string in quotes.
+// quoted reads a Lua string literal in single or double quotes, starting at the opening quote, and returns its text
+// with the escapes resolved. An unescaped line break or the end of the source is a syntax error.
 func (l *lexer) quoted(quote byte) string {
 	from := l.at
 	l.at++
@@ -210,7 +217,9 @@ func (l *lexer) quoted(quote byte) string {
 	}
 }
 
-// escape reads the escape sequence behind a backslash and appends what it stands for.
+// escape reads the escape sequence after a backslash in a Lua string literal, and appends the byte that it stands for
+// to text. That is a control character such as \n, or a decimal code of up to three digits. As in Lua 5.1, any other
+// character stands for itself.
 func (l *lexer) escape(text []byte) []byte {
 	c := l.peek(0)
 	l.at++

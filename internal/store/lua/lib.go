@@ -21,7 +21,8 @@ func Libraries() (globals, stringMethods *Table) {
 	return globals, stringMethods
 }
 
-// Register adds functions to a table, in the order of their names.
+// Register adds native functions to a table. It inserts them in the order of their names, because the order of
+// insertion affects that of pairs, which must be the same on every node.
 func Register(t *Table, functions map[string]Native) {
 	for _, name := range sortedNames(functions) {
 		t.SetField(name, NewFunction(name, functions[name]))
@@ -160,6 +161,8 @@ func init() {
 	}
 }
 
+// baseAssert implements Lua's assert(v, message): it returns all its arguments if v is true, and otherwise raises an
+// error. Errorf does not return.
 func baseAssert(s *State, arguments []Value) []Value {
 	s.requireArgument(arguments, "assert")
 	if arguments[0].isTrue() {
@@ -173,6 +176,8 @@ func baseAssert(s *State, arguments []Value) []Value {
 	return nil
 }
 
+// baseError implements Lua's error(value, level). A string or number is prefixed with the source position of the
+// function at that level of the call stack, unless level is 0. Throw does not return.
 func baseError(s *State, arguments []Value) []Value {
 	v, level := argument(arguments, 1), s.OptionalInt(arguments, 2, "error", 1)
 	if text, ok := v.ToText(); ok && level > 0 {
@@ -182,6 +187,8 @@ func baseError(s *State, arguments []Value) []Value {
 	return nil
 }
 
+// basePCall implements Lua's pcall(f, ...): it returns true and the results of f, or false and the error that f has
+// raised. It cannot catch an exceeded step or memory limit.
 func basePCall(s *State, arguments []Value) []Value {
 	s.requireArgument(arguments, "pcall")
 	results, err := s.protectedCall(arguments[0], arguments[1:])
@@ -201,6 +208,9 @@ func (s *State) prependTrue(results []Value) []Value {
 // raised.
 const maxHandlerCalls = 100
 
+// baseXPCall implements Lua's xpcall(f, handler): like pcall, but an error is passed to the handler, whose result is
+// returned after false. As in Lua, an error in the handler is passed to the handler again. maxHandlerCalls bounds that
+// loop.
 func baseXPCall(s *State, arguments []Value) []Value {
 	results, err := s.protectedCall(argument(arguments, 1), nil)
 	if err == nil {
@@ -235,7 +245,8 @@ func baseToString(s *State, arguments []Value) []Value {
 	return s.Return(s.toString(arguments[0]))
 }
 
-// toString returns v as tostring does.
+// toString converts a value as Lua's tostring does: a string stays as it is, a value with a __tostring metamethod is
+// converted by that, and any other gets its default text.
 func (s *State) toString(v Value) Value {
 	if _, ok := v.AsString(); ok {
 		return v
@@ -246,6 +257,8 @@ func (s *State) toString(v Value) Value {
 	return s.String(v.describe())
 }
 
+// baseToNumber implements Lua's tonumber(v, base), which returns nil if v is not a number. Base 10 accepts every Lua
+// number. Other bases accept only integers, which are read as by C's strtoul, so a zero byte ends the text.
 func baseToNumber(s *State, arguments []Value) []Value {
 	base := s.OptionalInt(arguments, 2, "tonumber", 10)
 	if base == 10 {
@@ -267,6 +280,8 @@ func baseToNumber(s *State, arguments []Value) []Value {
 	return s.Return(Number(float64(n)))
 }
 
+// baseNext implements Lua's next(table, key), the iterator of pairs: it returns the following key and its value, or nil
+// at the end. The results use a buffer in the state, so an iteration allocates nothing.
 func baseNext(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "next")
 	key, value, ok := t.Next(argument(arguments, 2))
@@ -300,6 +315,8 @@ func baseIPairs(s *State, arguments []Value) []Value {
 	return []Value{ipairsFunction, TableValue(s.TableArgument(arguments, 1, "ipairs")), Int(0)}
 }
 
+// baseSelect implements Lua's select(n, ...): it returns the extra arguments from the n-th on, or their number if n is
+// "#". A negative n counts from the end. arguments[0] is n itself, so the n-th extra argument has the index n.
 func baseSelect(s *State, arguments []Value) []Value {
 	if text, ok := argument(arguments, 1).AsString(); ok && text == "#" {
 		return s.Return(Int(len(arguments) - 1))
@@ -317,6 +334,8 @@ func baseSelect(s *State, arguments []Value) []Value {
 // maxUnpacked is how many values unpack and string.byte may return, as in Lua.
 const maxUnpacked = 8000
 
+// baseUnpack implements Lua's unpack(table, from, to): it returns those elements as separate values. It has Lua's limit
+// on their number, and charges them to the script's memory limit before it allocates.
 func baseUnpack(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "unpack")
 	from := s.OptionalInt(arguments, 2, "unpack", 1)
@@ -350,6 +369,8 @@ func baseRawEqual(s *State, arguments []Value) []Value {
 	return s.Return(Bool(argument(arguments, 1).equal(argument(arguments, 2))))
 }
 
+// baseGetMetatable implements Lua's getmetatable. If the metatable has the field __metatable, that field is returned
+// instead, which hides the real metatable from scripts.
 func baseGetMetatable(s *State, arguments []Value) []Value {
 	meta := s.metaOf(argument(arguments, 1))
 	if meta == nil {
@@ -361,6 +382,8 @@ func baseGetMetatable(s *State, arguments []Value) []Value {
 	return s.Return(TableValue(meta))
 }
 
+// baseSetMetatable implements Lua's setmetatable(table, meta). It raises an error if the present metatable is protected
+// by the field __metatable, or if the table is frozen, as are those that scripts share.
 func baseSetMetatable(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "setmetatable")
 	meta := argument(arguments, 2)
@@ -375,6 +398,8 @@ func baseSetMetatable(s *State, arguments []Value) []Value {
 	return s.Return(arguments[0])
 }
 
+// baseLoadString implements Lua's loadstring(source, name): it compiles source into a function. Without a name, error
+// messages name the chunk by its first line, as in Lua.
 func baseLoadString(s *State, arguments []Value) []Value {
 	source := s.TextArgument(arguments, 1, "loadstring")
 	name := `[string "` + firstLine(source) + `"]`
@@ -384,6 +409,9 @@ func baseLoadString(s *State, arguments []Value) []Value {
 	return s.load(name, source)
 }
 
+// baseLoad implements Lua's load(reader, name). It calls reader for pieces of source until that returns no string or an
+// empty one, and compiles them into a function. Each piece is charged to the script's memory limit, at twice its length
+// since the buffer grows by doubling. So an endless reader ends the run.
 func baseLoad(s *State, arguments []Value) []Value {
 	reader := s.functionArgument(arguments, 1, "load")
 	var source []byte
@@ -402,7 +430,8 @@ func baseLoad(s *State, arguments []Value) []Value {
 	return s.load(chunkName(name), string(source))
 }
 
-// load compiles a chunk, and charges the run for it.
+// load compiles source for a script's load or loadstring, and returns the function, or nil and the syntax error. The
+// compiler has no limits of its own, so the worst case is charged to the script's step and memory limits beforehand.
 func (s *State) load(name, source string) []Value {
 	s.Alloc(len(source) * nodeCost) // in the worst case every byte of the source is a node
 	s.Spend(len(source))

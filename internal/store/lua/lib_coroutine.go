@@ -2,8 +2,8 @@ package lua
 
 import "iter"
 
-// coroutine is a coroutine of Lua. It has a Go stack of its own, but never runs in parallel: whoever resumes it waits
-// until it yields or ends.
+// coroutine is a coroutine of Lua. It has a Go stack of its own, but never runs in parallel: the caller that resumes it
+// waits until it yields or ends.
 type coroutine struct {
 	state    *State
 	function Value
@@ -81,6 +81,9 @@ func (s *State) coroutineArgument(arguments []Value, function string) *coroutine
 	return c
 }
 
+// newCoroutine creates a suspended Lua coroutine that will run the first argument. function is the name of the calling
+// library function, for error messages. The coroutine gets its own Lua stack and, through iter.Pull, its own Go stack,
+// but shares the script's limits. It is registered, so that its Go stack is freed when the script ends.
 func (s *State) newCoroutine(arguments []Value, function string) *coroutine {
 	if argument(arguments, 1).AsFunction() == nil {
 		s.ArgumentError(1, function, "Lua function expected")
@@ -96,7 +99,10 @@ func (s *State) newCoroutine(arguments []Value, function string) *coroutine {
 	return c
 }
 
-// body runs the coroutine's function, and finally yields its results.
+// body is the iterator function that runs a Lua coroutine on its own Go stack. It yields the function's results last.
+// It recovers every panic, for [coroutine.run] to handle on the resumer's side: a Lua error becomes the result of
+// resume, and any other panic, such as an exceeded limit, is raised again. The panic stopped only unwinds a suspended
+// coroutine at the end of the script.
 func (c *coroutine) body(yield func([]Value) bool) {
 	c.yield = yield
 	defer func() {
@@ -114,7 +120,9 @@ func (c *coroutine) body(yield func([]Value) bool) {
 	yield(results)
 }
 
-// run resumes the coroutine, and returns what it yields or the error that ended it.
+// run resumes a Lua coroutine with arguments, and waits until it yields or ends. It returns the yielded or returned
+// values, or the Lua error that ended the coroutine. s is the state of the resumer. A panic that scripts must not
+// catch, such as an exceeded limit, is raised again here.
 func (c *coroutine) run(s *State, arguments []Value) ([]Value, *Error) {
 	if c.status != "suspended" {
 		return nil, &Error{String("cannot resume " +
@@ -123,6 +131,7 @@ func (c *coroutine) run(s *State, arguments []Value) ([]Value, *Error) {
 	s.Spend(10)
 	s.Alloc(len(arguments) * valueBytes)
 	c.arguments, c.status = append([]Value{}, arguments...), "running"
+	// "normal" is Lua's status for a coroutine that has resumed another one.
 	if s.coroutine != nil {
 		s.coroutine.status = "normal"
 		defer func() { s.coroutine.status = "running" }()

@@ -26,6 +26,7 @@ var mathFunctions = map[string]Native{
 	},
 }
 
+// addMath adds the functions with one argument and one result, and the constants pi and huge, to Lua's math table.
 func addMath(t *Table) {
 	for name, f := range map[string]func(float64) float64{
 		"abs": math.Abs, "acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "ceil": math.Ceil,
@@ -61,6 +62,8 @@ func binaryFunction(name string, f func(a, b float64) float64) Native {
 	}
 }
 
+// mathMax implements Lua's math.max. It compares with ">" as Lua does, so unlike Go's max it ignores a NaN after the
+// first argument.
 func mathMax(s *State, arguments []Value) []Value {
 	most := s.NumberArgument(arguments, 1, "max")
 	for i := 2; i <= len(arguments); i++ {
@@ -71,6 +74,8 @@ func mathMax(s *State, arguments []Value) []Value {
 	return s.Return(Number(most))
 }
 
+// mathMin implements Lua's math.min. It compares with "<" as Lua does, so unlike Go's min it ignores a NaN after the
+// first argument.
 func mathMin(s *State, arguments []Value) []Value {
 	least := s.NumberArgument(arguments, 1, "min")
 	for i := 2; i <= len(arguments); i++ {
@@ -90,7 +95,8 @@ const (
 	randomMaximum = math.MaxInt32
 )
 
-// random returns a number from 0 up to, but not including, 1.
+// random returns the next number in [0, 1) for math.random. It uses the generator of Redis (POSIX drand48), so a script
+// that sets a seed gets the same numbers. Otherwise the first call takes the seed from s.Random, if that is set.
 func (s *sharedState) random() float64 {
 	if !s.seeded {
 		s.seed, s.seeded = randomLow, true
@@ -99,6 +105,7 @@ func (s *sharedState) random() float64 {
 		}
 	}
 	s.seed = (s.seed*randomFactor + randomAddend) & randomMask
+	// The number consists of the upper 31 of the 48 bits. The remainder keeps the result below 1.
 	return float64((s.seed>>17)%randomMaximum) / randomMaximum
 }
 
@@ -112,6 +119,9 @@ func mathRandomSeed(s *State, arguments []Value) []Value {
 	return nil
 }
 
+// mathRandom implements Lua's math.random: a fraction in [0, 1) without arguments, an integer in [1, m] with one, and
+// an integer in [m, n] with two. As in Redis, the bounds are 32-bit integers, and the generator advances even if the
+// arguments are invalid.
 func mathRandom(s *State, arguments []Value) []Value {
 	r := s.random()
 	from, to := int32(1), int32(0)

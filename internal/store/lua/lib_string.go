@@ -20,7 +20,8 @@ var stringFunctions = map[string]Native{
 	"find": stringFind, "match": stringMatch, "gmatch": stringGMatch, "gsub": stringGSub, "format": stringFormat,
 }
 
-// mapBytes switches the case of the letters in the range from..to.
+// mapBytes implements Lua's string.lower and string.upper: it switches the case of the ASCII letters in the range
+// from..to, by flipping bit 0x20. The temporary copy is charged to the script's memory limit too.
 func mapBytes(s *State, text string, from, to byte) []Value {
 	s.Alloc(len(text))
 	mapped := []byte(text)
@@ -32,6 +33,8 @@ func mapBytes(s *State, text string, from, to byte) []Value {
 	return s.Return(s.String(string(mapped)))
 }
 
+// stringReverse implements Lua's string.reverse, on bytes. The temporary buffer is charged to the script's memory limit
+// too.
 func stringReverse(s *State, arguments []Value) []Value {
 	text := s.TextArgument(arguments, 1, "reverse")
 	s.Alloc(len(text))
@@ -42,6 +45,8 @@ func stringReverse(s *State, arguments []Value) []Value {
 	return s.Return(s.String(string(reversed)))
 }
 
+// stringRepeat implements Lua's string.rep(text, n). It checks the script's memory limit before it builds the string,
+// and first by a division, so that the product of n and the length cannot overflow.
 func stringRepeat(s *State, arguments []Value) []Value {
 	text, n := s.TextArgument(arguments, 1, "rep"), int(s.shortArgument(arguments, 2, "rep"))
 	if n <= 0 || text == "" {
@@ -75,6 +80,9 @@ func stringSub(s *State, arguments []Value) []Value {
 	return s.Return(s.String(text[from-1 : to]))
 }
 
+// stringByte implements Lua's string.byte(text, from, to): it returns the codes of those bytes as separate values. The
+// usual case of one byte allocates nothing. Longer ranges have Lua's limit on the number of results, and are charged to
+// the script's memory limit.
 func stringByte(s *State, arguments []Value) []Value {
 	text := s.TextArgument(arguments, 1, "byte")
 	first := s.OptionalInt(arguments, 2, "byte", 1)
@@ -96,6 +104,7 @@ func stringByte(s *State, arguments []Value) []Value {
 	return values
 }
 
+// stringChar implements Lua's string.char: it returns the string whose bytes have the codes in the arguments.
 func stringChar(s *State, arguments []Value) []Value {
 	text := make([]byte, len(arguments))
 	for i := range arguments {
@@ -118,6 +127,10 @@ func searchStart(s *State, arguments []Value, length int, function string) int {
 	return min(max(from-1, 0), length)
 }
 
+// stringFind implements Lua's string.find(text, pattern, from, plain). It returns the first and last position of the
+// first match, counted from 1, and then the captures, or nil. As in Lua, it is a plain substring search if plain is
+// true or the pattern has no special characters. That search is charged to the script's step limit at one step for
+// eight bytes.
 func stringFind(s *State, arguments []Value) []Value {
 	text, pattern := s.TextArgument(arguments, 1, "find"), s.TextArgument(arguments, 2, "find")
 	from := searchStart(s, arguments, len(text), "find")
@@ -137,6 +150,8 @@ func stringFind(s *State, arguments []Value) []Value {
 	return append([]Value{Int(at + 1), Int(end)}, m.results(at, end, false)...)
 }
 
+// stringMatch implements Lua's string.match(text, pattern, from). It returns the captures of the first match, the whole
+// match if the pattern has no captures, or nil. As in Lua 5.1, a zero byte ends the pattern.
 func stringMatch(s *State, arguments []Value) []Value {
 	m := &matcher{
 		state: s, text: s.TextArgument(arguments, 1, "match"),
@@ -149,6 +164,8 @@ func stringMatch(s *State, arguments []Value) []Value {
 	return m.results(at, end, true)
 }
 
+// stringGMatch implements Lua's string.gmatch(text, pattern). It returns an iterator function that yields the captures
+// of the next match with each call.
 func stringGMatch(s *State, arguments []Value) []Value {
 	m := &matcher{
 		state: s, text: s.TextArgument(arguments, 1, "gmatch"),
@@ -157,11 +174,13 @@ func stringGMatch(s *State, arguments []Value) []Value {
 	from := 0
 	s.Alloc(functionBytes)
 	return s.Return(NewFunction("gmatch_aux", func(s *State, _ []Value) []Value {
+		// Another coroutine, which has a State of its own, may call the iterator.
 		m.state = s
 		for ; from <= len(m.text); from++ {
 			m.captures = m.captures[:0]
 			if end := m.match(from, 0); end >= 0 {
 				at := from
+				// After an empty match the search must advance, or it would find the same match forever.
 				if from = end; end == at {
 					from++
 				}
@@ -172,6 +191,9 @@ func stringGMatch(s *State, arguments []Value) []Value {
 	}))
 }
 
+// stringGSub implements Lua's string.gsub(text, pattern, replacement, limit). It returns the text with up to limit
+// matches replaced, and their number. A pattern that begins with "^" is tried only at the start. The result is charged
+// to the script's memory limit as it grows.
 func stringGSub(s *State, arguments []Value) []Value {
 	m := &matcher{
 		state: s, text: s.TextArgument(arguments, 1, "gsub"),
@@ -197,6 +219,8 @@ func stringGSub(s *State, arguments []Value) []Value {
 			s.Alloc(2 * len(text))
 			result = append(result, text...)
 		}
+		// After an empty match or none, one byte is copied, so that the loop advances. The end of the text is tried
+		// too, since an empty match is possible there.
 		switch {
 		case end > at:
 			at = end
@@ -217,7 +241,9 @@ func stringGSub(s *State, arguments []Value) []Value {
 	return []Value{s.String(string(result)), Int(n)}
 }
 
-// replacement returns the text with which gsub replaces the match from..to.
+// replacement returns the text with which string.gsub replaces the match from..to. A function is called with the
+// captures, a table is indexed by the first capture, and a string is a template with %0 to %9. As in Lua, a function or
+// table that yields nil or false keeps the matched text.
 func (m *matcher) replacement(replacement Value, from, to int) string {
 	var v Value
 	switch replacement.Type() {
@@ -239,7 +265,8 @@ func (m *matcher) replacement(replacement Value, from, to int) string {
 	return text
 }
 
-// expand replaces %1 to %9 in a replacement text by captures, and %0 by the whole match.
+// expand fills in the replacement template of string.gsub for the match from..to: %1 to %9 become captures, and %0 the
+// whole match. Any other character after a percent sign stands for itself.
 func (m *matcher) expand(text string, from, to int) string {
 	if !strings.Contains(text, "%") {
 		return text
@@ -251,7 +278,7 @@ func (m *matcher) expand(text string, from, to int) string {
 			continue
 		}
 		i++
-		c := byte(0) // as Lua, which reads the zero byte behind the text
+		c := byte(0) // for a trailing "%", Lua reads the zero byte that terminates the C string
 		if i < len(text) {
 			c = text[i]
 		}

@@ -43,6 +43,8 @@ var tableFunctions = map[string]Native{
 	"maxn": tableMaxN, "foreach": tableForEach, "foreachi": tableForEachI,
 }
 
+// tableConcat implements Lua's table.concat(table, separator, from, to), which joins strings and numbers. Each element
+// is charged to the script's step and memory limits before it is appended.
 func tableConcat(s *State, arguments []Value) []Value {
 	t, separator := s.TableArgument(arguments, 1, "concat"), ""
 	if !argument(arguments, 2).IsNil() {
@@ -67,6 +69,9 @@ func tableConcat(s *State, arguments []Value) []Value {
 	return s.Return(s.String(b.String()))
 }
 
+// tableInsert implements Lua's table.insert(table, [position,] value). Without a position it appends. Otherwise it
+// first shifts the later elements up. The shift is charged to the script's step limit in advance, since a very negative
+// position would make it arbitrarily long.
 func tableInsert(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "insert")
 	end := t.Len() + 1
@@ -86,6 +91,9 @@ func tableInsert(s *State, arguments []Value) []Value {
 	return nil
 }
 
+// tableRemove implements Lua's table.remove(table, position), which by default removes the last element. It shifts the
+// later elements down, charges that to the script's step limit, and returns the removed one. As in Lua 5.1, a position
+// out of range does nothing.
 func tableRemove(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "remove")
 	end := t.Len()
@@ -102,6 +110,8 @@ func tableRemove(s *State, arguments []Value) []Value {
 	return s.Return(removed)
 }
 
+// tableMaxN implements Lua's table.maxn: the largest positive numeric key, or 0. It visits the whole table, and charges
+// that to the script's step limit.
 func tableMaxN(s *State, arguments []Value) []Value {
 	t, highest := s.TableArgument(arguments, 1, "maxn"), 0.0
 	s.Spend(len(t.array) + len(t.nodes))
@@ -113,6 +123,8 @@ func tableMaxN(s *State, arguments []Value) []Value {
 	return s.Return(Number(highest))
 }
 
+// tableForEach implements Lua's table.foreach(table, f): it calls f with each key and value, and returns the first
+// result that is not nil.
 func tableForEach(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "foreach")
 	for key, value, _ := t.Next(Nil); !key.IsNil(); key, value, _ = t.Next(key) {
@@ -123,6 +135,8 @@ func tableForEach(s *State, arguments []Value) []Value {
 	return nil
 }
 
+// tableForEachI implements Lua's table.foreachi(table, f): it calls f with each index and element of the sequence, and
+// returns the first result that is not nil.
 func tableForEachI(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "foreachi")
 	for i := 1; i <= t.Len(); i++ {
@@ -141,7 +155,9 @@ type sorter struct {
 	less   Value
 }
 
-// before reports whether a belongs before b.
+// before reports whether table.sort must place a before b, by the script's comparison function or else by Lua's
+// operator "<". Each comparison costs a step of the script's limit. The function's arguments are put on the Lua stack,
+// which avoids an allocation for each comparison.
 func (o *sorter) before(a, b Value) bool {
 	o.state.Spend(1)
 	if o.less.IsNil() {
@@ -169,7 +185,8 @@ func (o *sorter) order(low, high int) bool {
 	return true
 }
 
-// sort sorts the values from low to high by quicksort, with the median of three as pivot.
+// sort sorts the values from low to high, inclusive, for table.sort: by quicksort, with the median of three as pivot.
+// It makes the same comparisons and swaps as Lua 5.1, so that equal values end up in the same order as in Redis.
 func (o *sorter) sort(low, high int) {
 	v := o.values
 	for low < high {
@@ -188,6 +205,7 @@ func (o *sorter) sort(low, high int) {
 		v[middle], v[high-1] = v[high-1], v[middle]
 		i := o.partition(low, high, pivot)
 		v[high-1], v[i] = v[i], v[high-1]
+		// Recursing only into the smaller part keeps the depth logarithmic.
 		if i-low < high-i {
 			o.sort(low, i-1)
 			low = i + 1
@@ -198,7 +216,10 @@ func (o *sorter) sort(low, high int) {
 	}
 }
 
-// partition moves the values below pivot to the front, and returns where the others begin.
+// partition is the partitioning step of table.sort's quicksort. It moves the values below pivot to the front of the
+// range low..high, and returns where the others begin. The caller has put the pivot at high-1, and a value that is not
+// greater at low, so both scans stop within the range. A scan that reaches the end proves that the script's comparison
+// function is inconsistent.
 func (o *sorter) partition(low, high int, pivot Value) int {
 	v, i, j := o.values, low, high-1
 	for {
@@ -219,6 +240,9 @@ func (o *sorter) partition(low, high int, pivot Value) int {
 	}
 }
 
+// tableSort implements Lua's table.sort(table, less). It sorts a copy of the elements and writes them back, so a
+// comparison function that changes the table cannot disturb the sort. Frozen tables, which scripts share, are rejected
+// first, because Table.Set does not check.
 func tableSort(s *State, arguments []Value) []Value {
 	t := s.TableArgument(arguments, 1, "sort")
 	s.checkWritable(t)

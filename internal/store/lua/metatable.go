@@ -37,7 +37,9 @@ func (s *State) metamethod(v, name Value) Value {
 // maxMetaLoop bounds chains of tables that are linked by __index or __newindex.
 const maxMetaLoop = 100
 
-// index returns object[key], with metatables. from is the expression of the object, for error messages; it may be nil.
+// index evaluates object[key] by Lua's rules. If object is no table or lacks the key, its __index metamethod decides: a
+// function is called, and any other value is indexed in turn. maxMetaLoop ends a cycle of such values. from is the
+// expression of the object, for error messages; it may be nil.
 func (s *State) index(object, key Value, from expr) Value {
 	for range maxMetaLoop {
 		t, isTable := object.ref.(*Table)
@@ -72,7 +74,9 @@ func (s *State) checkKey(key Value) {
 	}
 }
 
-// setIndex sets object[key] to value, with metatables. from is as in index.
+// setIndex assigns object[key] = value by Lua's rules. If object is no table or lacks the key, its __newindex
+// metamethod decides: a function is called, and any other value receives the assignment in turn. maxMetaLoop ends a
+// cycle of such values. from is the expression of the object, for error messages; it may be nil.
 func (s *State) setIndex(object, key, value Value, from expr) {
 	for range maxMetaLoop {
 		t, isTable := object.ref.(*Table)
@@ -112,8 +116,9 @@ func (s *State) checkWritable(t *Table) {
 	}
 }
 
-// callable returns what to call for v and with which arguments: v itself, or its metamethod __call with v as first
-// argument.
+// callable resolves the target of a Lua call, and returns the function with its arguments: v itself, or else v's __call
+// metamethod with v as an extra first argument. If there is neither, it raises Lua's error "attempt to call". from is
+// the call's expression, which names the variable or method in that message; it may be nil.
 func (s *State) callable(v Value, arguments []Value, from *callExpr) (Value, []Value) {
 	if v.AsFunction() != nil {
 		return v, arguments
@@ -137,8 +142,9 @@ type methodName struct{ name Value }
 
 func (*methodName) eval(*frame) Value { return Nil }
 
-// typeError raises the error that an operation is impossible for v. The message names the variable or field from which
-// v comes.
+// typeError raises Lua's error for an operation on a value of the wrong type, such as "attempt to index local 'x' (a
+// nil value)", and does not return. doing is the verb, and from the expression that has yielded v, which gives the name
+// of the variable or field. The words are those of Lua 5.1, since clients and scripts see them.
 func (s *State) typeError(doing string, from expr, v Value) {
 	kind, name := "", ""
 	switch e := from.(type) {
@@ -166,8 +172,9 @@ func (s *State) typeError(doing string, from expr, v Value) {
 	s.Errorf("attempt to %s %s '%s' (a %s value)", doing, kind, name, v.Type())
 }
 
-// arithmetic computes e for operands that are not both numbers: strings that contain numbers, or values with a
-// metamethod.
+// arithmetic is the slow path of a Lua arithmetic operator, for operands that are not both numbers. It converts numeric
+// strings, or else calls the metamethod of a or, failing that, of b. Otherwise it raises an error that names the first
+// operand that is not a number.
 func (s *State) arithmetic(e *arithmeticExpr, a, b Value) Value {
 	x, ok := a.ToNumber()
 	y, both := b.ToNumber()
@@ -189,7 +196,9 @@ func (s *State) arithmetic(e *arithmeticExpr, a, b Value) Value {
 	return Nil
 }
 
-// concat joins two values, or calls their metamethod. fromA and fromB are their expressions, for error messages.
+// concat evaluates Lua's a .. b. Strings and numbers are joined, and charged to the script's memory limit. For other
+// values it calls the __concat metamethod of a or else of b, or raises an error that names the first unsuitable
+// operand. fromA and fromB are the operands' expressions, for that message.
 func (s *State) concat(a, b Value, fromA, fromB expr) Value {
 	x, ok := a.ToText()
 	y, both := b.ToText()
@@ -210,6 +219,8 @@ func (s *State) concat(a, b Value, fromA, fromB expr) Value {
 	return first(s.Call(handler, []Value{a, b}))
 }
 
+// equal evaluates Lua's a == b. As in Lua 5.1, the __eq metamethod is called only for two distinct tables that both
+// have the same one.
 func (s *State) equal(a, b Value) bool {
 	if a.equal(b) {
 		return true
@@ -225,6 +236,8 @@ func (s *State) equal(a, b Value) bool {
 	return first(s.Call(handler, []Value{a, b})).isTrue()
 }
 
+// less evaluates Lua's a < b. Two strings are compared by bytes, and two numbers by value. Other values need the same
+// __lt metamethod, or an error is raised: unlike arithmetic, comparisons do not convert strings to numbers.
 func (s *State) less(a, b Value) bool {
 	x, ok := a.AsString()
 	y, both := b.AsString()

@@ -8,8 +8,9 @@ import (
 
 // Like Lua, which uses C's strtod and strtoul, these functions read numbers from texts. A zero byte ends a text.
 
-// LeadingNumber reads the number at the beginning of a text, as strtod does: decimal or hexadecimal, infinity or nan,
-// with optional white space before it. length is how many bytes it takes, or 0 if there is no number.
+// LeadingNumber parses the number at the beginning of a text as C's strtod does, so that scripts accept the same
+// numbers as in Redis: decimal or hexadecimal, infinity or nan, with optional white space and a sign before it. length
+// is how many bytes it takes, or 0 if there is no number.
 func LeadingNumber(text string) (n float64, length int) {
 	from, negative := sign(text)
 	digits := text[from:]
@@ -24,6 +25,7 @@ func LeadingNumber(text string) (n float64, length int) {
 	} else if n, length = parseUnsigned(digits); length == 0 {
 		return 0, 0
 	}
+	// Copysign also sets the sign of zero and NaN, which shows when they are formatted.
 	if negative {
 		n = math.Copysign(n, -1)
 	} else {
@@ -49,7 +51,8 @@ func word(text, word string) string {
 	return ""
 }
 
-// payload returns the parentheses that may follow nan, with their contents.
+// payload returns the NaN payload at the beginning of text, with its parentheses, or an empty string. C's strtod
+// accepts letters, digits and underscores there, as in "nan(123)", so Lua's numbers do too.
 func payload(text string) string {
 	end := strings.IndexByte(text, ')')
 	if end < 0 || text[0] != '(' {
@@ -65,7 +68,9 @@ func payload(text string) string {
 
 func isHexDigit(c byte) bool { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
 
-// parseUnsigned reads a decimal or hexadecimal number without a sign.
+// parseUnsigned parses the longest prefix of text that is a decimal or hexadecimal number without a sign, as C's strtod
+// does for Lua. length is 0 if there is none. It finds the end of the number itself, because strconv.ParseFloat accepts
+// no trailing text. An exponent without digits is not part of the number.
 func parseUnsigned(text string) (n float64, length int) {
 	begin, belongs, exponent := 0, isDigit, byte('e')
 	if word(text, "0x") != "" {
@@ -96,6 +101,7 @@ func parseUnsigned(text string) (n float64, length int) {
 			end, number = length, text[:length]
 		}
 	}
+	// Unlike strtod, ParseFloat requires an exponent in a hexadecimal number.
 	if begin > 0 && strings.IndexByte(number, 'p') < 0 && strings.IndexByte(number, 'P') < 0 {
 		number += "p0"
 	}
@@ -103,8 +109,9 @@ func parseUnsigned(text string) (n float64, length int) {
 	return n, end
 }
 
-// leadingInteger reads the integer in a base at the beginning of a text, as strtoul does. Negative numbers wrap around,
-// and numbers out of range become the largest one.
+// leadingInteger parses the integer at the beginning of a text in a base from 2 to 36, for Lua's tonumber(text, base).
+// length is 0 if there is none. As with C's strtoul, which Lua uses, negative numbers wrap around, and numbers out of
+// range become the largest one.
 func leadingInteger(text string, base int) (n uint64, length int) {
 	from, negative := sign(text)
 	if base == 16 && word(text[from:], "0x") != "" && len(text) > from+2 && isHexDigit(text[from+2]) {

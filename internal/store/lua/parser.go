@@ -31,7 +31,9 @@ type parser struct {
 	chunkName  string
 }
 
-// Compile compiles a chunk. The error has Lua's words, with the line.
+// Compile parses the source of a Lua script into a syntax tree that can be run any number of times. name is the
+// script's name in error messages. A syntax error has Lua's words, with the line. The lexer and parser report it by a
+// panic, which Compile recovers; any other panic is a bug, and is raised again.
 func Compile(name, source string) (chunk *Chunk, err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -93,7 +95,8 @@ func (p *parser) expect(kind string) token {
 	return t
 }
 
-// expectClosing expects the token that closes a construct, which was opened by another token at a line.
+// expectClosing consumes the token that closes a construct, such as the "end" of an "if", or fails with Lua's syntax
+// error. If the construct was opened on another line, the message names the opening token and that line.
 func (p *parser) expectClosing(kind, opening string, line int) {
 	if p.accept(kind) {
 		return
@@ -111,8 +114,10 @@ func (p *parser) node() {
 	p.totalNodes++
 }
 
-// enter begins a nested construct and checks the limits. height is how deep the current expression is beyond the
-// nesting.
+// enter begins a nested construct of a script, and rejects the script if it nests too deeply. Parsing and evaluation
+// are recursive, and an overflow of Go's stack would end the process. height is the extra depth of a chain such as
+// a+b+c, which is parsed in a loop but evaluated recursively. The function's greatest depth is recorded for the stack
+// check of each call.
 func (p *parser) enter(height int) {
 	p.nesting++
 	if p.nesting > maxNesting || height > maxHeight {
@@ -144,11 +149,13 @@ func (p *parser) scope() (end func()) {
 	return func() { f.active = f.active[:visible] }
 }
 
-// statements reads statements up to a token that ends a block, and computes the cost of each.
+// statements parses Lua statements up to a token that ends a block, or up to a return or break, which must come last.
+// Each statement gets a cost, which its execution charges to the script's step limit: the number of its syntax nodes.
 func (p *parser) statements() block {
 	p.enter(0)
 	defer p.leave()
 	var steps block
+	// The enclosing statement's count is restored at the end, because nested statements are charged when they run.
 	outside := p.nodes
 	for {
 		switch p.token.kind {
@@ -169,6 +176,8 @@ func (p *parser) statements() block {
 	}
 }
 
+// statement parses one Lua statement into a node of the syntax tree. The first token selects the kind. Anything else
+// must be a call or an assignment.
 func (p *parser) statement() stmt {
 	line := p.token.line
 	switch p.token.kind {
@@ -196,6 +205,7 @@ func (p *parser) statement() stmt {
 		p.advance()
 		if p.accept("function") {
 			name := p.expect(nameToken)
+			// The name is declared before the body is parsed, so that the function can call itself.
 			v := p.declare(name.text)
 			return &localFunctionStmt{v, p.functionBody(name.text, false, line)}
 		}
@@ -226,6 +236,8 @@ func (p *parser) loop() block {
 	return p.block()
 }
 
+// ifStatement parses a Lua "if" with its "elseif" and "else" branches. line is that of the "if", for the error about a
+// missing "end".
 func (p *parser) ifStatement(line int) stmt {
 	s := &ifStmt{}
 	for p.token.kind == "if" || p.token.kind == "elseif" {
@@ -241,6 +253,8 @@ func (p *parser) ifStatement(line int) stmt {
 	return s
 }
 
+// repeatStatement parses Lua's "repeat ... until condition". The condition can see the local variables of the body, so
+// their scope ends only after it. That is why the body is not parsed by [parser.block].
 func (p *parser) repeatStatement(line int) stmt {
 	p.advance()
 	visible := len(p.function.active)
@@ -253,6 +267,8 @@ func (p *parser) repeatStatement(line int) stmt {
 	return &repeatStmt{body, condition}
 }
 
+// forStatement parses a numeric loop (for i = from, to, step) or a generic one (for k, v in values) of Lua. The loop
+// variables are declared only after the expressions of the header, which must not see them.
 func (p *parser) forStatement(line int) stmt {
 	p.advance()
 	defer p.scope()()
@@ -274,6 +290,7 @@ func (p *parser) forStatement(line int) stmt {
 		names = append(names, p.expect(nameToken).text)
 	}
 	if p.token.kind != "in" {
+		// The message adds the outer quotes, which gives Lua's "'=' or 'in' expected".
 		p.unexpected("=' or 'in")
 	}
 	p.advance()
@@ -287,6 +304,8 @@ func (p *parser) forStatement(line int) stmt {
 	return s
 }
 
+// functionStatement parses Lua's "function a.b:c() ... end" into the assignment of a function to that variable or
+// field. A colon makes it a method with the implicit parameter self, and must precede the last name.
 func (p *parser) functionStatement(line int) stmt {
 	p.advance()
 	name := p.expect(nameToken)
@@ -303,6 +322,8 @@ func (p *parser) functionStatement(line int) stmt {
 	return &assignStmt{[]expr{target}, []expr{p.functionBody(full, method, line)}, line}
 }
 
+// localStatement parses Lua's "local a, b = values", after the keyword. The variables are declared only after the
+// values are parsed, so that the x on the right of "local x = x" is the outer one.
 func (p *parser) localStatement() stmt {
 	names := []string{p.expect(nameToken).text}
 	for p.accept(",") {
@@ -318,7 +339,8 @@ func (p *parser) localStatement() stmt {
 	return s
 }
 
-// expressionStatement reads a statement that is a call or an assignment.
+// expressionStatement parses a Lua statement without a keyword: a call or an assignment. Both begin with an expression,
+// so only the token after that distinguishes them. The targets of an assignment must be variables or table fields.
 func (p *parser) expressionStatement() stmt {
 	line := p.token.line
 	first := p.suffixedExpression()
@@ -345,7 +367,9 @@ func (p *parser) expressionStatement() stmt {
 	return &assignStmt{targets, p.expressions(), line}
 }
 
-// functionBody reads a function from its parameters to its end.
+// functionBody parses a Lua function from its parameter list to its "end", in a scope of its own. A method gets the
+// implicit first parameter self. A variadic function gets the local variable arg, in which Lua 5.1 still offers the
+// extra arguments as a table.
 func (p *parser) functionBody(name string, method bool, line int) *functionExpr {
 	p.enter(0)
 	defer p.leave()

@@ -20,7 +20,9 @@ func (p *parser) expressions() []expr {
 
 func (p *parser) expression() expr { return p.operation(0) }
 
-// operation reads an expression with binary operators that bind more strongly than limit.
+// operation parses a Lua expression by precedence climbing: an operand with its unary operators, and then all binary
+// operators that bind more strongly than limit. A negated number literal is folded into a constant, and 'm' stands for
+// any other unary minus. Each node is counted towards the statement's cost in steps.
 func (p *parser) operation(limit int) expr {
 	p.enter(0)
 	defer p.leave()
@@ -53,6 +55,7 @@ func (p *parser) operation(limit int) expr {
 		if !ok || binds.left <= limit {
 			return left
 		}
+		// A chain such as a+b+c is parsed in this loop but evaluated recursively, so its length must be limited too.
 		p.enter(height)
 		line := p.token.line
 		p.advance()
@@ -62,7 +65,8 @@ func (p *parser) operation(limit int) expr {
 	}
 }
 
-// binaryExpression returns the expression for a binary operator.
+// binaryExpression returns the syntax node for a binary operator of Lua. The two flags of a lessExpr are orEqual and
+// swapped: ">" is "<" with swapped operands. The flag of an equalExpr negates it.
 func binaryExpression(operator string, left, right expr, line int) expr {
 	switch operator {
 	case "or":
@@ -82,6 +86,8 @@ func binaryExpression(operator string, left, right expr, line int) expr {
 	case ">=":
 		return &lessExpr{left, right, true, true, line}
 	case "..":
+		// ".." groups from the right. A chain becomes one node, with the rightmost operand first, so that its
+		// evaluation builds no intermediate strings.
 		if rest, ok := right.(*concatExpr); ok {
 			rest.operands = append(rest.operands, left)
 			return rest
@@ -91,7 +97,8 @@ func binaryExpression(operator string, left, right expr, line int) expr {
 	return &arithmeticExpr{operator[0], left, right, line}
 }
 
-// simpleExpression reads an expression without operators.
+// simpleExpression parses an operand of a Lua expression: a literal, "...", a table constructor, a function, or a
+// variable with its fields and calls. A use of "..." is recorded, because such a function gets no table arg.
 func (p *parser) simpleExpression() expr {
 	t := p.token
 	switch t.kind {
@@ -123,7 +130,8 @@ func (p *parser) simpleExpression() expr {
 	return p.suffixedExpression()
 }
 
-// suffixedExpression reads a name or an expression in parentheses, and the fields, indexes and calls that follow it.
+// suffixedExpression parses a Lua name or an expression in parentheses, and the fields, indexes and calls that follow
+// it, as in a.b[c]:d(e).
 func (p *parser) suffixedExpression() expr {
 	var e expr
 	t := p.token
@@ -138,6 +146,7 @@ func (p *parser) suffixedExpression() expr {
 		if _, ok := inner.(*concatExpr); ok {
 			inner = &parenExpr{inner} // so that a ".." on its left does not join its operands
 		}
+		// Parentheses truncate a call or "..." to one value.
 		if _, ok := inner.(multiExpr); ok {
 			inner = &parenExpr{inner}
 		}
@@ -169,12 +178,14 @@ func (p *parser) suffixedExpression() expr {
 			return e
 		}
 		p.node()
+		// The chain is evaluated recursively, so its length is checked against the depth limit.
 		p.enter(height)
 		p.leave()
 	}
 }
 
-// call reads the arguments of a call.
+// call parses the arguments of a Lua call into c: a list in parentheses, or a single string or table constructor
+// without them, as in f"text" and f{1, 2}.
 func (p *parser) call(c *callExpr) expr {
 	t := p.token
 	switch t.kind {
@@ -193,7 +204,9 @@ func (p *parser) call(c *callExpr) expr {
 	return c
 }
 
-// table reads a table constructor.
+// table parses a Lua table constructor, whose fields are [key] = value, name = value, or a positional value. A name
+// needs one token of lookahead, since it may also begin a positional value. Fields with keys are counted, so that the
+// table can be created with the right sizes.
 func (p *parser) table() expr {
 	p.enter(0)
 	defer p.leave()

@@ -27,8 +27,10 @@ const (
 	maxPatternDepth = 2000
 )
 
-// match matches the pattern from position p on against the text from position at on. It returns where the match ends,
-// or -1.
+// match is the backtracking matcher of Lua patterns, for string.find, match, gmatch and gsub. It matches the pattern
+// from position p on against the text from position at on, and returns where the match ends, or -1. Backtracking can
+// take very long, so each pattern item is charged to the script's step limit, and the recursion is bounded. %b matches
+// balanced delimiters, %f a frontier, and %1 to %9 an earlier capture.
 func (m *matcher) match(at, p int) int {
 	m.depth++
 	defer func() { m.depth-- }()
@@ -124,7 +126,9 @@ func (m *matcher) matchFrontier(at, p int) int {
 	return end
 }
 
-// classEnd returns the end of the single character or class that begins at p.
+// classEnd returns the position in a Lua pattern after the item that begins at p and matches one byte: a literal, a
+// class such as %a, or a set in brackets. A repetition sign may follow there. It raises Lua's error for an unterminated
+// item.
 func (m *matcher) classEnd(p int) int {
 	if p >= len(m.pattern) {
 		return p
@@ -141,6 +145,7 @@ func (m *matcher) classEnd(p int) int {
 		if p < len(m.pattern) && m.pattern[p] == '^' {
 			p++
 		}
+		// The first character of a set is a member even if it is "]", and so is one that "%" escapes.
 		for first := true; first || m.pattern[p] != ']'; first = false {
 			if p < len(m.pattern) && m.pattern[p] == '%' {
 				p++
@@ -168,7 +173,8 @@ func (m *matcher) single(at, p, end int) bool {
 	return m.pattern[p] == c
 }
 
-// inSet reports whether c matches the set in brackets from p to last.
+// inSet reports whether the byte c matches a set in a Lua pattern, such as [%a_0-9]. p and last are the positions of
+// its brackets. A set has classes, ranges and literal bytes, and a leading "^" negates it.
 func (m *matcher) inSet(c byte, p, last int) bool {
 	in := true
 	p++
@@ -195,11 +201,13 @@ func (m *matcher) inSet(c byte, p, last int) bool {
 	return !in
 }
 
-// inClass reports whether c is in a class such as %a. Any other byte after the percent sign stands for itself.
+// inClass reports whether the byte c is in a character class of Lua patterns, such as %a. class is the byte after the
+// percent sign. An upper-case letter is the complement of the lower-case class, and any other byte stands for itself.
 func inClass(c, class byte) bool {
 	var in bool
 	switch class | 0x20 {
 	case 'a':
+		// isLetter is the lexer's, and includes the underscore.
 		in = isLetter(c) && c != '_'
 	case 'c':
 		in = c < ' ' || c == 0x7f
@@ -228,7 +236,10 @@ func inClass(c, class byte) bool {
 	return in == (class >= 'a')
 }
 
-// matchGreedy matches a repeated class: it tries as many repetitions as possible first, and not less than minimum.
+// matchGreedy matches an item of a Lua pattern with "*" (minimum 0) or "+" (minimum 1), and then the rest of the
+// pattern. The item lies between p and end. It takes as many repetitions as possible from position at on, and gives
+// them back one by one until the rest matches. It returns the end of the whole match, or -1. The scan is charged to the
+// script's step limit at one step for eight bytes.
 func (m *matcher) matchGreedy(at, p, end, minimum int) int {
 	n := 0
 	for at+n < len(m.text) && m.single(at+n, p, end) {
@@ -243,7 +254,8 @@ func (m *matcher) matchGreedy(at, p, end, minimum int) int {
 	return -1
 }
 
-// matchLazy matches a repeated class: it tries as few repetitions as possible first.
+// matchLazy matches an item of a Lua pattern with "-", and then the rest of the pattern. The item lies between p and
+// end. It tries as few repetitions as possible first, and returns the end of the whole match, or -1.
 func (m *matcher) matchLazy(at, p, end int) int {
 	for {
 		if found := m.match(at, end+1); found >= 0 {
@@ -256,8 +268,9 @@ func (m *matcher) matchLazy(at, p, end int) int {
 	}
 }
 
-// matchBalanced matches "%bxy", with x and y at p: a text from x to the y that closes it. It returns the end of the
-// text, or -1.
+// matchBalanced matches "%bxy" of a Lua pattern, with x and y at p: a text from an x at position at to the y that
+// closes it, such as nested parentheses. It returns the end of that text, or -1. The scan is charged to the script's
+// step limit at one step for eight bytes.
 func (m *matcher) matchBalanced(at, p int) int {
 	if p+1 >= len(m.pattern) {
 		m.state.Errorf("unbalanced pattern")
@@ -267,6 +280,7 @@ func (m *matcher) matchBalanced(at, p int) int {
 	}
 	open := 1
 	for i := at + 1; i < len(m.text); i++ {
+		// The closing byte is tested first, so that x and y may be the same.
 		switch m.text[i] {
 		case m.pattern[p+1]:
 			if open--; open == 0 {
@@ -281,7 +295,9 @@ func (m *matcher) matchBalanced(at, p int) int {
 	return -1
 }
 
-// openCapture begins a capture at position at, and matches the rest of the pattern from p on.
+// openCapture begins a capture of a Lua pattern at position at of the text, and matches the rest of the pattern from p
+// on. length is the marker unfinished, or position for "()". It returns the end of the match, or -1. On failure it
+// removes the capture again, so that the caller can backtrack.
 func (m *matcher) openCapture(at, p, length int) int {
 	if len(m.captures) >= maxPatternCaptures {
 		m.state.Errorf("too many captures")
@@ -295,7 +311,9 @@ func (m *matcher) openCapture(at, p, length int) int {
 	return found
 }
 
-// closeCapture ends the innermost open capture at position at, and matches the rest of the pattern from p on.
+// closeCapture ends the innermost open capture of a Lua pattern at position at of the text, and matches the rest of the
+// pattern from p on. It returns the end of the match, or -1. On failure it reopens the capture, so that the caller can
+// backtrack.
 func (m *matcher) closeCapture(at, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
 		if m.captures[i].length == unfinished {
@@ -324,7 +342,8 @@ func (m *matcher) captureText(i int) string {
 	return m.text[c.from : c.from+max(c.length, 0)]
 }
 
-// capture returns capture i of a match, from 0 on. If the pattern has no captures, capture 0 is the whole match.
+// capture returns capture i, counted from 0, of the Lua pattern match from..to: its text, or for "()" its position,
+// counted from 1. If the pattern has no captures, capture 0 is the whole match.
 func (m *matcher) capture(i, from, to int) Value {
 	if i >= len(m.captures) {
 		if i > 0 {
@@ -341,7 +360,8 @@ func (m *matcher) capture(i, from, to int) Value {
 	return m.state.String(m.captureText(i))
 }
 
-// results returns all captures. If there are none and whole is set, it returns the whole match.
+// results returns the captures of the Lua pattern match from..to as the results of a string function. If the pattern
+// has none and whole is set, it returns the whole match instead, as all functions but string.find do.
 func (m *matcher) results(from, to int, whole bool) []Value {
 	n := len(m.captures)
 	if n == 0 && whole {
@@ -354,8 +374,9 @@ func (m *matcher) results(from, to int, whole bool) []Value {
 	return values
 }
 
-// find returns the first match at or after a position, or -1. A pattern with "^" matches only at that position.
-// gmatch must not use find, because a "^" stands for itself there.
+// find searches the text for a Lua pattern from an offset on, for string.find and string.match. It returns the start
+// and end of the first match, or -1. A pattern that begins with "^" is tried only at that offset. gmatch must not use
+// find, because a "^" stands for itself there.
 func (m *matcher) find(from int) (start, end int) {
 	pattern := m.pattern
 	anchored := strings.HasPrefix(pattern, "^")

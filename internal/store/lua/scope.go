@@ -54,7 +54,9 @@ const (
 	maxUpvalues  = 60
 )
 
-// declare adds a local variable, visible from now on.
+// declare adds a local variable to the Lua function that is being parsed, visible from now on. Its slot in the call
+// frame is its position among the visible variables, so slots are reused after a block ends. The frame's size is the
+// largest number in use at a time.
 func (p *parser) declare(name string) *variable {
 	f := p.function
 	if len(f.active) >= maxVariables {
@@ -77,6 +79,8 @@ func (p *parser) resolve(name string, line int) expr {
 	return &globalExpr{constant(name), line}
 }
 
+// local returns the function's visible local variable with a name, or nil. It searches from the newest, which shadows
+// older ones. It marks the variable as used, so that calls build the table arg only for functions that mention it.
 func (f *funcState) local(name string) *variable {
 	for i := len(f.active) - 1; i >= 0; i-- {
 		if f.active[i].name == name {
@@ -87,8 +91,10 @@ func (f *funcState) local(name string) *variable {
 	return nil
 }
 
-// upvalue returns the index of a captured variable of f, and captures the variable if f has not done so yet. It
-// returns -1 if no enclosing function has a variable of that name.
+// upvalue resolves a name to a local variable of a Lua function that encloses f, and returns its index among the
+// captured variables (upvalues) of f. It adds the capture on first use, and returns -1 if the name is a global. A
+// closure can capture only from its direct parent, so the recursion makes every function in between capture the
+// variable too.
 func (p *parser) upvalue(f *funcState, name string) int {
 	for i, known := range f.upvalueNames {
 		if known == name {

@@ -133,8 +133,9 @@ func (s *State) Spend(steps int) {
 	}
 }
 
-// Alloc subtracts bytes from those that are left, and ends the run if there are not enough. Call it before allocating.
-// A nil state counts nothing.
+// Alloc charges bytes to the script's memory limit, and ends the run if that is exceeded, or if the size has overflowed
+// to a negative number. Call it before allocating. It also charges steps, since filling the memory takes time. A nil
+// state counts nothing.
 func (s *State) Alloc(bytes int) {
 	if s == nil {
 		return
@@ -194,14 +195,15 @@ func (s *State) Errorf(format string, args ...any) {
 // Throw raises an error with any value.
 func (s *State) Throw(v Value) { panic(&Error{Value: v}) }
 
-// Where returns the current position in a function, as a prefix for messages: level 1 is the running function, 2 its
-// caller. It is empty if the position is inside a native function.
+// Where returns the prefix "chunk:line: " for a Lua error message. level selects the function on the call stack: 1 is
+// the running one, 2 its caller. As in Lua, the prefix is empty if the position is inside a native (Go) function.
 func (s *State) Where(level int) string {
 	if level < 1 || level > s.depth || level == 1 && s.fromNative {
 		return ""
 	}
 	line := s.line
 	if level > 1 {
+		// A caller's current line is the line of its call, which the frame of the callee has recorded.
 		called := s.frames[s.depth-level+1]
 		if called.byNative {
 			return ""
@@ -229,6 +231,10 @@ func (s *State) RunFunction(globals func() *Table, function Value, arguments fun
 	return s.run(globals, func() []Value { return s.callValue(function, arguments()) })
 }
 
+// run executes body as one run of a script, and converts the panics by which the interpreter unwinds into an error: a
+// Lua error that the script has not caught, or an exceeded limit. Any other panic is raised again. globals is called
+// within the run, so that its cost counts towards the limits. Suspended coroutines are ended last, which frees their Go
+// stacks.
 func (s *State) run(globals func() *Table, body func() []Value) (results []Value, err error) {
 	defer s.endCoroutines()
 	defer func() {
@@ -248,7 +254,9 @@ func (s *State) run(globals func() *Table, body func() []Value) (results []Value
 	return body(), nil
 }
 
-// protectedCall calls a function and returns its results, or the error that it raises.
+// protectedCall calls a function as Lua's pcall does, and returns its results or the Lua error that it raises. Errors
+// are panics, which skip the cleanup of the calls in between, so the stack is restored here. Other panics pass through:
+// a script must not be able to catch an exceeded limit.
 func (s *State) protectedCall(function Value, arguments []Value) (results []Value, err *Error) {
 	before, depth, height := s.top, s.depth, s.height
 	defer func() {
@@ -264,7 +272,9 @@ func (s *State) protectedCall(function Value, arguments []Value) (results []Valu
 	return s.Call(function, arguments), nil
 }
 
-// reserve reserves n values on the stack. The caller frees them by resetting s.top.
+// reserve returns n nil values on the Lua stack, for variables or arguments. The caller frees them by resetting s.top.
+// When a segment is full, the stack continues in another one instead of being reallocated, so the slices that running
+// functions hold stay valid. A new segment has at least twice the size, and is charged to the script's memory limit.
 func (s *State) reserve(n int) []Value {
 	if s.top.at+n > len(s.segments[s.top.segment]) {
 		s.top = stackPosition{segment: s.top.segment + 1}
@@ -299,8 +309,9 @@ func (s *State) callValue(function Value, arguments []Value) []Value {
 	return s.call(function.ref.(*Function), arguments)
 }
 
-// call calls a function. For a Lua function it uses a frame and a part of the stack, and frees both at the end. If the
-// function raises an error, protectedCall frees them.
+// call calls a native (Go) or Lua function, and returns its results. A Lua function gets a reused frame and slots on
+// the stack, which are freed at the end. If it raises an error, protectedCall frees them. byNative and fromNative track
+// whether the caller is native, because Lua's error messages then have no source position.
 func (s *State) call(f *Function, arguments []Value) []Value {
 	s.Spend(1)
 	byNative := s.byNative
@@ -312,6 +323,8 @@ func (s *State) call(f *Function, arguments []Value) []Value {
 		return results
 	}
 	s.fromNative = false
+	// The interpreter recurses on Go's stack, whose overflow would end the process. So deeply nested expressions count
+	// as well as calls.
 	if s.depth >= maxDepth || s.height+f.proto.height > maxStackHeight {
 		s.Errorf("stack overflow")
 	}

@@ -8,7 +8,7 @@ type completion uint8
 
 const (
 	normal  completion = iota // with the next statement
-	breaks                    // behind the loop
+	breaks                    // after the loop
 	returns                   // from the function, with frame.results
 )
 
@@ -61,6 +61,8 @@ type (
 	}
 )
 
+// exec executes the statements of a Lua block until one breaks or returns. It charges each statement's precomputed cost
+// to the script's step limit first, so expressions need not count their own steps.
 func (b block) exec(f *frame) completion {
 	for i := range b {
 		f.state.Spend(b[i].cost)
@@ -79,6 +81,8 @@ func (s *callStmt) exec(f *frame) completion {
 	return normal
 }
 
+// exec evaluates the values of a Lua return statement into f.results. A single call or "..." passes on all its values.
+// Any other single value uses a buffer in the frame, so the usual return allocates nothing.
 func (s *returnStmt) exec(f *frame) completion {
 	switch len(s.values) {
 	case 0:
@@ -96,7 +100,8 @@ func (s *returnStmt) exec(f *frame) completion {
 	return returns
 }
 
-// evalAll evaluates a list of expressions. The last one may yield any number of values.
+// evalAll evaluates a list of Lua expressions, as in an assignment or return. A call or "..." in the last position
+// contributes all its values, and any other expression exactly one. The result is charged to the script's memory limit.
 func (f *frame) evalAll(list []expr) []Value {
 	f.state.Alloc(len(list) * valueBytes)
 	values := f.state.newValues(len(list))[:0]
@@ -113,7 +118,8 @@ func (f *frame) evalAll(list []expr) []Value {
 	return values
 }
 
-// declare sets the first value of a local variable.
+// declare initializes a local variable. One that a closure captures gets a new cell each time, so closures from
+// different iterations of a loop do not share it.
 func (f *frame) declare(v *variable, value Value) {
 	if v.captured {
 		f.state.Alloc(valueBytes)
@@ -122,6 +128,8 @@ func (f *frame) declare(v *variable, value Value) {
 	f.slots[v.slot] = value
 }
 
+// exec executes Lua's "local a, b = values". Variables without a value become nil, and extra values are dropped. The
+// usual case of one variable and one value needs no list.
 func (s *localStmt) exec(f *frame) completion {
 	if len(s.variables) == 1 && len(s.values) == 1 {
 		f.declare(s.variables[0], s.values[0].eval(f))
@@ -141,12 +149,17 @@ func (s *localStmt) exec(f *frame) completion {
 	return normal
 }
 
+// exec executes Lua's "local function". The variable is declared before the closure is created, so that a recursive
+// function can capture it.
 func (s *localFunctionStmt) exec(f *frame) completion {
 	f.declare(s.variable, Nil)
 	f.assign(&localExpr{s.variable}, s.function.eval(f))
 	return normal
 }
 
+// exec executes a Lua assignment, with a fast path for one target and one value. With several, all tables, keys and
+// values are evaluated before any target is set, so "a, b = b, a" swaps. The targets are then set from right to left,
+// as in Lua 5.1, and those without a value become nil.
 func (s *assignStmt) exec(f *frame) completion {
 	if len(s.targets) == 1 && len(s.values) == 1 {
 		if target, ok := s.targets[0].(*indexExpr); ok {
@@ -185,7 +198,9 @@ func (s *assignStmt) exec(f *frame) completion {
 	return normal
 }
 
-// assign sets an existing variable.
+// assign stores a value in a Lua variable: a local, a captured one (upvalue), or a global. A local that a closure
+// captures is written through its cell, so that the closure sees the change. A global is set by the rules for tables,
+// which may call __newindex or reject the write.
 func (f *frame) assign(target expr, value Value) {
 	switch e := target.(type) {
 	case *localExpr:
@@ -210,6 +225,8 @@ func (s *ifStmt) exec(f *frame) completion {
 	return s.otherwise.exec(f)
 }
 
+// exec runs a Lua while loop. Each iteration costs a step, so that the script's step limit ends even an endless loop
+// with an empty body. A break ends only this loop, whereas a return is passed on.
 func (s *whileStmt) exec(f *frame) completion {
 	for s.condition.eval(f).isTrue() {
 		f.state.Spend(1)
@@ -223,6 +240,8 @@ func (s *whileStmt) exec(f *frame) completion {
 	return normal
 }
 
+// exec runs a Lua loop "repeat ... until condition". Each iteration costs a step, so that the script's step limit ends
+// even an endless loop with an empty body. A break ends only this loop, whereas a return is passed on.
 func (s *repeatStmt) exec(f *frame) completion {
 	for {
 		f.state.Spend(1)
@@ -238,6 +257,9 @@ func (s *repeatStmt) exec(f *frame) completion {
 	}
 }
 
+// exec runs a Lua loop "for i = from, to, step", whose three numbers are evaluated once. The variable is declared anew
+// in each iteration, so assigning it does not affect the loop, and each closure captures its own. Each iteration is
+// charged to the script's step limit, which also ends a loop whose increment is zero.
 func (s *numericForStmt) exec(f *frame) completion {
 	number := func(e expr, what string) float64 {
 		n, ok := e.eval(f).ToNumber()
@@ -264,6 +286,9 @@ func (s *numericForStmt) exec(f *frame) completion {
 	return normal
 }
 
+// exec runs a Lua loop "for k, v in values". control holds the three values of Lua's iterator protocol: the function,
+// its state, and the previous first result. Each iteration calls the function with the other two, until its first
+// result is nil. The arguments are put on the Lua stack, which avoids an allocation.
 func (s *genericForStmt) exec(f *frame) completion {
 	var control [3]Value
 	copy(control[:], f.evalAll(s.values))

@@ -37,7 +37,8 @@ const (
 	maxArrayBits = 26
 )
 
-// hashOf returns Lua's hash of a string, which uses at most 32 of its bytes.
+// hashOf returns the hash of a string exactly as Lua 5.1 computes it, from at most 32 of its bytes. It must be the same
+// hash, because it determines the order in which scripts see a table's keys.
 func hashOf(text string) uint32 {
 	h, step := uint32(len(text)), len(text)>>5+1
 	for i := len(text); i >= step; i -= step {
@@ -56,7 +57,10 @@ func arrayIndex(key Value) int {
 	return -1
 }
 
-// home returns the home node of a key.
+// home returns the node of a Lua table's hash part at which the collision chain of a key starts (Lua's main position).
+// The table must have nodes. Strings, numbers and booleans are hashed as in Lua 5.1, so that pairs has the same order.
+// Tables and functions use their ids in place of addresses, which would differ between runs. As in Lua, numbers and ids
+// are reduced by an odd modulus, since their low bits may be poorly distributed.
 func (t *Table) home(key Value) int {
 	size := uint32(len(t.nodes))
 	switch x := key.ref.(type) {
@@ -66,6 +70,7 @@ func (t *Table) home(key Value) int {
 		}
 		return int(x.hash & (size - 1))
 	case numberMark:
+		// 0 and -0 are the same key, but have different bits.
 		if key.num == 0 {
 			return 0
 		}
@@ -84,7 +89,8 @@ func (t *Table) home(key Value) int {
 	return 0
 }
 
-// find returns the node of a key, or -1.
+// find returns the position of a key in a Lua table's hash part, or -1. It follows the collision chain from the key's
+// home node. Links are stored plus one, so that zero ends a chain.
 func (t *Table) find(key Value) int {
 	if len(t.nodes) == 0 {
 		return -1
@@ -127,7 +133,10 @@ func (t *Table) Field(name string) Value {
 // Set sets the value of a key, which must be neither nil nor NaN. s pays for the memory; it may be nil.
 func (t *Table) Set(s *State, key, value Value) { *t.slot(s, key) = value }
 
-// slot returns a pointer to the value of a key. It adds the key if the table does not have it.
+// slot returns a pointer to the value of a key in a Lua table, and adds the key if it is missing. s pays for any
+// growth. Collisions are resolved exactly as in Lua 5.1, because the placement determines the order of pairs. If the
+// key's home node holds a key from another chain, that key moves to a free node. Otherwise the new key takes the free
+// node, and joins the chain. Without a free node, the table is rehashed first.
 func (t *Table) slot(s *State, key Value) *Value {
 	if n := arrayIndex(key); n > 0 && n <= len(t.array) {
 		return &t.array[n-1]
@@ -164,7 +173,9 @@ func (t *Table) slot(s *State, key Value) *Value {
 	return &t.nodes[at].value
 }
 
-// takeFree returns the last free node, or -1. Nodes whose value was deleted keep their key, and are not free.
+// takeFree returns the last unused node of a Lua table's hash part, for a colliding key, or -1 if the table must be
+// rehashed. A node whose value was deleted keeps its key and is not free, since it may still be part of a collision
+// chain.
 func (t *Table) takeFree() int {
 	for t.free > 0 {
 		t.free--
@@ -186,8 +197,9 @@ func (c *keyCounts) add(key Value) int {
 	return 0
 }
 
-// arraySize returns the largest array size at which more than half of the array is used, and how many keys go there.
-// all is the number of integer keys.
+// arraySize chooses the size of a Lua table's array part during a rehash, by the rule of Lua 5.1: the largest power of
+// two at which more than half of the array is used. It also returns how many keys go there. all is the number of
+// positive integer keys, so sizes from twice that on need not be tried.
 func (c *keyCounts) arraySize(all int) (size, used int) {
 	sum := 0
 	for i, power := 0, 1; power/2 < all && i < len(c); i, power = i+1, power*2 {
@@ -202,7 +214,9 @@ func (c *keyCounts) arraySize(all int) (size, used int) {
 	return size, used
 }
 
-// rehash chooses new sizes for the array and the nodes, with capacity for one more key.
+// rehash resizes a Lua table whose hash part has no free node for the new key extra. As in Lua 5.1, it counts the live
+// keys, including extra, and the integer keys by powers of two. The array part gets the largest size that is more than
+// half used, and the hash part the other keys. The scan is charged to the script's step limit.
 func (t *Table) rehash(s *State, extra Value) {
 	var whole keyCounts
 	all, numbers := 1, whole.add(extra)
@@ -224,8 +238,9 @@ func (t *Table) rehash(s *State, extra Value) {
 	t.resize(s, size, all-used)
 }
 
-// resize changes the array to the given size, and moves the other keys to new nodes, of which there are at least as
-// many as given.
+// resize gives a Lua table an array part of the given size, and a new hash part with at least the given number of
+// nodes, rounded up to a power of two. It reinserts the keys that are not in the array. The old nodes are reinserted
+// from last to first, as in Lua 5.1, because that affects the order of pairs. s pays for the memory.
 func (t *Table) resize(s *State, size, nodes int) {
 	oldArray, oldNodes := t.array, t.nodes
 	if size > len(oldArray) {
@@ -254,8 +269,9 @@ func (t *Table) resize(s *State, size, nodes int) {
 	}
 }
 
-// Len returns a border of the table, as the operator "#" does: a number n so that key n has a value (or n is 0) and key
-// n+1 has none.
+// Len returns a border of the table, as Lua's operator "#" does: a number n so that key n has a value (or n is 0) and
+// key n+1 has none. A table with holes has several borders. These are the binary searches of Lua 5.1, so they find the
+// same one.
 func (t *Table) Len() int {
 	high := len(t.array)
 	if high > 0 && t.array[high-1].IsNil() {
@@ -272,6 +288,8 @@ func (t *Table) Len() int {
 	if len(t.nodes) == 0 {
 		return high
 	}
+	// The array part is full, so the sequence may continue in the hash part. Doubling finds an absent key to bound the
+	// search.
 	low := high
 	for high++; !t.Index(high).IsNil(); high *= 2 {
 		low = high
@@ -286,8 +304,9 @@ func (t *Table) Len() int {
 	return low
 }
 
-// Next returns the key after the given one, with its value. The key before the first one and the one after the last are
-// nil. ok is false if the table does not have the given key.
+// Next returns the key after the given one, with its value, as Lua's next does: first the array part, then the hash
+// nodes by position. A nil key starts the iteration, and a nil result ends it. A key whose value was deleted keeps its
+// node, so a loop may delete keys. ok is false if the table does not have the given key.
 func (t *Table) Next(key Value) (next, value Value, ok bool) {
 	at := 0
 	if !key.IsNil() {
@@ -315,7 +334,9 @@ func (t *Table) Next(key Value) (next, value Value, ok bool) {
 // SetMeta gives the table a metatable.
 func (t *Table) SetMeta(meta *Table) { t.meta = meta }
 
-// Freeze forbids changes of the table, its metatable and all tables that it holds. Goroutines may share it then.
+// Freeze makes the table, its metatable and all tables that it holds read-only, so that scripts on different goroutines
+// can share them. It also computes the hashes of their strings, which would otherwise be written on first use, in a
+// data race. The flag is set before the recursion, so cycles end.
 func (t *Table) Freeze() {
 	if t.frozen {
 		return

@@ -130,6 +130,8 @@ func (v Value) ToText() (string, bool) {
 	return "", false
 }
 
+// equal reports whether two Lua values are equal without metamethods, as rawequal does. Strings are not interned, so
+// they are compared by content. Tables and functions are compared by identity.
 func (v Value) equal(b Value) bool {
 	switch x := v.ref.(type) {
 	case numberMark:
@@ -148,7 +150,9 @@ const maxPlainInteger = 1e14
 // FormatNumber formats a number as Lua does, with up to 14 significant digits.
 func FormatNumber(n float64) string { return FormatDigits(n, 14) }
 
-// FormatDigits formats a number with up to the given number of significant digits.
+// FormatDigits formats a number for scripts with up to the given number of significant digits, as C's "%.*g" does,
+// including its spelling of infinity and NaN. Integers of up to 14 digits take a faster path, except for -0, which must
+// keep its sign.
 func FormatDigits(n float64, digits int) string {
 	switch {
 	case digits >= 14 && n == math.Trunc(n) && math.Abs(n) < maxPlainInteger && (n != 0 || !math.Signbit(n)):
@@ -169,7 +173,9 @@ func FormatDigits(n float64, digits int) string {
 // long as those of Lua.
 const baseAddress = 0x7f0000000000
 
-// describe returns v as tostring does, without metatables.
+// describe returns the text of Lua's tostring for a value without a __tostring metamethod. Tables, functions and
+// coroutines show made-up addresses, from their ids or names. Real addresses would make a script's result differ
+// between nodes.
 func (v Value) describe() string {
 	switch x := v.ref.(type) {
 	case nil:

@@ -42,7 +42,10 @@ func (u Usage) Overlaps(slots slot.Range) bool {
 	return u.Slots.First <= slots.Last && slots.First <= u.Slots.Last
 }
 
-// Excess returns how many bytes a shard must free, so that it and the others free a total of over.
+// Excess returns how many bytes the shard with the usage own must evict, so that it and the other shards together free
+// the over bytes by which all databases exceed their shared limit. The largest databases shrink to a common size.
+// Database 0 is sharded, so its share is divided again, among the shards with the most bytes per slot. Every other
+// database lies in one shard. Pinned databases have no evictable keys, and are left out.
 func Excess(own Usage, others []Usage, over int64) (excess int64) {
 	databases := make([]share, slot.Single+1)
 	for i := range databases {
@@ -59,6 +62,7 @@ func Excess(own Usage, others []Usage, over int64) (excess int64) {
 			}
 		}
 	}
+	// The copy keeps databases indexed by number, since level sorts its argument.
 	common := level(slices.Clone(databases), over)
 	for _, d := range own.Databases {
 		switch cut := databases[d.Number].above(common); {
@@ -85,9 +89,12 @@ func (s share) above(level float64) int64 {
 	return max(s.bytes-int64(math.Floor(level*float64(s.weight))), 0)
 }
 
-// level returns the density to which the densest shares must shrink to free so many bytes. It sorts shares.
+// level returns the density (bytes per weight) to which the densest shares must be cut by eviction to free over bytes
+// in total. Shares below that density lose nothing. It sorts shares.
 func level(shares []share, over int64) float64 {
 	slices.SortFunc(shares, func(a, b share) int { return cmp.Compare(b.density(), a.density()) })
+	// kept sums the densest shares, minus the bytes to free. Shares join until cutting them all to the same density
+	// leaves them no lower than the next one.
 	kept := share{bytes: -over}
 	for i, s := range shares {
 		kept = share{kept.bytes + s.bytes, kept.weight + s.weight}

@@ -19,14 +19,15 @@ import (
 //	key:    'h' shard(u64) first(u64)
 //	value:  before(u64), then for each entry: index-first, length (uvarints), payload
 //
-// first is the index of the block's first entry, and before the size of all payloads in front of the block since the
-// history was switched on. So the size of any part of the history is a difference. Blocks are the same on all replicas.
+// first is the index of the block's first entry, and before the size of all payloads that precede the block, counted
+// since the history was enabled. So the size of any part of the history is a difference. Blocks are the same on all
+// replicas.
 type historyBlock struct {
-	// record is the key and the value; nil if the next entry begins a block. The engine shares its memory, so only what
-	// lies behind the record is ever written.
+	// record is the key and the value; nil if the next entry begins a block. The engine shares its memory, so existing
+	// bytes are never modified: the record is only appended to.
 	record []byte
 	first  katakv.Index
-	// known is false until the engine was asked for the newest block.
+	// known is false until the newest block has been loaded from the engine.
 	known bool
 	// changed is set while the open batch lacks the newest entries.
 	changed bool
@@ -47,7 +48,8 @@ const (
 	MaxBlockBytes = beforeBytes + 2*binary.MaxVarintLen64 + katakv.MaxEntryBytes
 )
 
-// load continues the newest block that the engine has.
+// load reads a shard's newest history block from the engine, so that new entries are appended to it. All replicas then
+// cut their blocks at the same entries, even after a restart, and their checksums agree.
 func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
 	err := r.ScanDown(layout.HistorySpan(shard), func(key, value []byte) bool {
 		b.record = slices.Concat(key, value)
@@ -58,8 +60,12 @@ func (b *historyBlock) load(r engine.Reader, shard katakv.ShardID) error {
 	return err
 }
 
+// begin starts an empty history block whose first entry will have the index first and a payload of payloadBytes. before
+// is the size of all earlier payloads in the history.
 func (b *historyBlock) begin(shard katakv.ShardID, first katakv.Index, before uint64, payloadBytes int) {
 	const head = layout.HistoryKeyBytes + beforeBytes
+	// The buffer must be new, because the engine shares the previous one. It starts at the previous one's capacity, so
+	// a busy shard does not grow every block from a small size.
 	capacity := max(smallBlockBytes, min(cap(b.record), historyBlockBytes), head+2*binary.MaxVarintLen64+payloadBytes)
 	b.record = make([]byte, head, capacity)
 	copy(b.record, layout.HistoryKey(shard, first))
@@ -67,7 +73,9 @@ func (b *historyBlock) begin(shard katakv.ShardID, first katakv.Index, before ui
 	b.first = first
 }
 
+// add appends a log entry to the history block in memory. [Writer.Flush] later writes the block to the batch.
 func (b *historyBlock) add(index katakv.Index, payload []byte) {
+	// Unlike append, this stops doubling at the size of a full block.
 	if needed := len(b.record) + 2*binary.MaxVarintLen64 + len(payload); needed > cap(b.record) {
 		b.record = append(make([]byte, 0, max(needed, min(2*cap(b.record), historyBlockBytes))), b.record...)
 	}
@@ -77,8 +85,8 @@ func (b *historyBlock) add(index katakv.Index, payload []byte) {
 	b.changed = true
 }
 
-// blockOf calls visit for the block that has the entry at index, or would have it, if there is one. before is the size
-// of all payloads in front of the block.
+// blockOf finds the history block that would contain the entry at index: the last one that begins at or before index.
+// If there is one, it calls visit with the block's engine key and the size of all payloads that precede the block.
 func blockOf(r engine.Reader, shard katakv.ShardID, index katakv.Index, visit func(key []byte, before uint64)) error {
 	span := engine.Span{Start: layout.HistoryKey(shard, 0), End: layout.HistoryKey(shard, index+1)}
 	return r.ScanDown(span, func(key, value []byte) bool {
@@ -87,13 +95,15 @@ func blockOf(r engine.Reader, shard katakv.ShardID, index katakv.Index, visit fu
 	})
 }
 
-// scanHistory calls visit for each entry of a shard's history from an index on, until it returns false. before is the
-// size of all payloads in front of it since the history was switched on.
+// scanHistory calls visit for each entry of a shard's change log from the index from on, until visit returns false.
+// before is the size of all earlier payloads since the history was enabled.
 func scanHistory(
 	r engine.Reader, shard katakv.ShardID, from katakv.Index,
 	visit func(index katakv.Index, before uint64, payload []byte) bool,
 ) error {
 	span := engine.Span{Start: layout.HistoryKey(shard, from), End: layout.HistorySpan(shard).End}
+	// A block is keyed by its first index, so the wanted entry may be inside a block with a lower key. The scan starts
+	// at that block and skips its earlier entries.
 	if err := blockOf(r, shard, from, func(key []byte, _ uint64) { span.Start = key }); err != nil {
 		return err
 	}
@@ -109,7 +119,9 @@ func scanHistory(
 	return errors.Join(err, failed)
 }
 
-// VisitBlock calls visit for each entry of a block until it returns false. The payloads alias value.
+// VisitBlock decodes a stored block of the change log, and calls visit for each of its entries until visit returns
+// false. before is the size of all earlier payloads in the history, so the size of any range of entries is a
+// difference. The payloads alias value.
 func VisitBlock(key, value []byte, visit func(index katakv.Index, before uint64, payload []byte) bool) error {
 	if len(key) != layout.HistoryKeyBytes || len(value) <= beforeBytes {
 		return fmt.Errorf("malformed history block %x of %d bytes", key, len(value))

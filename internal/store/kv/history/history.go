@@ -15,15 +15,15 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// The history of changes holds the entries that a shard has applied, once more, for those who need every change in
-// order: archives and restores. Each replica writes it in the same batch as the effects of the entry, in
+// The history of changes is a second copy of the entries that a shard has applied, for readers that need every change
+// in order: archives and restores. Each replica writes it in the same batch as the effects of the entry, in
 // [historyBlock]s of many entries. Entries that changed nothing are left out: those of Raft itself, those that were
 // made for other slots, and those that change the history.
 //
 // The log decides when the history begins, what is deleted of it, and when it ends. So it is equal on all replicas, and
 // snapshots and audits include it. An entry with flag 16 holds the new first index, or zero to end the history, and the
 // epoch of the cluster map that asks for it (uvarints). A third uvarint, if present, is the id of a new timeline. After
-// a split, the history of the new shard begins behind the entry that made it.
+// a split, the history of the new shard begins after the entry that made it.
 
 // ErrTrimmed is wrapped by errors about changes that the history does not have any more. A reader then begins again
 // from a copy of the shard.
@@ -56,10 +56,10 @@ func IsControlEntry(data []byte) bool {
 // stops when visit returns false, or after maxBytes of payloads. next is where to continue. It may lie beyond the last
 // entry that was visited, since not all entries change something.
 //
-// If from is older than the history, the error wraps [ErrTrimmed], and next is the first index that is left, or
-// zero if the history has ended. Then forget what was visited: entries may be missing. r may be an engine to which
-// others write meanwhile. Any replica will do: one that has not come as far as from yet has no changes. The payload is
-// valid only during the call.
+// If from is older than the history, the error wraps [ErrTrimmed], and next is the first index that is left, or zero if
+// the history has ended. The caller must then discard the visited entries, because some may be missing. r may be an
+// engine that is written concurrently. Any replica can serve the read: one that has not applied the index from yet
+// returns no changes. The payload is valid only during the call.
 func Read(
 	r engine.Reader, shard katakv.ShardID, from katakv.Index, maxBytes int,
 	visit func(index katakv.Index, payload []byte) bool,
@@ -76,6 +76,7 @@ func Read(
 	}
 	next, size := meta.Applied+1, 0
 	err = scanHistory(r, shard, from, func(index katakv.Index, _ uint64, payload []byte) bool {
+		// Entries applied since meta was read are left to the next call, which would otherwise deliver them again.
 		if index > meta.Applied {
 			return false
 		}
@@ -87,7 +88,7 @@ func Read(
 		return true
 	})
 	if err == nil {
-		meta, err = layout.ReadMeta(r, shard) // it may have been trimmed meanwhile
+		meta, err = layout.ReadMeta(r, shard) // a concurrent trim may have deleted blocks during the scan
 	}
 	if err != nil {
 		return 0, fmt.Errorf("read history of %v: %w", shard, err)
@@ -98,8 +99,8 @@ func Read(
 	return next, nil
 }
 
-// holds returns an error that wraps ErrTrimmed, and the first index that is left, if the history of a shard begins
-// behind an index.
+// holds checks that a shard's change log still has all changes from the index from on. If it does not, the error wraps
+// ErrTrimmed, and first is the oldest index that is left, or zero if the change log is disabled.
 func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first katakv.Index, err error) {
 	switch {
 	case !h.On():
@@ -110,12 +111,14 @@ func holds(h layout.History, shard katakv.ShardID, from katakv.Index) (first kat
 	return 0, nil
 }
 
-// Kept returns the first entry of a shard's history at or behind an index, and the size of all payloads from
-// there on. Without any entry there, first is zero. h is the History in the Meta that r holds.
+// Kept returns the index of the first entry that a shard's change log retains at or after from, and the size of all
+// payloads from that entry on. The leader compares this size with the history's limit. first is zero if there is no
+// such entry. h is the History in the Meta that r holds.
 func Kept(
 	r engine.Reader, shard katakv.ShardID, h layout.History, from katakv.Index,
 ) (first katakv.Index, bytes uint64, err error) {
 	err = scanHistory(r, shard, max(from, h.From), func(index katakv.Index, before uint64, _ []byte) bool {
+		// Both numbers are running totals, so the first entry gives the size and the others need not be read.
 		first, bytes = index, h.Total-before
 		return false
 	})
@@ -125,8 +128,8 @@ func Kept(
 	return first, bytes, nil
 }
 
-// Fit returns the lowest index from which on a shard's history has at most maxBytes of payloads, or only its
-// last entry, which readers must have time to read, however large it is.
+// Fit returns the index below which the leader must trim a shard's change log, so that at most maxBytes of payloads
+// remain. The newest entry always remains, however large it is, because readers must have time to read it.
 func Fit(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, maxBytes uint64) (from katakv.Index, err error) {
 	h := meta.History
 	after := sort.Search(int(meta.Applied+1-h.From), func(i int) bool {
@@ -135,14 +138,16 @@ func Fit(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, maxBytes uint
 		return bytes <= maxBytes
 	})
 	from = h.From + katakv.Index(after)
+	// If nothing would remain, the newest entry alone exceeds maxBytes. The search has stopped right after it.
 	if first, _, problem := Kept(r, shard, h, from); first == 0 && from > h.From {
 		return from - 1, errors.Join(err, problem)
 	}
 	return from, err
 }
 
-// FirstTime returns when the first change was made that the history of a shard has from an index on, by the clock of
-// the shard's leader. The zero time stands for none, or for an unknown one.
+// FirstTime returns the time of the first change in a shard's change log at or after the index from, by the clock of
+// the shard's leader. The archiver uses it to date the oldest change that it may lack. The result is the zero time if
+// there is no such change, or if its entry has no timestamp.
 func FirstTime(r engine.Reader, shard katakv.ShardID, from katakv.Index) (made time.Time, err error) {
 	var damaged error
 	_, err = Read(r, shard, from, 1, func(_ katakv.Index, payload []byte) bool {

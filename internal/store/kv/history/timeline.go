@@ -68,16 +68,20 @@ func (t Timelines) Extent(id katakv.TimelineID) (first, last katakv.Index, ok bo
 	return 0, 0, false
 }
 
-// mayContain reports whether a reader that has come up to next, exclusively, on a timeline can have done so by these
-// timelines. Nothing speaks against a position without a timeline, or one that is older than all remembered timelines.
+// mayContain reports whether a reader's position is consistent with this replica's log. The position is the next index
+// to read, and the id of the timeline on which the reader reached it. The result is false if a rollback has abandoned
+// that position, or if this replica lags. A position that cannot be checked is accepted: one without a timeline, or one
+// that is older than all remembered timelines.
 func (t Timelines) mayContain(next katakv.Index, id katakv.TimelineID) bool {
 	if id == 0 {
 		return true
 	}
 	first, last, ok := t.Extent(id)
+	// A reader that has read its whole timeline is at last+1.
 	return ok && first <= next && next <= last+1 || !ok && next <= t.List[0].Start
 }
 
+// last returns the last index of the i-th timeline, or the highest possible index if that timeline has not ended.
 func (t Timelines) last(i int) katakv.Index {
 	switch {
 	case i+1 < len(t.List):
@@ -122,13 +126,14 @@ func DecodeTimelines(data []byte) (Timelines, error) {
 	return t, nil
 }
 
-// ReadTimelines returns the timelines of a shard up to an applied index, which the caller has read from r before. r may
-// be an engine to which others write meanwhile.
+// ReadTimelines returns a shard's timelines as of an applied index, which the caller has read from r before. The newest
+// timeline in the result ends at that index or earlier. r may be an engine that is written concurrently.
 func ReadTimelines(r engine.Reader, shard katakv.ShardID, applied katakv.Index) (Timelines, error) {
 	t, _, err := storedTimelines(r, shard)
 	if err != nil {
 		return Timelines{}, err
 	}
+	// The stored record may be newer than applied, so timelines that have started since are dropped.
 	for len(t.List) > 1 && t.List[len(t.List)-1].Start > applied {
 		t.List, t.End = t.List[:len(t.List)-1], 0
 	}
@@ -138,7 +143,8 @@ func ReadTimelines(r engine.Reader, shard katakv.ShardID, applied katakv.Index) 
 	return t, nil
 }
 
-// storedTimelines reads the record. found is false if the shard has never started a timeline.
+// storedTimelines reads a shard's list of timelines from the engine. If the shard has never started a timeline, found
+// is false, and the result has only timeline 0, which covers the whole log.
 func storedTimelines(r engine.Reader, shard katakv.ShardID) (t Timelines, found bool, err error) {
 	data, err := r.Get(layout.MetaKey(shard, layout.SubTimelines))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -153,8 +159,10 @@ func storedTimelines(r engine.Reader, shard katakv.ShardID) (t Timelines, found 
 	return t, true, nil
 }
 
-// ReadTimeline is [Read] that stops at the end of the timeline to which from belongs, and returns that timeline.
-// t comes from [ReadTimelines]. If from is beyond t.End, nothing is read, and next is from.
+// ReadTimeline is like [Read], but stops at the end of the timeline that contains the index from, and returns that
+// timeline's id. One id thus identifies all visited entries, which lets the reader detect a later rollback. t comes
+// from [ReadTimelines]. If from is beyond t.End, nothing is read, next is from, and id is the timeline of the preceding
+// index.
 func ReadTimeline(
 	r engine.Reader, shard katakv.ShardID, t Timelines, from katakv.Index, maxBytes int,
 	visit func(index katakv.Index, payload []byte) bool,

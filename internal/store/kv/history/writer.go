@@ -33,12 +33,15 @@ type Log struct {
 	block historyBlock
 }
 
-// Append adds the applied entry at index to m's history.
+// Append adds the applied log entry at index to a replica's change log, for CDC, archives and standbys. It skips Raft's
+// empty entries and those that only control the change log. Entries are packed into blocks, which cost the engine much
+// less than a record for each. The newest block stays in memory until [Writer.Flush].
 func (w *Writer) Append(m *Log, index katakv.Index, data []byte) error {
 	if len(data) == 0 || IsControlEntry(data) {
 		return nil
 	}
 	b := &m.block
+	// After a restart the stored block is continued, so that all replicas have identical blocks.
 	if !b.known {
 		if err := b.load(w.engine, m.Shard); err != nil {
 			return err
@@ -53,8 +56,8 @@ func (w *Writer) Append(m *Log, index katakv.Index, data []byte) error {
 	return nil
 }
 
-// Flush adds m's newest block to the batch if it has changed. It keeps no large one in memory: the next entry
-// begins a new block in any case.
+// Flush writes the newest block of a replica's change log to the batch, if entries were added to it. The block stays in
+// memory for further entries, unless it is oversized: the next entry then begins a new block in any case.
 func (w *Writer) Flush(m *Log) {
 	b := &m.block
 	if b.changed {
@@ -66,7 +69,9 @@ func (w *Writer) Flush(m *Log) {
 	}
 }
 
-// Change applies what ControlEntry or TimelineEntry has made, in the entry at index.
+// Change applies a control entry, which enables, trims or disables a replica's change log, and may start a timeline.
+// Such changes go through the Raft log, so that all replicas keep the same history. data is the body of the entry at
+// index, as made by [ControlEntry] or [TimelineEntry].
 func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 	r := codec.Decoder{Data: data}
 	from, epoch := katakv.Index(r.Uvarint(1<<64-1)), katakv.Epoch(r.Uvarint(1<<64-1))
@@ -84,6 +89,8 @@ func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 	}
 	h := &m.Meta.History
 	switch {
+	// A from of zero disables the history. That is ignored if the leader's cluster map was older than the map that
+	// enabled the history.
 	case from == 0 && epoch < h.Since:
 	case from == 0:
 		w.batch.DeleteRange(layout.HistorySpan(m.Shard))
@@ -99,14 +106,16 @@ func (w *Writer) Change(m *Log, index katakv.Index, data []byte) error {
 	return nil
 }
 
-// trimHistory deletes the blocks of m that have only entries below from. applied is the index of the entry that asks
-// for it.
+// trimHistory deletes the blocks of a replica's change log that have only entries below the index from. applied is the
+// index of the control entry that requests the trim. Up to maxBlockDeletions blocks are deleted one by one, because a
+// range deletion makes the engine flush early.
 func (w *Writer) trimHistory(m *Log, from, applied katakv.Index) error {
 	if err := w.commit(); err != nil { // the engine must have all blocks
 		return err
 	}
 	old := engine.Span{Start: layout.HistoryKey(m.Shard, 0), End: layout.HistoryKey(m.Shard, from)}
-	end := m.Meta.History.Total // the size of all payloads in front of what remains
+	end := m.Meta.History.Total // the size of all payloads before the first remaining block
+	// If everything is deleted, so is the block in memory. Otherwise the block that contains from must stay whole.
 	if from > applied {
 		m.block = historyBlock{known: true}
 	} else if err := blockOf(w.engine, m.Shard, from, func(key []byte, before uint64) {
@@ -117,7 +126,7 @@ func (w *Writer) trimHistory(m *Log, from, applied katakv.Index) error {
 	var keys [][]byte
 	many := false
 	err := w.engine.Scan(old, func(key, value []byte) bool {
-		if len(keys) == 0 { // without reading them all, which may be on the disk by now
+		if len(keys) == 0 { // estimate the number of blocks from the running totals, to avoid reading them from disk
 			many = end > binary.BigEndian.Uint64(value)+maxBlockDeletions*historyBlockBytes
 		}
 		keys = append(keys, bytes.Clone(key))
@@ -142,12 +151,16 @@ func (w *Writer) timelinesOf(m *Log) (t Timelines, found bool, err error) {
 	return storedTimelines(w.engine, m.Shard)
 }
 
-// startTimeline applies the start of a timeline by the entry at index.
+// startTimeline adds a timeline with a new leader's random id to the shard's stored list, by which readers of the
+// change log detect a rollback. index is that of the entry that starts the timeline. Only the newest maxTimelines are
+// kept.
 func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID) error {
 	t, _, err := w.timelinesOf(m)
 	if err != nil {
 		return err
 	}
+	// The timeline begins where the previous one has ended with its term. It thus includes the new leader's entries
+	// before this one, and every index belongs to a timeline.
 	if t.End != 0 {
 		index = t.End + 1
 	}
@@ -157,8 +170,10 @@ func (w *Writer) startTimeline(m *Log, index katakv.Index, id katakv.TimelineID)
 	return nil
 }
 
-// EndTimeline ends m's timeline before the first entry of a new term is applied. It reports whether it has added to
-// the batch.
+// EndTimeline must be called before an entry is applied. If the entry is the first of a new term, EndTimeline ends the
+// shard's open timeline at the last applied index. A rollback to a disk snapshot always causes an election, so the
+// entries after it never share a timeline with the undone ones. EndTimeline reports whether it has written to the
+// batch.
 func (w *Writer) EndTimeline(m *Log, term katakv.Term) (ended bool, err error) {
 	if term == m.Meta.AppliedTerm || katakv.FeatureLevel(m.Meta.Level) < feature.Timelines {
 		return false, nil
@@ -171,8 +186,10 @@ func (w *Writer) EndTimeline(m *Log, term katakv.Term) (ended bool, err error) {
 	return ended, err
 }
 
-// SplitTimelines makes the shard that the entry at index has split off wait for a timeline of its own, if the parent
-// has timelines. The split has committed all earlier entries.
+// SplitTimelines initializes the timelines of child, which the entry at index has split off from parent. If the parent
+// uses timelines, the child gets a timeline 0 that ends at the split. Its changes then cannot be read until its leader
+// has started a timeline, so they too are protected against rollbacks. The caller must have committed all earlier
+// entries to the engine.
 func (w *Writer) SplitTimelines(parent, child katakv.ShardID, index katakv.Index) error {
 	_, found, err := storedTimelines(w.engine, parent)
 	if found {

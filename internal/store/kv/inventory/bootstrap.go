@@ -14,7 +14,7 @@ import (
 )
 
 // Every replica of a new cluster's shards starts as if it had installed a snapshot at this position. A replica without
-// data is at position 0, so it can never be taken for one that is up to date.
+// data is at position 0, so it can never be mistaken for one that is up to date.
 const (
 	initialIndex katakv.Index = 10
 	initialTerm  katakv.Term  = 1
@@ -48,6 +48,8 @@ func WriteInitialState(e engine.Engine, self katakv.NodeID, m *placement.Map) er
 	return nil
 }
 
+// initialConf returns the first Raft configuration of a new cluster's shard: the voters and learners in the cluster
+// map.
 func initialConf(s *placement.Shard) *raftpb.ConfState {
 	conf := &raftpb.ConfState{}
 	for _, r := range s.Replicas {
@@ -60,11 +62,11 @@ func initialConf(s *placement.Shard) *raftpb.ConfState {
 	return conf
 }
 
-// CheckReplicas returns an error if the engine lacks a voter that the map places on this node: its vote and data are
-// lost, and a new replica under the old id would break the guarantees of quorums. A learner may be missing or empty,
-// since it is promoted only after it got a snapshot. A replica of a shard that was split from another one may be
-// missing, too: perhaps the parent's replica here has not applied the split yet. The core distinguishes that from a
-// loss.
+// CheckReplicas detects lost data when a node starts. It returns an error if the engine lacks a voter that the cluster
+// map places on this node. That voter's vote and data are lost, and a new replica under the old id would break the
+// guarantees of quorums. A learner may be missing or empty, since it is promoted only after it got a snapshot. A
+// replica of a shard that was split from another one may be missing too, because the parent's replica here may not have
+// applied the split yet. The core distinguishes that case from a loss.
 func CheckReplicas(m *placement.Map, self katakv.NodeID, metas []ShardMeta) error {
 	have := make(map[katakv.ReplicaID]bool, len(metas))
 	for i := range metas {
@@ -80,9 +82,10 @@ func CheckReplicas(m *placement.Map, self katakv.NodeID, metas []ShardMeta) erro
 }
 
 // MakeEmpty creates a replica without state, which waits for its first snapshot. It need not be durable: a replica that
-// a crash takes back has not acknowledged anything, and its votes are in its log. slots is nil for the meta shard.
+// is lost in a crash has not acknowledged anything, and its votes are in its log. slots is nil for the meta shard.
 func MakeEmpty(e engine.Engine, shard katakv.ShardID, replica katakv.ReplicaID, slots *slot.Range) error {
 	b := e.NewBatch()
+	// The engine may still have orphaned data in these slots, see DeleteStrays.
 	if slots != nil {
 		layout.DeleteSlots(b, *slots)
 	}
@@ -93,7 +96,7 @@ func MakeEmpty(e engine.Engine, shard katakv.ShardID, replica katakv.ReplicaID, 
 	return nil
 }
 
-// RecoverySeed describes the replica from which a shard that has lost its majority is recovered. At first it is the
+// RecoverySeed describes the replica from which a shard that has lost its majority is recovered. It starts as the
 // shard's only member.
 type RecoverySeed struct {
 	Shard   katakv.ShardID
@@ -106,16 +109,18 @@ type RecoverySeed struct {
 	Configured katakv.Epoch
 }
 
-// Reseed adds to b the change that turns an older replica into the seed. meta is the older replica's Meta, or the zero
-// value if there is none. If that replica has more slots than the seed, r is read to count the remembered requests and
-// the transactions that stay. The history of changes ends: the seed may lack its last entries. It is switched on again
-// as in a new shard.
+// Reseed is a step of the recovery from quorum loss. It adds to b the writes that turn a surviving replica into the
+// seed: the only voter of the shard's new Raft group. meta is the surviving replica's Meta, or the zero value if there
+// is none. If that replica has missed a split, and so has more slots than the seed, r is read to recount the remembered
+// requests and the transactions that stay. The history of changes is deleted, because the seed may lack its last
+// entries. It is later enabled again, as in a new shard.
 func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Meta) error {
 	if seed.Slots != nil && meta.Slots != nil && *seed.Slots != *meta.Slots {
 		var err error
 		if meta.Remembered, err = layout.RememberedIn(r, *seed.Slots); err != nil {
 			return err
 		}
+		// Request-id sequences are stored in a shard's first slot. Without a copy, retries would be executed again.
 		if first := seed.Slots.First; first != meta.Slots.First { // the seed is the new shard of a missed split
 			sequences, err := layout.CopySequences(r, b, meta.Slots.First, first)
 			if err != nil {
@@ -137,9 +142,10 @@ func Reseed(r engine.Reader, b engine.Batch, seed *RecoverySeed, meta layout.Met
 	return nil
 }
 
-// keepTransactionsIn returns how many prepared participants and decisions stay in a seed that has fewer slots than its
-// replica. The replica has missed a split, and so the end of the participants that lock keys beyond it. No shard could
-// apply those: they are deleted, and lost like other entries that the replica has missed.
+// keepTransactionsIn returns how many prepared participants and commit decisions stay in a recovered replica that keeps
+// only some of its slots, because it has missed a split. It has then also missed the completion of the participants
+// that lock keys beyond those slots. No shard could apply such a participant, so its deletion is added to b. Its writes
+// are lost, like the other entries that the replica has missed.
 func keepTransactionsIn(r engine.Reader, b engine.Batch, slots slot.Range) (int64, error) {
 	n, err := locks.TransactionsIn(r, slots)
 	if err != nil {

@@ -23,6 +23,7 @@ func ListMetas(r engine.Reader) ([]ShardMeta, error) {
 	var metas []ShardMeta
 	all := engine.Span{Start: []byte{layout.PrefixMeta}, End: []byte{layout.PrefixMeta + 1}}
 	err := layout.ScanAll(r, all, func(key, value []byte) error {
+		// The same prefix has a shard's other records, such as its timelines and the cluster map.
 		if len(key) != layout.MetaKeyBytes || key[9] != layout.SubMeta {
 			return nil
 		}
@@ -40,8 +41,9 @@ func ListMetas(r engine.Reader) ([]ShardMeta, error) {
 	return metas, nil
 }
 
-// ListDurableMetas returns what ListMetas would return after a crash at this moment. It decides which entries the log
-// may drop.
+// ListDurableMetas returns the Meta of every replica as far as the engine has flushed it: what ListMetas would return
+// after a crash now. The Raft log may drop only entries up to these applied indexes, since it must replay the later
+// ones.
 func ListDurableMetas(e engine.Engine) ([]ShardMeta, error) {
 	view, err := e.Durable()
 	if err != nil {
@@ -51,8 +53,8 @@ func ListDurableMetas(e engine.Engine) ([]ShardMeta, error) {
 	return metas, errors.Join(err, view.Close())
 }
 
-// NewestMap returns the map with which a node starts: the one in the meta shard's replica if this node has it and it is
-// newer, else cached.
+// NewestMap returns the cluster map with which a node starts. That is the map in the node's replica of the meta shard,
+// if there is a readable one with a higher epoch than cached. Otherwise it is cached, the copy that the node has saved.
 func NewestMap(r engine.Reader, cached *placement.Map) *placement.Map {
 	encoded, err := layout.ReadMap(r)
 	if err != nil {
@@ -65,7 +67,7 @@ func NewestMap(r engine.Reader, cached *placement.Map) *placement.Map {
 }
 
 // FirstKey returns the first engine key in r that belongs to a shard with these slots, its Meta included, or nil if
-// there is none.
+// there is none. The simulator uses it to find data that a removed replica has left behind.
 func FirstKey(r engine.Reader, shard katakv.ShardID, slots *slot.Range) (first []byte, err error) {
 	for _, span := range layout.ShardSpans(shard, slots) {
 		err := r.Scan(span, func(key, _ []byte) bool {
@@ -83,7 +85,8 @@ func FirstKey(r engine.Reader, shard katakv.ShardID, slots *slot.Range) (first [
 // written to the engine before that: the old replica would overwrite it when it applies its remaining entries. So
 // creating a replica, or installing a snapshot, waits until no other replica holds the slots.
 
-// overlapping returns another shard whose replica holds some of the slots, or false if there is none.
+// overlapping looks among a node's replicas for one of another shard that holds some of the slots, and returns that
+// shard. This happens while the parent of a split shard has not applied the split yet.
 func overlapping(metas []ShardMeta, shard katakv.ShardID, slots *slot.Range) (katakv.ShardID, bool) {
 	for i := range metas {
 		m := &metas[i]
@@ -95,7 +98,9 @@ func overlapping(metas []ShardMeta, shard katakv.ShardID, slots *slot.Range) (ka
 	return 0, false
 }
 
-// CheckFree returns an error if a replica of another shard holds some of the slots.
+// CheckFree returns an error if a replica of another shard holds some of the slots. Call it before installing a shard's
+// data. A parent replica that has not applied a split yet would overwrite that data when it applies its remaining
+// entries.
 func CheckFree(r engine.Reader, shard katakv.ShardID, slots *slot.Range) error {
 	metas, err := ListMetas(r)
 	if err != nil {
@@ -107,9 +112,10 @@ func CheckFree(r engine.Reader, shard katakv.ShardID, slots *slot.Range) error {
 	return nil
 }
 
-// MayMake reports whether an empty replica of s may be created. There must be no replica of the shard yet, and no other
-// replica may hold its slots. Also, no replica of a shard from which s was split may be waiting for its first snapshot:
-// that might be older than the split.
+// MayMake reports whether this node may create an empty replica of the shard s. metas are the node's replicas. There
+// must be no replica of s yet, and no other replica may hold its slots: a parent that has not applied the split would
+// overwrite the new replica's data. Also, no replica of a shard from which s was split, directly or indirectly, may be
+// waiting for its first snapshot. That snapshot might predate the split, and so include the slots of s.
 func MayMake(metas []ShardMeta, m *placement.Map, s *placement.Shard) bool {
 	here := make(map[katakv.ShardID]*ShardMeta, len(metas))
 	for i := range metas {

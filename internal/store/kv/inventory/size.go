@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// DiskUsage returns the approximate size on disk of a replica of shard, in bytes, without its history of changes: a
-// shard that is split because of its size would keep that. slots is nil for the meta shard.
+// DiskUsage returns the approximate size on disk of a replica of shard, in bytes, which decides whether the shard is
+// split. It leaves out the history of changes, because a split would not shrink it. slots is nil for the meta shard.
 func DiskUsage(e engine.Engine, shard katakv.ShardID, slots *slot.Range) (int64, error) {
 	total := int64(0)
 	for _, span := range layout.WithoutHistory(layout.ShardSpans(shard, slots)) {
@@ -31,6 +31,7 @@ func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
 	const subkey, record = layout.PrefixSubkey, layout.PrefixRecord
 	var failed error
 	records := func(first, last katakv.Slot) (total int64) { // zero if last is below first
+		// The capital prefixes hold the databases other than 0.
 		for _, prefix := range []byte{subkey - layout.Capital, record - layout.Capital, subkey, record} {
 			if last < first || failed != nil {
 				return 0
@@ -46,6 +47,7 @@ func HalfBytes(e engine.Engine, slots slot.Range) (katakv.Slot, error) {
 		return 2*records(slots.First, slots.First+katakv.Slot(i)) >= total
 	})
 	middle := slots.First + katakv.Slot(below) // half of the bytes end in this slot: split before or after it
+	// Halfway needs only three weights to choose: all slots below middle, middle itself, and all slots above it.
 	weights := []int64{0, records(middle, middle), records(middle+1, slots.Last)}
 	if middle > slots.First {
 		weights[0] = records(slots.First, middle-1)

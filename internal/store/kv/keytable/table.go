@@ -40,7 +40,8 @@ type slot struct{ hash, number uint32 }
 
 func hashOf(key []byte) uint32 { return uint32(maphash.Bytes(seed, key)) }
 
-// Get returns the latest value of a key.
+// Get returns the value that was added last for a key, such as its latest unapplied write. Dropped entries are not
+// found.
 func (t *Table[V]) Get(key []byte) (value V, found bool) {
 	if t.dropped == len(t.entries) {
 		return value, false
@@ -60,7 +61,9 @@ func (t *Table[V]) Add(key []byte, value V) {
 	t.link(len(t.entries) - 1)
 }
 
-// DropWhile drops the oldest entries for as long as obsolete returns true.
+// DropWhile drops the oldest entries for as long as obsolete returns true, such as writes that have been applied. It
+// only advances a counter and releases their memory. Their hash slots stay occupied until the next rebuild, so dropping
+// needs no lookups.
 func (t *Table[V]) DropWhile(obsolete func(V) bool) {
 	from := t.dropped
 	for t.dropped < len(t.entries) && obsolete(t.entries[t.dropped].value) {
@@ -73,7 +76,8 @@ func (t *Table[V]) DropWhile(obsolete func(V) bool) {
 	clear(t.entries[from:t.dropped])
 }
 
-// Clear drops all entries.
+// Clear drops all entries. It keeps the memory for reuse, unless the table is large, or has far more slots than
+// entries. Zeroing all those slots would make every small batch of writes pay for one earlier large batch.
 func (t *Table[V]) Clear() {
 	switch {
 	case len(t.entries) == 0:
@@ -86,7 +90,9 @@ func (t *Table[V]) Clear() {
 	}
 }
 
-// probe returns the slot of a key, or else the free slot where it belongs.
+// probe searches the hash table by linear probing. It returns the slot of the key's live entry, or else the free slot
+// where the key belongs. Slots of dropped entries are skipped but do not end the search, because other keys may lie
+// beyond them. The loop ends because at most half of the slots are used.
 func (t *Table[V]) probe(key []byte, hash uint32) *slot {
 	mask := uint32(len(t.slots) - 1)
 	for i := hash & mask; ; i = (i + 1) & mask {
@@ -103,7 +109,8 @@ func (t *Table[V]) link(at int) {
 	*t.probe(e.key, e.hash) = slot{e.hash, uint32(at + 1)}
 }
 
-// rebuild removes the dropped entries, and sizes the slots for the others.
+// rebuild removes the dropped entries, and rehashes the others into at least slotsPerEntry slots for each. It links
+// them in the order in which they were added, so that each key's slot ends up with its latest value.
 func (t *Table[V]) rebuild() {
 	live := copy(t.entries, t.entries[t.dropped:])
 	clear(t.entries[live:])

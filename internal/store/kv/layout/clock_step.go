@@ -39,10 +39,14 @@ type ClockStep struct {
 const clockStepBytes = 49
 
 // Rebase converts a stored record to the shard's time after the step, and reports whether that changed it. A changed
-// record gets the step's revision: that tells it from unconverted ones, and fails the validation of a transaction that
-// has read the stored one. The stored payload is not modified.
+// record gets the step's revision: that distinguishes it from unconverted ones, and fails the validation of a
+// transaction that has read the stored one. The stored payload is not modified.
 func (s *ClockStep) Rebase(r *Record) bool { return s.Pending && s.rebase(r) }
 
+// rebase adjusts a stored record to a correction of the shard's clock: it shifts the expiry times of the key and of its
+// hash fields by s.Shift, which preserves their TTLs. It reports whether it has changed r. Records without an expiry
+// time, and those written since the step, need no shift. A shifted record gets the step's revision, so it is never
+// shifted twice.
 func (s *ClockStep) rebase(r *Record) bool {
 	index, first := r.Revision.Index(), NextFieldExpiry(r)
 	if first == 0 || r.ExpireAt != 0 && r.ExpireAt < first {
@@ -51,7 +55,8 @@ func (s *ClockStep) rebase(r *Record) bool {
 	if first == 0 || r.ExpireAt == Unfinished || index >= s.Index {
 		return false
 	}
-	// A step back would revive what has expired, so that is shifted however old the record is.
+	// Records from before s.From were written with a correct clock, and keep their times. The exception is a key or
+	// field that had expired before a step back: without the shift it would reappear.
 	if revives := s.Shift < 0 && first <= s.Time-s.Shift; index < s.From && !revives {
 		return false
 	}
@@ -83,7 +88,8 @@ func (s *ClockStep) appendTo(dst []byte) []byte {
 	return AppendFlag(dst, s.Pending)
 }
 
-// DecodeClockStep decodes the Data of an entry with [EntryClockStep].
+// DecodeClockStep decodes a correction of a shard's clock, from the Data of an entry with [EntryClockStep] or from a
+// Meta. It rejects times beyond MaxStamp, so that sums with them cannot overflow.
 func DecodeClockStep(data []byte) (ClockStep, error) {
 	if len(data) != clockStepBytes {
 		return ClockStep{}, fmt.Errorf("clock step of %d bytes, want %d", len(data), clockStepBytes)

@@ -68,13 +68,13 @@ const (
 	EffectDeleteRange Effect = 3
 )
 
-// Memory is the part of a shard's Meta about remembered requests.
+// Memory is the part of a shard's Meta about remembered requests: those whose replies are stored for retries.
 type Memory struct {
 	Remembered, SweepAt int64
 	SweepSlot           katakv.Slot
 }
 
-// Entry is the decoded head of a payload; data is the rest, which holds the effects or a split.
+// Entry is the decoded header of a Raft entry's payload. Data is the rest, which holds the effects or a split.
 type Entry struct {
 	Level  byte // zero means 1
 	Flags  byte
@@ -87,7 +87,9 @@ type Entry struct {
 	Data         []byte
 }
 
-// AppendEntryHead appends everything of an entry that precedes its Data.
+// AppendEntryHead appends the header of a Raft entry's payload: everything that precedes its Data, which usually holds
+// the effects. The header has the feature level that a replica needs to apply the entry, the shard's clocks, and the
+// optional fields that e.Flags selects. Time is stored as its difference from Clock, which takes fewer bytes.
 func AppendEntryHead(dst []byte, e *Entry) []byte {
 	dst = append(dst, EntryVersion, max(e.Level, byte(feature.EffectEntries)), e.Flags)
 	dst = binary.AppendUvarint(dst, uint64(e.Stamp.Clock))
@@ -107,8 +109,9 @@ func AppendEntryHead(dst []byte, e *Entry) []byte {
 	return dst
 }
 
-// DecodeEntry decodes the head of a payload, which must not be empty. The result aliases data. A payload that needs a
-// newer program is refused.
+// DecodeEntry decodes the header of a Raft entry's payload, which must not be empty. The rest, usually the effects, is
+// returned undecoded in Data. The result aliases data. A payload of a newer version or feature level is rejected,
+// because a replica that misread it would diverge from the others.
 func DecodeEntry(data []byte) (e Entry, err error) {
 	if len(data) < 4 || data[0] != EntryVersion {
 		return e, fmt.Errorf("entry of version %d: written by a newer KataKV; upgrade this node", data[0])
@@ -129,6 +132,8 @@ func DecodeEntry(data []byte) (e Entry, err error) {
 		}
 	}
 	if e.Flags&EntryMemory != 0 {
+		// Remembered is the size of the replies that are stored for retries. From this feature level on, a restore may
+		// put those of all shards into one.
 		most := uint64(MaxMemoryBytes)
 		if katakv.FeatureLevel(e.Level) >= feature.ShardsOnDemand {
 			most *= katakv.MaxShards
@@ -161,7 +166,9 @@ func AppendEffect(dst []byte, kind Effect, key, value []byte) []byte {
 	return append(dst, value...)
 }
 
-// TakeEffect decodes the effect at the front of data, which must not be empty. The results alias data.
+// TakeEffect decodes the first effect (a put, a delete or a range deletion) in the body of a Raft entry, and returns
+// the remaining bytes as rest. data must not be empty. For a range deletion, value is the exclusive end, which must
+// sort after key. The results alias data.
 func TakeEffect(data []byte) (kind Effect, key, value, rest []byte, err error) {
 	r := codec.Decoder{Data: data[1:]}
 	kind = Effect(data[0])

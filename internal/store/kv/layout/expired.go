@@ -26,7 +26,8 @@ func (x *Expired) Clear() {
 // Empty reports whether there are no records.
 func (x *Expired) Empty() bool { return len(x.markers) == 0 }
 
-// Add deletes the record of a client's key, and its expiry marker, whose engine key is marker.
+// Add queues the deletion of an expired key for the pending entry: that of its record, and that of its expiry marker,
+// whose engine key is marker. Both engine keys are copied into one shared buffer, which avoids two allocations per key.
 func (x *Expired) Add(database uint8, key, marker []byte) {
 	from := len(x.buf)
 	x.buf = AppendRecordKey(x.buf, database, key)
@@ -39,7 +40,8 @@ func (x *Expired) Add(database uint8, key, marker []byte) {
 // Size returns the approximate size of the encoded effects.
 func (x *Expired) Size() int { return len(x.buf) + len(x.markers)*2*(1+binary.MaxVarintLen16) }
 
-// AppendTo appends the encoded effects, sorted by key: the engine applies neighbouring keys faster.
+// AppendTo appends the deletions of the expired records and their markers to the effects of an entry, and sets x.Bytes
+// to their encoded size. They are sorted by key, because the engine applies neighbouring keys faster.
 func (x *Expired) AppendTo(dst []byte) []byte {
 	from := len(dst)
 	for _, keys := range [][][]byte{x.Records, x.markers} {

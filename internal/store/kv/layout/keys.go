@@ -84,7 +84,8 @@ func AppendRecordKey(dst []byte, database byte, key []byte) []byte {
 	return AppendRecordKeyAt(dst, database, slot.In(database, key), key)
 }
 
-// AppendRecordKeyAt is AppendRecordKey for a key whose slot the caller already knows.
+// AppendRecordKeyAt is AppendRecordKey for a key whose slot the caller already knows. In databases other than 0, a CRC
+// of the client's key precedes that key. Their records thus sort by a number, which can serve as the cursor of a scan.
 func AppendRecordKeyAt(dst []byte, database byte, s katakv.Slot, key []byte) []byte {
 	dst = AppendSlotKey(dst, PrefixRecord, database, s)
 	if database != 0 {
@@ -102,9 +103,11 @@ func AppendExpiryKey(dst []byte, database byte, expireAt int64, key []byte) []by
 	return append(binary.BigEndian.AppendUint64(dst, uint64(expireAt)), key...)
 }
 
-// SplitExpiryKey decodes the engine key of an expiry marker. The returned client's key aliases it.
+// SplitExpiryKey decodes the engine key of an expiry marker, which is an entry of the index that finds keys by their
+// expiry time. The returned client's key aliases key.
 func SplitExpiryKey(key []byte) (database byte, expireAt int64, client []byte, err error) {
 	head := SlotKeyBytes
+	// Databases other than 0 have the capital prefix, and their number after the slot.
 	if len(key) > head && key[0] != PrefixExpiry {
 		database = key[head]
 		head++
@@ -255,8 +258,9 @@ func DirtyKeySpan(shard katakv.ShardID) engine.Span {
 	return engine.Span{Start: start, End: append(bytes.Clone(start), 0xff)}
 }
 
-// ShardSpans returns the spans, ascending, of everything that a replica of shard stores. slots is nil for the meta
-// shard.
+// ShardSpans returns the ranges of engine keys, ascending, that hold the replicated state of a shard: the data of its
+// slots, its change log and its metadata. Snapshots and checksums cover exactly these. slots is nil for the meta shard,
+// which has only metadata.
 func ShardSpans(shard katakv.ShardID, slots *slot.Range) []engine.Span {
 	if slots == nil {
 		return []engine.Span{metaSpan(shard)}

@@ -66,8 +66,8 @@ type Meta struct {
 	Level uint8
 	// History describes the shard's history of changes.
 	History History
-	// Transactions is how many prepared participants and decisions of cross-shard transactions the shard stores.
-	// Without any, nobody looks for locked keys.
+	// Transactions is how many prepared participants and decisions of cross-shard transactions the shard stores. While
+	// it is zero, commands skip the check for locked keys.
 	Transactions int64
 	// Step is the latest step of Time.
 	Step ClockStep
@@ -102,7 +102,8 @@ var metaHeaders = map[byte]int{
 	metaStepVersion: metaStepBytes,
 }
 
-// HeaderBytes returns the length of the fixed part.
+// HeaderBytes returns the length of the encoded Meta without its Raft configuration. It chooses the oldest format
+// version that can hold the fields in use, so that older releases can read the record until a newer feature is used.
 func (m *Meta) HeaderBytes() int {
 	switch {
 	case m.Step.Index != 0:
@@ -115,7 +116,9 @@ func (m *Meta) HeaderBytes() int {
 	return metaPlainBytes
 }
 
-// PutMetaHeader encodes the fixed part of m into dst, which has its length.
+// PutMetaHeader encodes the fixed-size part of a replica's Meta into dst, which must have the length
+// [Meta.HeaderBytes]. That length selects the format version: each version only appends fields to the previous one. The
+// Raft configuration is encoded separately, by [AppendConf].
 func PutMetaHeader(dst []byte, m *Meta) {
 	dst[0] = metaPlainVersion
 	if len(dst) >= metaHistoryBytes {
@@ -136,6 +139,7 @@ func PutMetaHeader(dst []byte, m *Meta) {
 	binary.BigEndian.PutUint64(dst[9:], uint64(m.Applied))
 	binary.BigEndian.PutUint64(dst[17:], uint64(m.AppliedTerm))
 	binary.BigEndian.PutUint64(dst[25:], uint64(m.Clock))
+	// These are the flags and the slot range. dst may be a reused buffer.
 	clear(dst[33:38])
 	if m.Slots != nil {
 		dst[33] |= metaHasSlots
@@ -152,7 +156,8 @@ func PutMetaHeader(dst []byte, m *Meta) {
 	}
 }
 
-// AppendConf appends the Raft configuration that follows the header of a [Meta].
+// AppendConf appends the Raft configuration that follows the header of a [Meta]. The ids are sorted, so that equal
+// configurations have equal bytes on all replicas, whose checksums are compared.
 func AppendConf(dst []byte, cs *raftpb.ConfState) []byte {
 	if cs == nil {
 		return dst
@@ -171,7 +176,8 @@ func EncodeMeta(m *Meta) []byte {
 	return AppendConf(data, m.ConfState)
 }
 
-// DecodeMeta decodes any version, and rejects a feature level that this program does not support.
+// DecodeMeta decodes a replica's stored Meta, in any format version up to the current one. It rejects a replica that
+// has applied entries of a feature level that this program does not support, since it could misread the data.
 func DecodeMeta(data []byte) (_ Meta, err error) {
 	if len(data) == 0 {
 		return Meta{}, errors.New("corrupt meta record: empty")
@@ -235,6 +241,8 @@ func DecodeMeta(data []byte) (_ Meta, err error) {
 	return m, nil
 }
 
+// decodeConf decodes the Raft configuration that [AppendConf] has written, and returns the bytes after it. The byte
+// after the four lists of replica ids is the AutoLeave flag of a joint configuration.
 func decodeConf(data []byte) (*raftpb.ConfState, []byte, error) {
 	cs, r := &raftpb.ConfState{}, codec.Decoder{Data: data}
 	for _, ids := range []*[]uint64{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext} {

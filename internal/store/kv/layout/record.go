@@ -57,7 +57,7 @@ const (
 	ManySubkeys = 101
 
 	// Unfinished is the expiry time of a collection whose last chunk is still to come. It makes the collection count as
-	// expired, so that nobody sees it. There is no expiry marker, so it is not deleted either.
+	// expired, so that no command sees it. There is no expiry marker, so it is not deleted either.
 	Unfinished = 1
 	// MaxPosition is the highest position that a revision can hold. All further records of an entry share it. They are
 	// small and of one request, of which others see only the last write of a key, so they need no position of their
@@ -90,7 +90,7 @@ type Record struct {
 	Size     int             // length of the string, or number of elements
 	Creation katakv.Revision // of a long string or a collection, else zero
 	ExpireAt int64           // by the shard's time, ms; 0 means never
-	Written  byte            // writes of subkeys, up to ManySubkeys; for a collection, whose payload here is its head
+	Written  byte            // of a collection (whose Payload is its head): subkey writes, up to ManySubkeys
 }
 
 // IsCollection reports whether the record is of a collection: any type but the string.
@@ -122,7 +122,9 @@ func LongRecord(revision, creation katakv.Revision, size int) Record {
 // Chunks returns the number of chunks of a long string.
 func (r *Record) Chunks() uint32 { return uint32((r.Size + ChunkBytes - 1) / ChunkBytes) }
 
-// AppendRecord appends the encoded record.
+// AppendRecord appends the stored form of a key's record: format version and kind, a flags byte that is always zero,
+// expiry time, revision and payload. A collection also has its creation revision, which locates its subkeys, its number
+// of elements, and its count of subkey writes.
 func AppendRecord(dst []byte, r *Record) []byte {
 	dst = append(dst, recordVersion<<4|r.Kind, 0)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.ExpireAt))
@@ -134,7 +136,9 @@ func AppendRecord(dst []byte, r *Record) []byte {
 	return append(dst, r.Payload...)
 }
 
-// DecodeRecord returns a record whose payload aliases data.
+// DecodeRecord decodes the stored record of a key: a short string, the head of a collection, or the length and creation
+// revision of a long string, whose bytes are in chunks. The payload aliases data. An unknown version, type or flag is
+// reported as the format of a newer release.
 func DecodeRecord(data []byte) (Record, error) {
 	if len(data) < RecordHeaderBytes {
 		return Record{}, fmt.Errorf("corrupt record: truncated header in %d bytes", len(data))
@@ -202,7 +206,9 @@ func (r *Record) ValueID(database uint8, s katakv.Slot) ValueID {
 // ExpiredAt reports whether the record has expired at a time of the shard.
 func (r *Record) ExpiredAt(now int64) bool { return r.ExpireAt != 0 && r.ExpireAt <= now }
 
-// JoinChunks returns the bytes of a long string between two positions. read returns one of its chunks, or nil.
+// JoinChunks assembles the bytes [from, to) of a long string, which is stored in chunks of ChunkBytes. It reads only
+// the chunks that overlap the range. read returns the chunk with a number, or nil. A missing or short chunk is reported
+// as corruption.
 func JoinChunks(from, to int, read func(number int) []byte) ([]byte, error) {
 	value := make([]byte, 0, to-from)
 	for at := from; at < to; {

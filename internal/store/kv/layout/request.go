@@ -49,9 +49,12 @@ func (r RequestID) ForgetKey(until int64) []byte {
 	return append(key, r.ID...)
 }
 
-// SplitForgetKey decodes an 'e' key. The returned id aliases it.
+// SplitForgetKey decodes the result of [RequestID.ForgetKey]: which remembered request is to be deleted, and at what
+// time of the shard's clock. These keys let the shard find expired request ids in order of time. The returned id
+// aliases key.
 func SplitForgetKey(key []byte) (r RequestID, until int64, err error) {
 	head := SlotKeyBytes
+	// Databases other than 0 have the capital prefix, and their number after the slot.
 	if len(key) > SlotKeyBytes && key[0] != PrefixForget {
 		r.Database = key[SlotKeyBytes]
 		head++
@@ -90,7 +93,8 @@ type Request struct {
 	Reply       command.Reply // aliases the encoded form
 }
 
-// EncodeRequest encodes r in the newest version.
+// EncodeRequest encodes a remembered request in the newest version. The shard stores it under the request id, and
+// answers a retry with its reply instead of executing the command again.
 func EncodeRequest(r *Request) []byte {
 	data := make([]byte, RequestHeaderBytes, RequestHeaderBytes+16)
 	data[0] = requestVersion
@@ -101,8 +105,9 @@ func EncodeRequest(r *Request) []byte {
 	return command.AppendReply(data, &r.Reply)
 }
 
-// DecodeRequest returns a request whose reply aliases data. The record of a [Sequence] is validated, and returned as a
-// request without a fingerprint, so that its id counts as used for another command.
+// DecodeRequest decodes a remembered request: the stored reply with which a shard answers a retry of the same request
+// id. The reply aliases data. Records of a [Sequence] share the key space of request ids. Such a record is validated,
+// and returned as a request without a fingerprint, so that its id counts as used for another command.
 func DecodeRequest(data []byte) (Request, error) {
 	if IsSequence(data) {
 		s := DecodeSequence(data)
@@ -130,7 +135,7 @@ func DecodeRequest(data []byte) (Request, error) {
 		return Request{}, fmt.Errorf("corrupt request record: %d trailing bytes", len(rest))
 	}
 	if r.version == 1 && r.Reply.Kind == command.ReplyArray && len(r.Reply.Array) == 2 {
-		r.Reply.Array[1].Kind = command.ReplyRevision // conditional writes answered it as a number
+		r.Reply.Array[1].Kind = command.ReplyRevision // version 1 stored a conditional write's revision as an integer
 	}
 	return r, nil
 }
@@ -145,7 +150,7 @@ func (r *Request) IsOf(op *command.Operation) bool {
 }
 
 // Fingerprint returns a checksum of the command, to detect that a client uses one request id for different commands. It
-// is 0 for ids that nodes make up, which are unique.
+// is 0 for ids that nodes generate, which are unique.
 func Fingerprint(op *command.Operation) uint64 {
 	if op.Idempotent != nil && op.Idempotent.FromNode() {
 		return 0
@@ -153,13 +158,16 @@ func Fingerprint(op *command.Operation) uint64 {
 	sum := crc64.Update(0, CRCTable, []byte(op.Spec.FullName()))
 	var buf [binary.MaxVarintLen64]byte
 	for _, arg := range txn.Identity(op) {
+		// The length keeps the arguments "ab", "c" distinct from "a", "bc".
 		sum = crc64.Update(sum, CRCTable, binary.AppendUvarint(buf[:0], uint64(len(arg))))
 		sum = crc64.Update(sum, CRCTable, arg)
 	}
 	return sum
 }
 
-// RememberedIn returns how many bytes the remembered requests of some slots take.
+// RememberedIn returns how many bytes the remembered requests (the replies stored for retries) of some slots take.
+// Splits and recovery use it to recompute [Meta.Remembered]. It scans only the requests' small expiry keys, whose
+// values hold the sizes, in database 0 and then in the other databases.
 func RememberedIn(r engine.Reader, slots slot.Range) (int64, error) {
 	total := int64(0)
 	count := func(_, value []byte) error {

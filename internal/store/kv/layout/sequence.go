@@ -70,7 +70,9 @@ func DecodeSequence(data []byte) Sequence {
 // Bytes returns the size of the encoded record.
 func (s *Sequence) Bytes() int { return sequenceHeaderBytes + len(s.Replies) }
 
-// Encode returns the encoded record with further replies.
+// Encode returns the stored record of a sequence of request ids: its expiry time, the number of its latest request, and
+// the replies to that request, which answer a retry. The replies in more are appended to those in s, since a request
+// has one reply for each slot that it uses.
 func (s *Sequence) Encode(more []SlotReply) []byte {
 	const usualReplyBytes = 16
 	data := make([]byte, 0, s.Bytes()+len(more)*(slotReplyHeadBytes+usualReplyBytes))
@@ -84,7 +86,8 @@ func (s *Sequence) Encode(more []SlotReply) []byte {
 	return data
 }
 
-// EachReply visits the replies in the order in which they were added. They alias the record.
+// EachReply decodes the stored replies to the sequence's latest request, which answer a retry of it. It visits them in
+// the order in which they were added, so of several for the same slot the last one counts. They alias the record.
 func (s *Sequence) EachReply(visit func(SlotReply)) error {
 	for data := s.Replies; len(data) > 0; {
 		if len(data) < slotReplyHeadBytes {
@@ -103,8 +106,9 @@ func (s *Sequence) EachReply(visit func(SlotReply)) error {
 	return nil
 }
 
-// CopySequences adds to b a copy of the sequence records of the shard that begins at the slot from, for a shard that
-// takes over some of its slots and begins at the slot to. It returns the bytes that count towards Meta.Remembered.
+// CopySequences adds to b a copy of a shard's request-id sequences, for a shard that takes over some of its slots, as
+// in a split. A shard stores its sequences in its first slot: from for the old shard, and to for the new one. Without
+// the copy, the new shard would execute retries again. The result is the bytes to add to its Meta.Remembered.
 func CopySequences(r engine.Reader, b engine.Batch, from, to katakv.Slot) (int64, error) {
 	start := SequenceID(from, nil).Key()
 	end := SequenceID(from, nil).Key()

@@ -70,8 +70,9 @@ func (s *Split) Divides(slots *slot.Range) bool {
 	return slots != nil && s.At > slots.First && s.At <= slots.Last
 }
 
-// ChildMeta returns the first Meta of the child's replica that is on the same node as a replica of the parent; nil:
-// there is none.
+// ChildMeta returns the initial Meta of the new shard's replica that a split creates on the same node as the given
+// replica of the parent. It returns nil if the split gives that node no replica. All replicas that the split lists
+// start as voters, since each already has the data.
 func (s *Split) ChildMeta(parent katakv.ReplicaID) *Meta {
 	i := slices.IndexFunc(s.Replicas, func(h SplitReplica) bool { return h.Parent == parent })
 	if i < 0 {

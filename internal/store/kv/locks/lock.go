@@ -33,7 +33,7 @@ func lockHash(database uint8, key []byte) uint32 {
 	return crc32.Update(uint32(database), layout.Castagnoli, key)
 }
 
-// Add adds a key during the trial run of a participant. Call Seal after the last one.
+// Add adds a key to the lock while the participant's commands have their [Trial] run. Call Seal after the last key.
 func (l *Lock) Add(s katakv.Slot, database uint8, key []byte) {
 	l.addSlot(s)
 	l.keys = append(l.keys, lockHash(database, key))
@@ -45,8 +45,10 @@ func (l *Lock) AddDatabase(database uint8) {
 	l.databases |= 1 << database
 }
 
-// AddFlush adds all keys of a database in some slots, or those of all databases.
+// AddFlush extends a transaction's lock for FLUSHDB: it covers all keys of a database in some slots, including absent
+// ones. With all set, as for FLUSHALL, it covers every database.
 func (l *Lock) AddFlush(slots slot.Range, database uint8, all bool) {
+	// The order matters: addSlot initializes the slot range only while the lock is still empty.
 	l.addSlot(slots.First)
 	l.databases |= 1 << database
 	if all {
@@ -68,8 +70,9 @@ func (l *Lock) Seal() {
 	l.keys = slices.Compact(l.keys)
 }
 
-// MayBeAwaitedBy reports whether a transaction may wait until the holder of the lock has finished. Otherwise it has to
-// release its own locks: so no two transactions wait for each other.
+// MayBeAwaitedBy reports whether the transaction id, whose priority is repeats, may wait until the holder of the lock
+// has finished. Otherwise it must abort and release its own locks. Only the higher priority waits, and ids break ties.
+// This total order rules out a cycle of waiting transactions, and so a deadlock (the wait-die scheme).
 func (l *Lock) MayBeAwaitedBy(id txn.ID, repeats uint64) bool {
 	switch {
 	case repeats != l.Repeats:
@@ -102,8 +105,9 @@ func (all Table) Position(home katakv.Slot, id txn.ID) int {
 	return slices.IndexFunc(all, func(l *Lock) bool { return l.Home == home && l.Holder == id })
 }
 
-// OfKey returns the lock of a key, or nil. It goes through all participants: there is one for each transaction under
-// way.
+// OfKey returns the lock that a prepared cross-shard transaction holds on a key or on its whole database, or nil. Locks
+// store only hashes, so a collision makes an unrelated key wait needlessly. The search is linear in the shard's
+// prepared participants: there is one for each transaction in progress.
 func (all Table) OfKey(database uint8, key []byte) *Lock {
 	hash := lockHash(database, key)
 	for _, l := range all {
@@ -129,7 +133,8 @@ func (all Table) From(s katakv.Slot) bool {
 	return all.InSlots(slot.Range{First: s, Last: katakv.SlotCount - 1}) != nil
 }
 
-// Read reads the locks of all participants that the engine holds for some slots.
+// Read rebuilds the in-memory lock table for some slots from the stored records of prepared participants, as when a
+// replica is opened. Locks have no records of their own. Commit decisions share the key range, and are skipped.
 func Read(r engine.Reader, slots slot.Range) (all Table, err error) {
 	err = layout.ScanAll(r, layout.SlotSpan(layout.PrefixTransaction, slots), func(key, value []byte) error {
 		if key[layout.SlotKeyBytes] != SubPrepared {

@@ -65,7 +65,9 @@ type Trial struct {
 	Level12 bool
 }
 
-// FeatureLevel returns the level at which a leader with the given one repeats the trial.
+// FeatureLevel returns the feature level at which a committed participant must be executed, given the leader's present
+// level. The cluster may have been upgraded since the trial run. The result stays on the trial's side of level 12,
+// which changes the results of some commands, so the writes still match the replies of the trial.
 func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 	if t.Level12 {
 		return max(present, feature.TrialLevel)
@@ -96,9 +98,13 @@ const (
 	level12Mark = 1 << 34
 )
 
-// Encode returns the record, with the operation that has prepared the participant.
+// Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
+// record has the inputs of the trial run, the lock, and the prepare operation op with the commands. From it, any later
+// leader can restore the lock, and execute the commands with the same results after the commit.
 func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
+	// The flag is a high bit of the count, which keeps the format readable for older programs. They only compare the
+	// count with zero, so zero must stay zero.
 	if p.Level12 && changes > 0 {
 		changes |= level12Mark
 	}
@@ -115,7 +121,9 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 
 var errPreparedFormat = errors.New("unknown format of a prepared transaction: upgrade this node")
 
-// DecodePrepared decodes the record of a participant. Only the operation aliases data.
+// DecodePrepared decodes the stored record of a prepared participant of a cross-shard transaction, including its lock.
+// key is the record's engine key, which holds the slot and the transaction id. The operation stays encoded until
+// [Prepared.Participant] is called. Only the operation aliases data, so the lock may be kept.
 func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	if !IsPreparedKey(key) || len(data) == 0 || data[0] != preparedVersion {
 		return p, errPreparedFormat
@@ -143,7 +151,8 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	return p, nil
 }
 
-// Participant decodes the operation that has prepared the participant.
+// Participant decodes the stored prepare operation, and parses it into the participant with its commands. The shard
+// needs those to execute the participant once the transaction has committed.
 func (p *Prepared) Participant() (*command.Operation, *txn.Participant, error) {
 	op, rest, err := command.DecodeOperation(p.operation)
 	if err != nil || len(rest) > 0 {
@@ -166,8 +175,9 @@ type Decision struct {
 	Slots []katakv.Slot
 }
 
-// Primary returns the primary participant's slot, for a transaction whose decision or applied record is stored in a
-// slot.
+// Primary returns the slot of the transaction's primary participant. stored is the slot in which d is stored. An
+// applied record lists only the primary's slot. A real decision lists several slots, and is stored by the primary
+// itself.
 func (d *Decision) Primary(stored katakv.Slot) katakv.Slot {
 	if len(d.Slots) == 1 {
 		return d.Slots[0]
@@ -202,7 +212,8 @@ func AbortedID(s katakv.Slot, id txn.ID) layout.RequestID {
 	return layout.RequestID{Slot: s, ID: appendTransactionID([]byte("\x00aborted"), id)}
 }
 
-// TransactionsIn returns how many prepared participants and decisions the engine holds for some slots.
+// TransactionsIn returns how many prepared participants and commit decisions the engine holds for some slots. Splits
+// and recovery use it to recompute [layout.Meta.Transactions].
 func TransactionsIn(r engine.Reader, slots slot.Range) (n int64, err error) {
 	err = r.Scan(layout.SlotSpan(layout.PrefixTransaction, slots), func(_, _ []byte) bool {
 		n++

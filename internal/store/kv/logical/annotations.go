@@ -12,14 +12,15 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Annotations say what change feeds need to know of an entry, and its effects do not show. Replicas ignore them. All
-// numbers are uvarints:
+// Annotations hold the facts about an entry that CDC needs but cannot derive from the effects. Replicas ignore them.
+// All numbers are uvarints:
 //
 //	number of participants  { node  number  shards  first record  end  first range  end }
 //	journaled (0 or 1)  { database  slot  creation  revision  incomplete (0 or 1)  length  edits }
 type Annotations struct {
 	Participants []AppliedParticipant
-	// Journaled says that edits has every change of an older list or stream, except those of its expiry.
+	// Journaled says that Edits has every change of the lists and streams that existed before the entry, except changes
+	// of their expiry.
 	Journaled bool
 	Edits     []ValueEdits
 }
@@ -40,7 +41,8 @@ type ValueEdits struct {
 	collection.Journal
 }
 
-// Encode returns nil if the annotations say nothing.
+// Encode returns the annotations as they are stored in the header of a log entry, for CDC: which cross-shard
+// transaction has made which effects, and the edits of lists and streams. It returns nil if there is nothing to store.
 func (a *Annotations) Encode() []byte {
 	if len(a.Participants) == 0 && !a.Journaled {
 		return nil
@@ -60,7 +62,8 @@ func (a *Annotations) Encode() []byte {
 	return data
 }
 
-// decodeAnnotations returns annotations that alias data.
+// decodeAnnotations decodes the CDC annotations of a log entry, which [Annotations.Encode] has written. The result
+// aliases data. The edits have no count: they continue to the end of data.
 func decodeAnnotations(data []byte) (a Annotations, err error) {
 	if len(data) == 0 {
 		return a, nil
@@ -87,7 +90,9 @@ func decodeAnnotations(data []byte) (a Annotations, err error) {
 	return a, nil
 }
 
-// transactionOf returns the transaction that has made an effect, if any. at must have counted all earlier effects.
+// transactionOf returns the cross-shard transaction that has made an effect, for its CDC event, or the zero value. The
+// annotations identify a participant's effects by position, with separate counts for records and range deletions. So it
+// must be called for every effect of the entry, in order: each call advances the counts in at.
 func (a *Annotations) transactionOf(at *EffectCount, kind layout.Effect, key []byte) cdc.CrossShard {
 	if kind == layout.EffectDeleteRange {
 		at.Ranges++
@@ -103,7 +108,8 @@ func (a *Annotations) transactionOf(at *EffectCount, kind layout.Effect, key []b
 	return cdc.CrossShard{}
 }
 
-// editsByValue has the edits of an entry that were not taken yet. It is nil unless the entry is journaled.
+// editsByValue has the edits of an entry's lists and streams that no event or patch has consumed yet. It is nil unless
+// the entry is journaled.
 type editsByValue map[layout.ValueID][]ValueEdits
 
 func (a *Annotations) byValue() editsByValue {
@@ -117,7 +123,9 @@ func (a *Annotations) byValue() editsByValue {
 	return all
 }
 
-// take returns the edits that lead to a record of the entry at index. ok is false if they are not known.
+// take removes and returns the journaled edits of a list or stream up to the record r, which the entry at index writes.
+// With them, a CDC consumer can repeat the change without reading the whole value. Later edits stay for the key's next
+// record in the same entry. ok is false if the edits are missing or incomplete, or if the entry has created the value.
 func (all editsByValue) take(
 	index katakv.Index, database uint8, key []byte, r *layout.Record,
 ) (_ collection.Edits, ok bool) {

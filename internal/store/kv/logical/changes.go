@@ -19,10 +19,11 @@ import (
 // The entries in a history hold effects on engine keys. What became of the clients' keys follows from them: whatever a
 // command changes of a value, it writes the key's record, which has the revision. So subkeys need not be looked at.
 
-// Changes calls visit for every change of a key that the entry at index has made, in order. The changes alias the
-// payload, and are valid only during the call.
+// Changes decodes the log entry at index into CDC events, and calls visit for each, in order. There is one for every
+// change of a key, for a shard split, and for each applied participant of a cross-shard transaction. The changes alias
+// the payload, and are valid only during the call.
 //
-// The query says what is wanted of them.
+// q selects the optional details to compute: changed elements, dumps and edits. Filtering by q is up to visit.
 func Changes(index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.KeyChange)) error {
 	e, err := decodeEffects(payload)
 	if err != nil || e.Flags&layout.EntryClockStep != 0 {
@@ -37,6 +38,7 @@ func Changes(index katakv.Index, payload []byte, q *cdc.Query, visit func(*cdc.K
 		return nil
 	}
 	d := describer{index: index, time: e.Stamp.Time, query: q, visit: visit}
+	// An event depends on other effects of the entry, such as expiry markers and subkeys, so those are collected first.
 	if d.expired, err = expiredIn(&e); err != nil {
 		return err
 	}
@@ -73,7 +75,11 @@ type describer struct {
 	visit       func(*cdc.KeyChange)
 }
 
+// add converts one effect of a log entry into CDC events: a key was set, deleted or expired, or a database was flushed.
+// Only effects on keys' records count, because every change of a value also writes its record. Internal databases and
+// the temporary staging keys of large copies are hidden from clients, and produce no events.
 func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
+	// This comes before any return, because transactionOf must count every effect.
 	transaction := d.annotations.transactionOf(&d.seen, kind, key)
 	if !layout.IsRecordKey(key) {
 		return nil
@@ -103,7 +109,9 @@ func (d *describer) add(kind layout.Effect, key, value []byte) (err error) {
 	return nil
 }
 
-// describe adds what the query asks for to a change that has written a record.
+// describe completes the CDC event c for a key whose record was written; data is the encoded record. c arrives as a
+// deletion, and becomes a KeySet event unless the record has already expired. The costly details (changed elements,
+// dump and edits) are added only if the query wants the event.
 func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	r, err := layout.DecodeRecord(data)
 	if err != nil || r.ExpiredAt(d.time) { // counts as deleted, like the first chunk of a collection being restored
@@ -129,7 +137,9 @@ func (d *describer) describe(c *cdc.KeyChange, data []byte) error {
 	return nil
 }
 
-// expiredIn returns the engine keys of the records whose expiry markers an entry deletes after their time.
+// expiredIn returns the engine keys of the records that a log entry deletes because they have expired, so that CDC can
+// report an expiry instead of a deletion. The effects of both look alike. A key has expired if the entry also deletes
+// its expiry marker, and the marker's time is not after the entry's time.
 func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
 	err = e.EachEffect(func(kind layout.Effect, key, _ []byte) error {
 		if kind != layout.EffectDelete || layout.PrefixOf(key) != layout.PrefixExpiry {
@@ -148,7 +158,9 @@ func expiredIn(e *layout.Entry) (keys map[string]bool, err error) {
 	return keys, err
 }
 
-// dumpOf returns the value of a record as by DUMP, or nil if it is not in the record alone.
+// dumpOf returns a key's value in the format of DUMP, for a CDC event. Events are decoded from the log entry alone, so
+// it returns nil if the record does not hold the whole value, as with a long string or a collection with subkeys. Types
+// that pack many elements into a subkey are dumped only if their Text function finds the whole value in the head.
 func dumpOf(r *layout.Record, now int64) []byte {
 	switch {
 	case r.Kind == layout.KindString:
@@ -163,11 +175,13 @@ func dumpOf(r *layout.Record, now int64) []byte {
 	return patch.DumpSmall(r.ValueType(), r.Size, r.Payload, now)
 }
 
-// eachFlushed calls visit for each database, up to last, whose records lie in a deleted span.
+// eachFlushed translates a range deletion of records, as made by FLUSHDB or FLUSHALL, back into databases. It calls
+// visit for each database with a number up to last whose records lie in the span, with the slots that were flushed.
 func eachFlushed(span engine.Span, last uint8, visit func(database uint8, slots slot.Range)) error {
 	if len(span.Start) < layout.SlotKeyBytes || len(span.End) < layout.SlotKeyBytes {
 		return fmt.Errorf("malformed range deletion from %x to %x", span.Start, span.End)
 	}
+	// Database 0 has a prefix of its own, and spans many slots. Every other database lies in a single slot.
 	if span.Start[0] == layout.PrefixRecord {
 		visit(0, slot.Range{First: layout.SlotOf(span.Start), Last: layout.SlotOf(span.End) - 1})
 		return nil
@@ -189,8 +203,9 @@ func decodeEffects(payload []byte) (layout.Entry, error) {
 	return layout.DecodeEntry(payload)
 }
 
-// WrittenKeys calls visit for each key that an entry has written or deleted; it may call it twice for one key. It
-// returns false if the entry may have changed any key of the shard.
+// WrittenKeys calls visit for each client key that a log entry has written or deleted, so that client-side caches can
+// be invalidated. It may visit a key twice. It returns false if the entry may have changed any key of the shard: a
+// flush, a split, a clock step, or an entry that cannot be decoded.
 func WrittenKeys(payload []byte, visit func(key []byte)) bool {
 	if len(payload) == 0 {
 		return true
@@ -224,6 +239,8 @@ type writtenSubkeys struct {
 	ranges        bool           // others were deleted as well
 }
 
+// add records that a log entry writes a subkey of the collection, or deletes it if value is nil. A later write of the
+// same subkey replaces the earlier one, so CDC reports only the net change.
 func (w *writtenSubkeys) add(name, value []byte) {
 	at, known := w.places[string(name)]
 	if known {
@@ -234,7 +251,8 @@ func (w *writtenSubkeys) add(name, value []byte) {
 	w.names, w.values = append(w.names, name), append(w.values, value)
 }
 
-// subkeysIn returns the subkeys that an entry has written. They alias its data.
+// subkeysIn collects the subkeys that a log entry writes or deletes, grouped by collection, so that CDC events can name
+// the changed elements. The names alias the entry's data.
 func subkeysIn(e *layout.Entry) (subkeysWritten, error) {
 	all := subkeysWritten{}
 	return all, e.EachEffect(func(kind layout.Effect, key, value []byte) error {
@@ -249,6 +267,7 @@ func subkeysIn(e *layout.Entry) (subkeysWritten, error) {
 		}
 		switch kind {
 		case layout.EffectPut:
+			// The copy is never nil, even for an empty value: nil stands for a deletion.
 			w.add(key[head:], append([]byte{}, value...))
 		case layout.EffectDelete:
 			w.add(key[head:], nil)
@@ -259,8 +278,10 @@ func subkeysIn(e *layout.Entry) (subkeysWritten, error) {
 	})
 }
 
-// describe adds to the change of a key which elements have changed, if these are all that changed, and not most of them
-// anyway. It leaves out collections that are new or packed, or have just become so large that they have subkeys.
+// describe adds the changed elements of a large collection to its CDC event c, and sets c.Partly, so that the consumer
+// need not read the whole value. r is the collection's new record. It adds nothing if the list might be incomplete, as
+// after a range deletion, or if the entry has written at least as many subkeys as the collection has elements. It also
+// leaves out collections that are new, are packed into their head, or have just been converted to subkeys.
 func (p subkeysWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 	kind := r.DataType().Elements
 	if kind == nil || r.Creation.Index() == c.Index || !kind.HasSubkeys(r.Payload) {
@@ -271,7 +292,7 @@ func (p subkeysWritten) describe(c *cdc.KeyChange, r *layout.Record) {
 	if w == nil && offset != 0 { // a clock step may have moved the expiry times of all fields
 		return
 	}
-	if w == nil { // only its expiry
+	if w == nil { // no subkey was written, so only the key's expiry has changed
 		w = &writtenSubkeys{}
 	}
 	if w.ranges || len(w.names) >= r.Size {

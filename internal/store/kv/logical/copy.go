@@ -13,9 +13,10 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
-// their subkeys. That includes expired records, unfinished collections, staging keys and the internal databases. A
-// large value becomes a replacement followed by updates, and is incomplete until the last one is applied.
+// CopyPatches returns one page, of about maxBytes, of the base copy for a standby cluster: key patches that rebuild all
+// records in some slots. Subkeys keep their names, so that later patches from the log apply to the copy. The copy
+// includes expired records, unfinished collections, staging keys and the internal databases. A large value becomes a
+// replacement followed by updates, and is incomplete until the last one is applied.
 //
 // Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
 func CopyPatches(
@@ -39,6 +40,7 @@ func CopyPatches(
 			span.Start = from
 		}
 		err := r.Scan(span, func(key, data []byte) bool {
+			// The cursor's subkey applies only to the record at which the previous page has stopped.
 			if !bytes.Equal(key, from) {
 				subkey = nil
 			}
@@ -63,7 +65,9 @@ type patchCopier struct {
 	failure error
 }
 
-// add adds the patch for a record and its subkeys from a name on, and reports whether the page can take more.
+// add appends the patch for one key to a page of a standby's base copy: the key's record and as many of its subkeys as
+// fit. subkey is the name at which to resume a value that the previous page has begun, or empty. add reports whether
+// the page can take more. When the page is full, it sets the resume cursor c.next.
 func (c *patchCopier) add(engineKey, data, subkey []byte) bool {
 	if c.left <= 0 {
 		c.next = command.AppendBytes(nil, engineKey)
@@ -76,6 +80,7 @@ func (c *patchCopier) add(engineKey, data, subkey []byte) bool {
 		return false
 	}
 	p := PatchOfRecord(database, key, &r)
+	// A resumed value is updated. Replacing it would delete the subkeys of the earlier pages.
 	if c.left -= p.Bytes(); len(subkey) > 0 {
 		p.Kind = patch.KindUpdate
 	}
@@ -85,6 +90,7 @@ func (c *patchCopier) add(engineKey, data, subkey []byte) bool {
 		span.Start = append(span.Start, subkey...)
 		c.failure = c.reader.Scan(span, func(key, value []byte) bool {
 			name := key[prefixBytes:]
+			// The first subkey is always taken, so that an oversized one cannot stall the copy.
 			if len(p.Subkeys) > 0 && len(name)+len(value) > c.left {
 				c.next = append(command.AppendBytes(nil, engineKey), name...)
 				return false

@@ -14,7 +14,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// Exported is a key with its value, of any database, or a chunk of a large collection.
+// Exported is one item of an [Export]: a key of any database with its value, or with one chunk of a large collection.
 type Exported struct {
 	Database   uint8
 	Key, Value []byte // valid only during the call of visit
@@ -56,8 +56,9 @@ func NewScriptsExport(view engine.Reader, meta *layout.Meta) *Export {
 	return e
 }
 
-// Next visits keys until visit returns false. The next call continues after that key. more is false at the end. Between
-// two calls, the export holds no other resource than the view.
+// Next visits the shard's unexpired keys with their values, for a backup or export, until visit returns false. A
+// collection with subkeys is visited as a series of chunks. The next call resumes after the last visited key or chunk.
+// more is false at the end. Between two calls, the export holds no other resource than the view.
 func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	for {
 		if goOn, err := e.chunks(visit); err != nil || !goOn {
@@ -71,9 +72,10 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 		err := e.view.Scan(e.spans[0], func(key, data []byte) bool {
 			out := Exported{Database: layout.DatabaseOf(key), Key: layout.ClientKey(key), Ends: true}
 			if slot.Internal(out.Database) && !e.scripts {
-				return true // they are in the manifest of a backup
+				return true // a backup stores scripts and functions in its manifest
 			}
 			r, err := layout.DecodeRecord(data)
+			// After a correction of the shard's clock, the stored expiry time may still lack its shift.
 			if e.step.Rebase(&r); err == nil && r.ExpiredAt(e.now) {
 				return true
 			}
@@ -113,7 +115,8 @@ func (e *Export) Next(visit func(*Exported) bool) (more bool, err error) {
 	}
 }
 
-// readLong returns the value of a long string.
+// readLong reads all chunks of a long string from the export's view, and returns the whole value. A read error is
+// returned as it is, whereas a missing chunk is left to JoinChunks, which reports it as corruption.
 func (e *Export) readLong(of layout.ValueID, size int) ([]byte, error) {
 	var failure error
 	value, err := layout.JoinChunks(0, size, func(number int) (chunk []byte) {
@@ -139,8 +142,9 @@ type opened struct {
 	offset int64
 }
 
-// open makes the chunks of a collection come next. The time offset of a hash is moved from its head into its subkeys,
-// so that the backup can be restored at any feature level.
+// open prepares the export of a collection with subkeys, whose chunks are visited next. offset is the shift that clock
+// steps have added to the expiry times of a hash's fields. It is moved from the hash's head into its subkeys, so that
+// the backup can be restored at any feature level.
 func (e *Export) open(out *Exported, chunk *patch.Chunk, subkeys engine.Span, offset int64) {
 	e.opened = &opened{out: *out, chunk: *chunk, subkeys: subkeys, head: len(subkeys.Start), offset: offset}
 	if offset != 0 {
@@ -148,7 +152,9 @@ func (e *Export) open(out *Exported, chunk *patch.Chunk, subkeys engine.Span, of
 	}
 }
 
-// chunks visits the remaining chunks of the open collection until visit returns false.
+// chunks exports the remaining subkeys of the collection in e.opened, if there is one, in chunks of about chunkBytes. A
+// large collection thus never has to fit in memory. It stops when visit returns false, and then returns false too. The
+// next call resumes at the following chunk.
 func (e *Export) chunks(visit func(*Exported) bool) (goOn bool, err error) {
 	for goOn = true; goOn && e.opened != nil; {
 		o := e.opened
@@ -159,6 +165,7 @@ func (e *Export) chunks(visit func(*Exported) bool) (goOn bool, err error) {
 				return false
 			}
 			name := key[o.head:]
+			// A clock step shifts a hash's expiry times by an offset in its head. The export has the final times.
 			if o.offset != 0 {
 				name, value = collection.ShiftSubkey(name, value, o.offset)
 			}

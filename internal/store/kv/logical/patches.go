@@ -16,8 +16,9 @@ import (
 // ErrUnknownSource is the error for an entry that renames a collection and was made below feature level 11.
 var ErrUnknownSource = errors.New("the entry renames a collection without naming the source")
 
-// Patches returns the net effect of the log entry at index as patches, which must be applied in order. They alias the
-// payload, and include staging keys, unfinished collections and the internal databases.
+// Patches converts the log entry at index into key patches, by which a standby cluster repeats its net effect. They
+// must be applied in order. They alias the payload, and include staging keys, unfinished collections and the internal
+// databases. Entries without effects, such as splits and Raft's empty entries, have no patches.
 func Patches(index katakv.Index, payload []byte) ([]patch.Patch, error) {
 	if len(payload) == 0 {
 		return nil, nil
@@ -67,11 +68,13 @@ func newConverter(index katakv.Index) *converter {
 	return &converter{index: index, at: make(map[string]int), values: make(map[layout.ValueID]*changedValue)}
 }
 
-// add takes the next effect. The converter keeps its slices.
+// add records the next effect of the entry that is being converted into key patches: a flush, or a write of a key's
+// record or of a subkey. Other effects, such as expiry markers, are ignored, because the shard that applies the patches
+// derives its own. The converter keeps the slices of w.
 func (c *converter) add(w *layout.Write) error {
 	switch {
 	case layout.IsRecordKey(w.Key) && w.Effect == layout.EffectDeleteRange:
-		// An entry has these before all other effects.
+		// Flushes precede all other effects of an entry, so their patches can come first.
 		return eachFlushed(engine.Span{Start: w.Key, End: w.Value}, slot.Indexes, func(db uint8, slots slot.Range) {
 			c.flushes = append(c.flushes, patch.Patch{Kind: patch.KindFlush, DB: db, Slots: slots})
 		})
@@ -83,6 +86,9 @@ func (c *converter) add(w *layout.Write) error {
 	return nil
 }
 
+// addRecord records the write or deletion of a key's record. Only the last one of each key is kept, because a patch
+// describes the net effect of the entry. w.Record is set for a pending write. For a write from an encoded entry, the
+// record is decoded from w.Value.
 func (c *converter) addRecord(w *layout.Write) error {
 	database, key, err := layout.SplitRecordKey(w.Key)
 	if err != nil {
@@ -104,10 +110,15 @@ func (c *converter) addRecord(w *layout.Write) error {
 	return nil
 }
 
+// addSubkey records an effect on a subkey, for the patch of the collection or long string to which it belongs. It also
+// recognizes renames. A rename moves no subkeys, so the entry marks it by deleting subkeys that never exist: one with
+// an empty name, and one under [layout.RenameMarkCreation] whose name holds the value's creation revision and the
+// source key.
 func (c *converter) addSubkey(w *layout.Write) {
 	of, name := layout.SplitSubkey(w.Key)
 	if of.Creation == layout.RenameMarkCreation && len(name) >= 8 {
 		of.Creation = katakv.Revision(binary.BigEndian.Uint64(name))
+		// After several renames, the first source is the key that the value had before the entry.
 		if v := c.value(of); !v.hasSource {
 			v.renamed, v.hasSource, v.source = true, true, name[8:]
 		}
@@ -121,6 +132,7 @@ func (c *converter) addSubkey(w *layout.Write) {
 	case w.Effect == layout.EffectDelete:
 		v.subkeys = append(v.subkeys, patch.SubkeyChange{Kind: patch.SubkeyDelete, Name: name})
 	default:
+		// In a range deletion, Value is the engine key of the end. A patch has only the name after the prefix.
 		end := w.Value[min(len(w.Key)-len(name), len(w.Value)):]
 		v.subkeys = append(v.subkeys, patch.SubkeyChange{Kind: patch.SubkeyDeleteRange, Name: name, Value: end})
 	}
@@ -135,7 +147,10 @@ func (c *converter) value(of layout.ValueID) *changedValue {
 	return v
 }
 
-// patches returns the flushes, then the renames of each slot, and then one patch for each of c.records, in their order.
+// patches returns the key patches for the effects that were added, in the order in which they must be applied: the
+// flushes, then the renames of each slot, and then one patch for each of c.records. A value that the entry has created
+// is replaced whole. An older value with subkeys gets an update with only the changed subkeys, so the rename that
+// brings it to its key must come first.
 func (c *converter) patches() ([]patch.Patch, error) {
 	first, rest := c.flushes, make([]patch.Patch, len(c.records))
 	renames := make(map[layout.ValueID]int) // positions in first, by database and slot
@@ -155,6 +170,7 @@ func (c *converter) patches() ([]patch.Patch, error) {
 		if !v.hasSource {
 			return nil, fmt.Errorf("key %.100q: %w", w.key, ErrUnknownSource)
 		}
+		// The renames within a slot share one patch, so that they can exchange keys.
 		at, known := renames[place]
 		if !known {
 			at, renames[place] = len(first), len(first)
@@ -168,8 +184,8 @@ func (c *converter) patches() ([]patch.Patch, error) {
 	return append(first, rest...), nil
 }
 
-// PatchOfRecord returns the patch that replaces a key's value with a record, without its subkeys. If r is nil, the
-// patch deletes the key.
+// PatchOfRecord returns the key patch that replaces a key's value with the record r. The caller adds the subkeys. If r
+// is nil, the patch deletes the key.
 func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 	if r == nil {
 		return patch.Patch{Kind: patch.KindDelete, DB: database, Key: key}
@@ -178,14 +194,16 @@ func PatchOfRecord(database uint8, key []byte, r *layout.Record) patch.Patch {
 		Kind: patch.KindReplace, DB: database, Key: key,
 		Type: r.ValueType(), Long: r.Kind == layout.KindLong, Size: r.Size, ExpireAt: r.ExpireAt,
 	}
+	// The payload of a long string holds only its size and creation revision, and the target assigns its own revisions.
 	if !p.Long {
 		p.Head = r.Payload
 	}
 	return p
 }
 
-// PendingPatches returns the patches for the writes of an entry that is not encoded and has no flushes, with the edits
-// in its annotations. The last patches belong to the returned records, in their order.
+// PendingPatches is like [Patches], for the writes that a cross-shard command has made in its sandbox. They are not
+// encoded as an entry, and must not include flushes. Updates of lists and streams get their edits from the annotations
+// a, for the CDC of the shard that applies them. The last patches correspond one to one to the returned records.
 func PendingPatches(index katakv.Index, list []layout.Write, a Annotations) ([]patch.Patch, []WrittenRecord, error) {
 	c := newConverter(index)
 	for i := range list {

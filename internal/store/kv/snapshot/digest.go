@@ -21,7 +21,9 @@ type Digest struct {
 	Bytes int64
 }
 
-// NewDigest reads the whole state of shard from r, which should be a snapshot.
+// NewDigest computes the checksum by which the replicas of a shard are compared. It reads the shard's whole state from
+// r, which should be a snapshot. The replica id is zeroed, because it is the only field in which replicas differ at the
+// same applied index.
 func NewDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
 	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
@@ -38,8 +40,8 @@ func Checksum(r engine.Reader, shard katakv.ShardID) (sum uint64, applied katakv
 }
 
 // ContentDigest is like [NewDigest], but leaves out what only replicas need: their ids, the Raft term and
-// configuration, the feature level, and the stored history. So a copy with the changes behind it has the same digest as
-// a later copy.
+// configuration, the feature level, and the stored history. An archived copy onto which the later changes were replayed
+// thus has the same digest as a later copy, which is how restores are verified.
 func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
 	meta, err := layout.ReadMeta(r, shard)
 	if err != nil {
@@ -57,7 +59,8 @@ func ContentDigest(r engine.Reader, shard katakv.ShardID) (Digest, error) {
 	return d.add(r, shard, &meta, layout.SlotSpans(*meta.Slots))
 }
 
-// add returns d extended by the keys in some spans, with meta in place of the shard's stored Meta.
+// add returns d with its checksum and size extended by all engine keys and values in some spans. It hashes meta in
+// place of the shard's stored Meta, so that the caller can blank the fields that differ between replicas.
 func (d Digest) add(r engine.Reader, shard katakv.ShardID, meta *layout.Meta, spans []engine.Span) (Digest, error) {
 	own := layout.MetaKey(shard, layout.SubMeta)
 	var buf []byte

@@ -60,7 +60,8 @@ func NewInstaller(
 // Slots returns the slots of the snapshot; nil for the meta shard.
 func (in *Installer) Slots() *slot.Range { return in.slots }
 
-// Add takes the next chunk of the stream. It does not keep data. After an error only Abort may be called.
+// Add parses the next chunk of a snapshot stream, and stages its records in the engine. It does not keep data. The
+// first error is permanent: after it, only Abort may be called.
 func (in *Installer) Add(data []byte) error {
 	if in.failed != nil {
 		return in.failed
@@ -114,6 +115,8 @@ func (in *Installer) Abort() {
 	in.ingestion.Abort()
 }
 
+// add parses and stages all complete elements of a snapshot stream in the next chunk. A chunk may end anywhere, so an
+// incomplete element is kept in in.partial, and the following chunk is appended to it.
 func (in *Installer) add(data []byte) error {
 	if len(in.partial) > 0 {
 		in.partial = append(in.partial, data...)
@@ -136,7 +139,9 @@ func (in *Installer) add(data []byte) error {
 	return nil
 }
 
-// take decodes one element from the front of data and returns its length, or 0 if the element is not complete yet.
+// take consumes one element from the front of a snapshot stream: the version byte, an engine record, which it stages,
+// or the end marker, which is a key of length zero. It returns the element's length, or 0 if more bytes are needed.
+// Lengths are checked against limits first, so a corrupt stream cannot make the installer buffer without bound.
 func (in *Installer) take(data []byte) (int, error) {
 	if !in.started {
 		if data[0] != streamVersion {
@@ -159,6 +164,7 @@ func (in *Installer) take(data []byte) (int, error) {
 	key := data[n : n+keyBytes]
 	n += keyBytes
 	limit := uint64(maxStreamValueBytes)
+	// A block of the change log may hold a whole log entry, which can be larger than any value.
 	if key[0] == layout.PrefixHistory {
 		limit = history.MaxBlockBytes
 	}
@@ -175,6 +181,9 @@ func (in *Installer) take(data []byte) (int, error) {
 	return n, nil
 }
 
+// takeEnd consumes the end of a snapshot stream: the end marker in data[:n], and the CRC-64 of everything up to and
+// including that marker. If the checksum matches, it marks the stream as ended. It returns the bytes consumed, or 0 if
+// the checksum has not arrived completely.
 func (in *Installer) takeEnd(data []byte, n int) (int, error) {
 	const sumBytes = 8
 	if len(data) < n+sumBytes {
@@ -188,7 +197,8 @@ func (in *Installer) takeEnd(data []byte, n int) (int, error) {
 	return n + sumBytes, nil
 }
 
-// takeLength decodes a length; n is 0 if its last byte is still to come.
+// takeLength decodes a uvarint length in a snapshot stream, and rejects one above limit. n is the number of bytes
+// consumed, or 0 if more are needed.
 func takeLength(data []byte, limit uint64) (length, n int, err error) {
 	value, n := binary.Uvarint(data)
 	if n < 0 || value > limit || (n == 0 && len(data) >= binary.MaxVarintLen64) {
@@ -197,7 +207,9 @@ func takeLength(data []byte, limit uint64) (length, n int, err error) {
 	return int(value), n, nil
 }
 
-// record checks that a record is valid and belongs to the shard, and stages it. The ingestion checks spans and order.
+// record validates one engine record of an incoming snapshot, and stages it. A malformed record thus fails the
+// transfer, instead of the replica that later reads it. The ingestion checks that keys are ascending and within the
+// shard's spans. The shard's Meta arrives with the sender's replica id, which is replaced by the receiver's.
 func (in *Installer) record(key, value []byte) error {
 	switch {
 	case layout.IsRecordKey(key):

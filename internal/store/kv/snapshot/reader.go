@@ -48,7 +48,8 @@ func NewCopyReader(s engine.Snapshot, shard katakv.ShardID) (*Reader, error) {
 	return newStream(s, shard, true)
 }
 
-// newStream begins the stream of a shard's state. A copy (isCopy) lacks the history of changes.
+// newStream returns a reader that streams a shard's state from the engine snapshot s. With isCopy set, the stream is a
+// base copy for the archive instead of a Raft snapshot: it omits the change log, and its Meta says that there is none.
 func newStream(s engine.Snapshot, shard katakv.ShardID, isCopy bool) (*Reader, error) {
 	meta, err := layout.ReadMeta(s, shard)
 	if err != nil {
@@ -84,7 +85,9 @@ func (r *Reader) Next(maxBytes int) (data []byte, final bool, err error) {
 	return data, r.ended && len(r.pending) == 0, nil
 }
 
-// fill reads from the first remaining span, or appends the end of the stream if there is none.
+// fill encodes further records of the first remaining span into r.pending, until that holds maxBytes or the span ends.
+// The next call resumes after the last encoded key. When no span is left, it appends the end marker and the stream's
+// checksum.
 func (r *Reader) fill(maxBytes int) error {
 	if len(r.spans) == 0 {
 		r.pending = append(r.pending, 0)
@@ -95,6 +98,7 @@ func (r *Reader) fill(maxBytes int) error {
 	}
 	stopped := false
 	err := r.snapshot.Scan(r.spans[0], func(key, value []byte) bool {
+		// A base copy has no change log. So it omits the timelines, and has a Meta whose History is cleared.
 		if r.isCopy && key[0] == layout.PrefixMeta && key[len(key)-1] == layout.SubTimelines {
 			return true
 		}

@@ -23,7 +23,8 @@ func (m *Pool) NewCache() *Cache {
 	return c
 }
 
-// Clear forgets everything.
+// Clear empties the cache in constant time, by giving it a new generation. The pages of the old one become unreachable,
+// and the pool evicts them eventually.
 func (c *Cache) Clear() {
 	if c != nil {
 		c.pool.generations++
@@ -38,7 +39,9 @@ func (c *Cache) pagesOf(of layout.ValueID) []pageRef {
 	return c.pool.pagesOf(collectionID{c.generation, of})
 }
 
-// Get returns a copy of a subkey's value. known reports whether the cache can tell if the subkey exists.
+// Get looks up a subkey of a collection in the leader's cache, and returns a copy of its value. A cached page holds all
+// subkeys of its range, so it also proves absence. known is false if no page covers the name: the caller must then read
+// the engine.
 func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known bool) {
 	_, p := locate(c.pagesOf(of), name, false)
 	if p == nil {
@@ -51,8 +54,9 @@ func (c *Cache) Get(of layout.ValueID, name []byte) (value []byte, found, known 
 	return slices.Clone(value), found, true
 }
 
-// Last returns the last subkey whose name lies in [from, to), valid until the next call. It returns false if that is
-// not in the page below to: the caller must scan then.
+// Last returns the last subkey of a collection whose name lies in [from, to), if the leader's cache has it. The slices
+// are valid until the next call. It looks only in the page that covers the names just below to. So false does not mean
+// that there is no such subkey: the caller must then scan.
 func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, found bool) {
 	_, p := locate(c.pagesOf(of), to, true)
 	if p == nil {
@@ -63,6 +67,7 @@ func (c *Cache) Last(of layout.ValueID, from, to []byte) (name, value []byte, fo
 		return nil, nil, false
 	}
 	c.pool.recent.MoveToFront(p.use)
+	// Hits earn the credit that page loads spend, see loadCost.
 	c.credit = min(c.credit+hitCredit, maxCredit)
 	name, value = p.subkey(i - 1)
 	return name, value, !less(name, from)
@@ -84,7 +89,9 @@ func (c *Cache) Undo(w *layout.Write, read func(key []byte) (value []byte, prese
 	}
 }
 
-// affected returns the page that a write changes, if any. For a range deletion it drops the collection instead.
+// affected returns the cached page that covers the subkey of a write, with its index among the collection's pages and
+// the subkey's name. p is nil if there is no page to update. For a range deletion it evicts all pages of the collection
+// instead, so p is nil then too.
 func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
 	if c == nil || !layout.IsSubkey(w.Key) {
 		return 0, nil, nil
@@ -98,7 +105,8 @@ func (c *Cache) affected(w *layout.Write) (i int, p *page, name []byte) {
 	return i, p, name
 }
 
-// update sets or deletes a subkey in the page at an index.
+// update applies the write of a subkey, or its deletion if present is false, to the cached page p. i is the index of p
+// among its collection's pages. A page that grows too large is split, and an empty one is merged into a neighbour.
 func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 	m := c.pool
 	switch {
@@ -108,6 +116,7 @@ func (c *Cache) update(i int, p *page, name, value []byte, present bool) {
 			m.absorb(p.of, i)
 		}
 	case len(name)+len(value) > maxSubkeyBytes:
+		// The subkey is too large to cache. A page must hold all subkeys of its range, so the whole page is dropped.
 		m.remove(p)
 	default:
 		if p.set(name, value); len(p.cells) > maxPageSubkeys || p.live > maxPageBytes {

@@ -44,15 +44,18 @@ func (p *page) subkey(i int) (name, value []byte) {
 	return p.data[c.at:middle:middle], p.data[middle:end:end]
 }
 
-// orderOf returns the first eight bytes of a name as a number. Names with different numbers sort like these, so most
-// steps of a search read no names, each of which would miss the CPU's cache.
+// orderOf returns the first eight bytes of a subkey's name as a number (an abbreviated key). If the numbers of two
+// names differ, the names sort in the same order. So most steps of a search read no names, each of which would miss the
+// CPU's cache.
 func orderOf(name []byte) uint64 {
 	var first [8]byte
 	copy(first[:], name)
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// search returns how many subkeys have smaller names, and whether the next one has this name.
+// search finds a subkey in a cached page by binary search. It returns the position at which the name is or would be
+// inserted, and whether it is there. It compares the 8-byte prefixes in the cells first, and reads a full name, which
+// costs a CPU cache miss, only if the prefixes are equal.
 func (p *page) search(name []byte) (i int, found bool) {
 	order, high := orderOf(name), len(p.cells)
 	for i < high {
@@ -74,6 +77,8 @@ func (p *page) search(name []byte) (i int, found bool) {
 	return i, false
 }
 
+// set inserts or replaces a subkey in a cached page. A value of the same length is overwritten in place, which leaves
+// no garbage in the page's buffer.
 func (p *page) set(name, value []byte) {
 	i, found := p.search(name)
 	if found {
@@ -86,6 +91,8 @@ func (p *page) set(name, value []byte) {
 	p.insert(i, name, value)
 }
 
+// insert adds a subkey at position i of a cached page. When the buffer is full, it is compacted with 50 % to spare,
+// which drops the bytes of replaced subkeys and amortizes the copying.
 func (p *page) insert(i int, name, value []byte) {
 	size := len(name) + len(value)
 	if len(p.data)+size > cap(p.data) {
@@ -100,7 +107,9 @@ func (p *page) remove(i int) {
 	p.cells = slices.Delete(p.cells, i, i+1)
 }
 
-// compact copies the subkeys to new memory with some spare bytes.
+// compact copies the subkeys of a cached page to a new buffer with spare extra bytes, which drops the bytes of deleted
+// and replaced subkeys. It recounts p.live, because split and load call it on a page that still shares another page's
+// buffer.
 func (p *page) compact(spare int) {
 	p.live = 0
 	for _, c := range p.cells {
@@ -114,7 +123,8 @@ func (p *page) compact(spare int) {
 	p.data = data
 }
 
-// split moves the upper half of the subkeys to a new page.
+// split moves the upper half of an oversized cached page to a new page, and returns that. Both halves are compacted, so
+// that they no longer share a buffer. The caller adds the new page to the pool.
 func (p *page) split() *page {
 	half := len(p.cells) / 2
 	name, _ := p.subkey(half)
@@ -125,10 +135,12 @@ func (p *page) split() *page {
 	return upper
 }
 
-// scan visits the page's subkeys in a range, and returns false as soon as visit does.
+// scan visits the cached page's subkeys that lie in a range, in the range's direction. It returns false as soon as
+// visit does. True means that the caller may continue with the next page.
 func (p *page) scan(r Range, visit Visitor) bool {
 	i, _ := p.search(r.start())
 	step := 1
+	// A descending scan starts at r.To, which is exclusive.
 	if r.Down {
 		i, step = i-1, -1
 	}

@@ -18,7 +18,7 @@ type Pool struct {
 	recent      list.List // of all pages, the most recently scanned first
 	generations uint64
 	scratch     page // buffers for loads
-	// last repeats an entry of pages, or the lack of one: a command asks for the same collection many times.
+	// last caches the latest lookup in pages, even a failed one: a command looks up the same collection many times.
 	last struct {
 		of    collectionID
 		pages []pageRef
@@ -61,9 +61,11 @@ func NewPool(maxBytes int) *Pool {
 	return &Pool{maxBytes: min(maxBytes, MaxBytes), pages: make(map[collectionID][]pageRef)}
 }
 
-// locate returns the page that covers a name, or the names just below it if below is set. If there is none, p is nil
-// and i is where it belongs.
+// locate finds the cached page whose range [from, to) covers a subkey name, among the sorted pages of a collection.
+// With below set, it finds the page that covers the names just below name, where a descending scan starts. If there is
+// no such page, p is nil, and i is the index at which it would be inserted.
 func locate(pages []pageRef, name []byte, below bool) (i int, p *page) {
+	// Compare(a, name) >= beyond means a > name, or a >= name with below. So from < name <= to is the test with below.
 	beyond := 1
 	if below {
 		beyond = 0
@@ -85,10 +87,12 @@ func (m *Pool) add(i int, p *page) {
 	m.charge(p)
 }
 
+// remove evicts a page from the subkey cache: from its collection's list, from the LRU list, and from the count of used
+// bytes.
 func (m *Pool) remove(p *page) {
 	pages := m.pagesOf(p.of)
 	i, _ := locate(pages, p.from, false)
-	if pages = slices.Delete(pages, i, i+1); len(pages) < cap(pages)/4 { // spare capacity is not charged
+	if pages = slices.Delete(pages, i, i+1); len(pages) < cap(pages)/4 { // free spare capacity: m.bytes omits it
 		pages = slices.Clone(pages)
 	}
 	m.setPages(p.of, pages)
@@ -96,7 +100,9 @@ func (m *Pool) remove(p *page) {
 	m.bytes -= p.charged
 }
 
-// absorb removes the page at an index if it is empty and a neighbour can take over its range.
+// absorb merges a collection's i-th cached page into an adjoining page, if the i-th page is empty. The neighbour takes
+// over its range, so the cache still knows that the range has no subkeys. Without this, each scan of a queue would pass
+// all pages that earlier pops have emptied. An index out of range is ignored.
 func (m *Pool) absorb(of collectionID, i int) {
 	pages := m.pagesOf(of)
 	if i < 0 || i >= len(pages) || len(pages[i].cells) > 0 {

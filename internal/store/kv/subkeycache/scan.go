@@ -39,7 +39,10 @@ type Visitor = func(name, value []byte) bool
 // Source scans a collection without the cache.
 type Source func(Range, Visitor) error
 
-// Scan visits the same subkeys as source would.
+// Scan visits the subkeys of a collection in a range, with the same result as source, which reads without the cache. It
+// serves them from cached pages as far as it can, and continues with source at the first gap. It loads a missing page
+// only if the cache has enough credit, which scans earn and loads spend. So a working set that exceeds the pool does
+// not cause a load for every scan. Unbounded ranges bypass the cache.
 func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) error {
 	if c == nil || len(r.From) == 0 || r.To == nil {
 		return source(r, visit)
@@ -70,14 +73,18 @@ func (c *Cache) Scan(of layout.ValueID, r Range, source Source, visit Visitor) e
 	return nil
 }
 
-// load reads a page around the start of a range, and inserts it at an index.
+// load fills a gap in the cache after a scan has missed. It reads subkeys on both sides of the start of r from source,
+// and inserts them as the collection's i-th page. The page's range covers only names for which it has all subkeys. If
+// that range is empty, nothing is inserted.
 func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 	m, pages, from, to := c.pool, c.pagesOf(of), r.From, r.To
+	// Read beyond r, for later scans, but stay among the names with the same first byte, such as one level of a tree.
 	if !r.Tight {
 		if from = from[:1]; len(to) > 1 && to[0] < math.MaxUint8 {
 			to = []byte{to[0] + 1}
 		}
 	}
+	// Pages must not overlap.
 	if i > 0 && less(from, pages[i-1].to) {
 		from = pages[i-1].to
 	}
@@ -101,6 +108,7 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 	p.compact(0)
 	p.use = m.recent.PushFront(p)
 	m.add(i, p)
+	// An empty page must not adjoin another one. The order is descending, because a merge shifts the later indexes.
 	for at := i + 1; at >= i-1; at-- {
 		m.absorb(p.of, at)
 	}
@@ -108,8 +116,9 @@ func (c *Cache) load(of layout.ValueID, i int, r Range, source Source) error {
 	return nil
 }
 
-// read appends the first subkeys of a range to the scratch page. It returns the bound up to which they are complete:
-// end, unless it has stopped early.
+// read collects one side of a page that is being loaded: it appends the first subkeys of r, in the direction of r, to
+// the pool's scratch page. It stops at the limits of a load, or at a subkey that is too large to cache. It returns the
+// bound up to which the scratch page has all subkeys, which is end unless it has stopped early.
 func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err error) {
 	p := &c.pool.scratch
 	cells, live, complete := len(p.cells), p.live, true
@@ -127,6 +136,7 @@ func (c *Cache) read(r Range, end []byte, source Source) (bound []byte, err erro
 	case len(p.cells) == cells:
 		return r.start(), err
 	}
+	// An upper bound is exclusive, so it is the next possible name after the last subkey.
 	if bound, _ = p.subkey(len(p.cells) - 1); !r.Down {
 		bound = append(bound, 0)
 	}

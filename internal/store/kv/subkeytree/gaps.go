@@ -22,7 +22,9 @@ type Gaps struct {
 	Passed int
 }
 
-// Trim removes the known gap from the beginning of an iteration. The result may end before it starts.
+// Trim shortens the span of a scan over subkeys, so that the scan starts after a range that the pending entry is known
+// to have emptied. Repeated pops then do not step over all earlier deletions again. down is set for a descending scan,
+// which starts at span.End. The result may end before it starts.
 func (g *Gaps) Trim(span engine.Span, down bool) engine.Span {
 	for _, gap := range g.spans {
 		switch {
@@ -35,7 +37,9 @@ func (g *Gaps) Trim(span engine.Span, down bool) engine.Span {
 	return span
 }
 
-// Add records that an iteration through a span has found no subkey before first.
+// Add records a range that the pending entry has emptied, so that later scans can skip it. The range reaches from where
+// a scan of span has started to first, the first subkey that the scan has found, exclusively. The new gap replaces
+// those that start within it, and only the newest maxGaps are kept.
 func (g *Gaps) Add(span engine.Span, down bool, first []byte) {
 	gap := engine.Span{Start: bytes.Clone(span.Start), End: bytes.Clone(first)}
 	if down {
@@ -50,10 +54,12 @@ func (g *Gaps) Fill(key []byte) {
 	g.spans = slices.DeleteFunc(g.spans, func(gap engine.Span) bool { return gap.Contains(key) })
 }
 
-// Remainder returns what is left of a span outside the deleted ones, in the order of an iteration. It sorts deleted,
-// which must all overlap the span.
+// Remainder subtracts unapplied range deletions from the span of a scan. It returns the pieces that must still be read
+// from the engine, in the order of the scan: descending if down is set. It sorts deleted, whose spans must all overlap
+// span.
 func Remainder(span engine.Span, deleted []engine.Span, down bool) (spans []engine.Span) {
 	slices.SortFunc(deleted, func(a, b engine.Span) int { return bytes.Compare(a.Start, b.Start) })
+	// The sentinel at span.End yields the piece after the last deletion.
 	for _, d := range append(deleted, engine.Span{Start: span.End}) {
 		if bytes.Compare(span.Start, d.Start) < 0 {
 			spans = append(spans, engine.Span{Start: span.Start, End: d.Start})

@@ -40,7 +40,8 @@ type Merge struct {
 	Stopped bool
 }
 
-// Run merges the cursors with what r holds in some spans, which must be in the order of the iteration.
+// Run visits a collection's subkeys in order, as commands must see them: those that r stores in some spans, overlaid by
+// the unapplied writes of the cursors. The spans must be in the order of the iteration. Without spans, r is not used.
 func (m *Merge) Run(r engine.Reader, spans ...engine.Span) error {
 	scan := engine.Reader.Scan
 	if m.Down {
@@ -51,6 +52,7 @@ func (m *Merge) Run(r engine.Reader, spans ...engine.Span) error {
 			return err
 		}
 	}
+	// Writes may remain that sort after the last stored subkey.
 	m.upTo(nil)
 	return nil
 }
@@ -62,7 +64,9 @@ func (m *Merge) stored(key, value []byte) bool {
 	return !m.Stopped
 }
 
-// upTo visits the writes up to a key, or all if it is nil. It reports whether one has replaced or deleted that key.
+// upTo advances the merge of unapplied writes with stored subkeys. It visits the writes that come before the stored
+// subkey key in the iteration, or that have that key, and skips deletions. A nil key visits all remaining writes. It
+// reports whether a write has replaced or deleted key, in which case the caller must skip the stored value.
 func (m *Merge) upTo(key []byte) (replaced bool) {
 	for !m.Stopped && !replaced {
 		next := first(m.Cursors, m.Down)
@@ -90,8 +94,9 @@ func before(a, b []byte, down bool) bool {
 	return bytes.Compare(a, b) < 0
 }
 
-// first returns the next subkey of all cursors, or nil if they are empty. Of equal keys, the one in the first cursor
-// counts.
+// first returns the write that comes next in a merge of several cursors, without consuming it, or nil if they are
+// exhausted. For equal keys the earliest cursor wins, because the cursors are ordered from the newest writes to the
+// oldest.
 func first(cursors []*Cursor, down bool) *Subkey {
 	var next *Subkey
 	for _, c := range cursors {
@@ -121,7 +126,8 @@ func NewCursor(from *Tree, span engine.Span, down bool) *Cursor {
 	return &Cursor{from: from, span: span, down: down, each: 1}
 }
 
-// next returns the first subkey, or nil if there is none.
+// next returns the cursor's current subkey without consuming it, or nil at the end. It reads another batch from the
+// tree when necessary.
 func (c *Cursor) next() *Subkey {
 	if len(c.taken) == 0 && c.each > 0 && c.from != nil {
 		c.take()
@@ -139,12 +145,16 @@ func (c *Cursor) skip(key []byte) {
 	}
 }
 
+// take reads the cursor's next batch of subkeys from the B-tree, and shrinks c.span to the unread rest. The tree
+// iterates only by callback, so a cursor needs batches. They double in size up to maxTaken, since most scans stop after
+// a few subkeys.
 func (c *Cursor) take() {
 	if cap(c.buf) < c.each {
 		c.buf = make([]Subkey, c.each)
 	}
 	c.taken = c.buf[:0]
 	visit := func(p Subkey) bool {
+		// DescendLessOrEqual includes its pivot, but the end of a span is exclusive.
 		if c.down && bytes.Equal(p.Key, c.span.End) {
 			return true
 		}

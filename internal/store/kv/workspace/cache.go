@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// keyCache holds the keys of a [Workspace] as they are before its open group.
+// keyCache holds the keys of a [Workspace] as they were before the open group of commands began to write.
 type keyCache struct {
 	keys map[kv.UsedKey]*cachedKey
 	// owners has the key of each collection and long string that the open group has read.
@@ -64,6 +64,8 @@ const (
 	maxKeptSubkeys, maxKeptSubkeyBytes = 2048, 4 << 20
 )
 
+// newCachedKey returns the workspace's cache entry for a key's encoded record, which comes from a leader or a local
+// replica. Nil data means that the key is absent. No subkeys are cached yet.
 func newCachedKey(id kv.UsedKey, data []byte) (*cachedKey, error) {
 	k := &cachedKey{id: id, data: data}
 	if data == nil {
@@ -88,7 +90,9 @@ func (k *cachedKey) putSubkey(key, value []byte, present bool) {
 	k.subkeyBytes += len(key) + len(value) - len(old.Key) - len(old.Value)
 }
 
-// cover records that k.subkeys has all subkeys in a span.
+// cover records that the workspace has cached all subkeys of this key within a span, so a name that is missing there is
+// absent and needs no fetch. It merges the span with the covered spans that it overlaps or touches, which keeps
+// k.covered sorted and disjoint.
 func (k *cachedKey) cover(span engine.Span) {
 	if bytes.Compare(span.Start, span.End) >= 0 {
 		return
@@ -106,7 +110,9 @@ func (k *cachedKey) cover(span engine.Span) {
 	k.covered = slices.Replace(k.covered, first, end, span)
 }
 
-// divide returns the covered beginning of a walk through a span, and the rest. Either may be empty.
+// divide splits the span of a scan over a key's subkeys in two. known is the part at the start of the scan for which
+// the workspace has cached all subkeys. rest is the remainder, which a local replica or a fetch must supply. A
+// descending scan (down) starts at span.End. Either part may be empty.
 func (k *cachedKey) divide(span engine.Span, down bool) (known, rest engine.Span) {
 	if down {
 		border := span.End
@@ -140,7 +146,8 @@ func (w *Workspace) CachedBytes() (n int) {
 	return n
 }
 
-// Revision returns the revision of a key that the workspace has kept or fetched; zero if the key is absent.
+// Revision returns the revision of a key in the workspace's cache; zero if the key is cached as absent. known is false
+// if the key is not cached, was only read from a local replica, or has a write whose commit is pending.
 func (w *Workspace) Revision(key kv.UsedKey) (revision katakv.Revision, known bool) {
 	k := w.cache.keys[key]
 	if known = k != nil && !k.pending && !k.local; known && k.record != nil {
@@ -149,8 +156,9 @@ func (w *Workspace) Revision(key kv.UsedKey) (revision katakv.Revision, known bo
 	return revision, known
 }
 
-// read returns the state of a key before the open group, and adds it to the group's reads. It returns nil if the key
-// has to be fetched.
+// read returns the state that a key had before the open group of cross-shard commands, and adds the key to the read set
+// that the commit validates. Later reads in the group return the same state, so all its commands see one version. It
+// returns nil if the key has to be fetched from its leader.
 func (w *Workspace) read(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	if r := w.group.byKey[id]; r != nil {
 		return r.key, nil
@@ -161,19 +169,23 @@ func (w *Workspace) read(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	}
 	r := &keyRead{key: k}
 	w.cache.keys[id], w.group.byKey[id], w.group.reads = k, r, append(w.group.reads, r)
+	// The engine key of a subkey has the value's creation revision but not the client's key, so reads need this map.
 	if k.record != nil && k.record.Creation != 0 {
 		w.cache.owners[k.value()] = k
 	}
 	return k, nil
 }
 
-// newest returns the cached state of a key or that of the local replica, whichever seems newer; nil if there is
-// neither.
+// newest chooses the state of a key on which cross-shard commands run: the one in the workspace's cache or the one in a
+// local replica, whichever seems newer. It returns nil if there is neither. A stale choice is safe, because the commit
+// validates the revision, but it costs a retry.
 func (w *Workspace) newest(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	k := w.cache.keys[id]
+	// No replica can have the workspace's own uncommitted write.
 	if k != nil && k.pending {
 		return k, nil
 	}
+	// Other clients may have changed a key that has been unused for this long.
 	if k != nil && k.keptAt != 0 && w.run.now-k.keptAt > keptFor {
 		delete(w.cache.keys, id)
 		k = nil
@@ -184,14 +196,17 @@ func (w *Workspace) newest(id kv.UsedKey, engineKey []byte) (*cachedKey, error) 
 		return k, err
 	case k == nil, local.revision > k.revision:
 		return local, nil
+	// At the same revision the replica is better, because it has all subkeys. A fresh local read also replaces an
+	// earlier one, unless subkeys were fetched for that.
 	case k.record != nil && local.revision == k.revision, k.local && k.fetches == 0:
 		return local, nil
 	}
 	return k, nil
 }
 
-// readLocal returns the state of a key in a local replica; nil if there is no replica. For a damaged record it also
-// returns nil, so that the leader decides.
+// readLocal reads a key for a cross-shard command from this node's replica of its shard, which saves a fetch from the
+// leader. The replica may be stale: the commit validates the revision. It returns nil if there is no replica. For a
+// corrupt record it also returns nil, so that the key is fetched from the leader.
 func (w *Workspace) readLocal(id kv.UsedKey, engineKey []byte) (*cachedKey, error) {
 	if w.run.local == nil {
 		return nil, nil
@@ -212,13 +227,17 @@ func (w *Workspace) readLocal(id kv.UsedKey, engineKey []byte) (*cachedKey, erro
 	return k, nil
 }
 
-// replicaOf returns the local replica that has the subkeys of a key which the cache lacks, or nil.
+// replicaOf returns a local replica from which the uncached subkeys of k may be read, or nil if they must be fetched
+// from the leader. The answer is remembered for the current call of Execute, since a replica's snapshot is valid only
+// that long.
 func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
 	if k.run == w.cache.runs {
 		return k.replica, nil
 	}
 	local, err := w.readLocal(k.id, layout.AppendRecordKey(nil, k.id.DB, []byte(k.id.Key)))
 	k.replica, k.run = nil, w.cache.runs
+	// The replica must hold the same value, but may lag as far as k.base: the cache has all changes since that
+	// revision.
 	if local != nil && local.record != nil && local.record.Creation == k.record.Creation &&
 		k.base <= local.revision && local.revision <= k.revision {
 		k.replica = local.replica
@@ -226,11 +245,15 @@ func (w *Workspace) replicaOf(k *cachedKey) (engine.Reader, error) {
 	return k.replica, err
 }
 
-// host is the engine below a workspace's sandbox. What it lacks, it reports as absent and adds to the
-// requests. The run continues, so that one round of requests covers many keys, but its result is discarded.
+// host stands in for the engine below a workspace's sandbox. It reports data that is not available yet as absent, and
+// queues a fetch for it. The run continues, so that one round of requests covers many keys, but its result is
+// discarded.
 type host struct{ *Workspace }
 
-// GetShared implements [engine.Reader].
+// GetShared implements [engine.Reader] for the sandbox in which cross-shard commands run. It returns a record or subkey
+// from the workspace's cache or a local replica. All other engine keys count as absent. A record that must be fetched
+// first is reported as absent too, and the run is marked as incomplete. The run continues to discover further keys, and
+// is repeated after the fetch.
 func (w host) GetShared(key []byte) ([]byte, error) {
 	if layout.IsSubkey(key) {
 		return w.subkey(key)
@@ -260,9 +283,13 @@ func (w host) Get(key []byte) ([]byte, error) {
 	return bytes.Clone(value), err
 }
 
+// subkey reads one subkey for a cross-shard command, from the workspace's cache or else from a local replica. If
+// neither can answer, it queues a fetch from the leader, marks the run as incomplete, and reports the subkey as absent.
+// The run is repeated after the fetch.
 func (w host) subkey(key []byte) ([]byte, error) {
 	of, name := layout.SplitSubkey(key)
 	k := w.cache.owners[of]
+	// Without an owner, the value was not read from a shard, and all its subkeys are among the sandbox's own writes.
 	if k == nil || !k.record.MayHaveSubkeys() {
 		return nil, engine.ErrNotFound
 	}
@@ -273,6 +300,7 @@ func (w host) subkey(key []byte) ([]byte, error) {
 			return nil, engine.ErrNotFound
 		}
 	}
+	// The cache has all subkeys of a covered span, so this one does not exist.
 	if k.coverOf(key) != nil {
 		return nil, engine.ErrNotFound
 	}
@@ -296,7 +324,9 @@ func (w host) ScanDown(span engine.Span, visit func(key, value []byte) bool) err
 	return w.scan(span, true, visit)
 }
 
-// scan visits the subkeys in a span of one value. At a gap in the cache it stops the run.
+// scan visits the subkeys of one value in a span, for a cross-shard command. It serves the start of the scan from the
+// workspace's cache, and the rest from a local replica, overlaid by the cached changes. Without a usable replica it
+// queues a fetch of the rest and aborts the run, which is repeated after the fetch.
 func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bool) error {
 	if !layout.IsSubkey(span.Start) || len(span.Start) < layout.CreationBytes {
 		return nil
@@ -307,6 +337,7 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 		return nil
 	}
 	known, rest := k.divide(span, down)
+	// The cost of the scan so far sizes the next fetch, so the fetches of a long scan grow geometrically.
 	read := 0
 	counted := func(key, value []byte) bool {
 		read += len(key) + len(value) + kv.FetchSubkeyCost
@@ -328,7 +359,8 @@ func (w host) scan(span engine.Span, down bool, visit func(key, value []byte) bo
 	return err
 }
 
-// stop ends the running member as incomplete.
+// stop aborts the running command or script because data is missing. Its writes are rolled back, and Execute reports it
+// as incomplete.
 func (w *Workspace) stop() {
 	w.run.incomplete = true
 	w.sandbox.Tx().Refuse(errIncomplete)
@@ -340,12 +372,14 @@ func (k *cachedKey) merge(span engine.Span, down bool, visit func(key, value []b
 	return &subkeytree.Merge{Down: down, Cursors: cursors, Visit: visit}
 }
 
-// forgetRange is for a range of subkeys that a workspace has deleted. Replicas that lack the deletion supply no subkeys
-// any more.
+// forgetRange applies the workspace's own deletion of a range of subkeys to its cache of a key: it marks the cached
+// subkeys in the span as absent. A lagging replica would still return the uncached ones. So base is set to MaxRevision,
+// which rules out all local replicas until [Workspace.Committed] lowers it to the revision of the deletion.
 func (k *cachedKey) forgetRange(span engine.Span) {
 	if k.base = katakv.MaxRevision; k.subkeys == nil {
 		return
 	}
+	// The tree must not be modified during its iteration.
 	var deleted [][]byte
 	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
 	k.subkeys.AscendRange(start, end, func(p subkeytree.Subkey) bool {

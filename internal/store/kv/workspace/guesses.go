@@ -41,7 +41,9 @@ type callShape struct {
 	prefix, field string
 }
 
-// shapesOf returns the shapes of a command, the most specific first.
+// shapesOf returns the signatures by which a script's command is matched with similar earlier commands, when its reply
+// has to be guessed because its key is not fetched yet. The most specific comes first: command, argument count, key
+// prefix and hash field. The prefix ends at the first colon or digit, so "job:1" and "job:2" match.
 func shapesOf(op *command.Operation) [3]callShape {
 	key, field := op.Key(0), ""
 	prefix := string(key[:max(bytes.IndexAny(key, ":0123456789"), 0)])
@@ -55,6 +57,8 @@ func shapesOf(op *command.Operation) [3]callShape {
 // nextRun returns the state for the run after an incomplete one.
 func (g *guesses) nextRun() guesses { return guesses{runs: g.runs + 1, reachedBefore: g.reached} }
 
+// learn remembers the real reply of a command under each of its shapes, as the guess for similar commands that lack
+// data later in the run. It also counts the command as progress, which raises the allowed number of guesses.
 func (g *guesses) learn(op *command.Operation, reply command.Reply) {
 	if g.reached++; g.samples == nil {
 		g.samples = make(map[callShape]command.Reply)
@@ -64,7 +68,12 @@ func (g *guesses) learn(op *command.Operation, reply command.Reply) {
 	}
 }
 
+// guess returns a stand-in reply for a script's command whose data is not fetched yet: the reply of the most similar
+// earlier command. The script then continues and reveals further keys to fetch. The run is discarded, so a wrong guess
+// is harmless. guess returns false if there is no similar command, or if the run has used up its guesses.
 func (g *guesses) guess(op *command.Operation) (command.Reply, bool) {
+	// The allowance grows with the progress since the previous run. A loop over n keys thus takes O(log n) rounds,
+	// while a script whose guesses do not help fetches few needless keys.
 	if g.made >= guessGrowth*max(g.reached-g.reachedBefore, 1) {
 		return command.Reply{}, false
 	}
@@ -77,13 +86,17 @@ func (g *guesses) guess(op *command.Operation) (command.Reply, bool) {
 	return command.Reply{}, false
 }
 
-// MayGuess implements [kv.SandboxHost].
+// MayGuess implements [kv.SandboxHost]. It reports whether the reply of the next command may be guessed if the command
+// lacks data. That begins only after runsBeforeGuessing incomplete runs.
 func (w host) MayGuess(op *command.Operation) bool {
 	w.run.missed = false
 	return w.group.guesses.runs >= runsBeforeGuessing && op.NumKeys() > 0 && !op.MayHaveScripts()
 }
 
-// Guess implements [kv.SandboxHost].
+// Guess implements [kv.SandboxHost], and is called after a command has run. Until the run first lacks data, replies are
+// real, and are kept as samples. From then on the run will be discarded. A command that has lacked data then gets the
+// sample of a similar command, so that the script continues and reveals more keys to fetch. Guess reports whether it
+// has replaced the reply.
 func (w host) Guess(op *command.Operation, reply command.Reply) (command.Reply, bool) {
 	if !w.run.incomplete {
 		w.group.guesses.learn(op, reply)
@@ -100,8 +113,10 @@ func (w *Workspace) miss(id kv.UsedKey, state *cachedKey) *keyNeed {
 	return w.needs.of(id, state)
 }
 
-// needSiblings reads ahead for a command like SUNION, which has stopped in its walk through one of several keys. It
-// requests the next subkeys of the later keys, unless much more is known of them than of that one.
+// needSiblings reads ahead for a multi-key command like SUNION, whose scan of one key has stopped at subkeys that must
+// be fetched. It also requests the next subkeys of the command's later keys, so that they do not each take their own
+// rounds of fetches. It skips keys of which more than twice as much is cached as of the stopped one, and requests about
+// maxSiblingBytes at most.
 func (w *Workspace) needSiblings(op *command.Operation) {
 	keys := make([]kv.UsedKey, op.NumKeys())
 	for i := range keys {
@@ -115,6 +130,7 @@ func (w *Workspace) needSiblings(op *command.Operation) {
 	known, left := w.needs.byKey[keys[at]].state.subkeyBytes, maxSiblingBytes
 	for _, id := range keys[at+1:] {
 		k := w.cache.keys[id]
+		// Only keys whose subkeys have come from a leader before are read ahead.
 		if k == nil || k.fetches == 0 || k.pending || walks(id) {
 			continue
 		}

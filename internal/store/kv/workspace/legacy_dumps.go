@@ -15,7 +15,9 @@ import (
 // Below feature level 11, some nodes know neither fetches nor patches. A workspace then reads each key with DUMP,
 // and writes it with [keyspace.Rewrite].
 
-// takeDump takes the reply to a [kata.DumpRecord].
+// takeDump caches a remote key from the reply to a [kata.DumpRecord], which is how a workspace reads keys below feature
+// level 11. It restores the DUMP payload in the sandbox to get a record and subkeys. The record then gets the leader's
+// revision, which the commit validates, and the leader's expiry time.
 func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error {
 	described, exists, refusal := kata.DecodeDumpedRecord(reply)
 	if refusal != nil {
@@ -25,6 +27,7 @@ func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error 
 		w.keep(&cachedKey{id: id})
 		return nil
 	}
+	// Each value needs a creation revision of its own, because that is the prefix of its subkeys.
 	w.foreign--
 	restore := keyspace.Rewrite([]byte(id.Key), described.Value, 0, nil)
 	restore.DB = id.DB
@@ -43,7 +46,9 @@ func (w *Workspace) takeDump(id kv.UsedKey, reply *command.Reply) *katakv.Error 
 	return nil
 }
 
-// rewrites completes an outcome with the whole value of each key that a patch changes, and forgets all keys.
+// rewrites fills in the writes of a sealed group below feature level 11, where shards do not accept key patches. For
+// each patched key it adds an operation that stores the key's whole new value, as a DUMP payload, with its keyspace
+// events. It then empties the cache, so the next group reads all keys again.
 func (w *Workspace) rewrites(o Outcome, patches []patch.Patch) (Outcome, *katakv.Error) {
 	defer clear(w.cache.keys)
 	w.run = memberRun{used: make(map[kv.UsedKey]bool)}

@@ -10,7 +10,9 @@ import (
 // rely on such keys to exist. A member that finds one absent therefore runs again, with listings from which absent keys
 // are removed. That costs a lookup for each key, which other members are spared.
 
-// readAbsentListedKey reports whether the open group has found a key absent that a shard has listed for the member.
+// readAbsentListedKey reports whether a shard has listed a key for the running script, as for KEYS or SCAN, that the
+// open group has then read as absent. The key may have expired in between. Scripts rely on listed keys to exist, so the
+// caller then repeats the run with filtered listings.
 func (w *Workspace) readAbsentListedKey() bool {
 	for _, a := range w.needs.answers {
 		page, _ := keyspace.DecodeKeyPage(&a.reply) // an error lists no keys
@@ -23,8 +25,9 @@ func (w *Workspace) readAbsentListedKey() bool {
 	return false
 }
 
-// withoutAbsentKeys removes the keys from a listing that are known to be absent. It reads them, so that the commit
-// validates their absence.
+// withoutAbsentKeys filters a shard's reply to KEYS or SCAN in a cross-shard script: it removes the keys that the
+// script would find absent, such as those that have expired since. It reads the removed keys through the transaction,
+// so that the commit validates their absence.
 func (w *Workspace) withoutAbsentKeys(listing command.Reply) (command.Reply, error) {
 	page, err := keyspace.DecodeKeyPage(&listing)
 	if err != nil {
@@ -37,16 +40,20 @@ func (w *Workspace) withoutAbsentKeys(listing command.Reply) (command.Reply, err
 		if err != nil {
 			return listing, err
 		}
+		// Exists adds a key to the read set, so it is called only for a key that may be absent. A key that would have
+		// to be fetched stays in the listing.
 		if k == nil || k.record != nil && !k.record.ExpiredAt(w.group.time) && layout.NextFieldExpiry(k.record) == 0 ||
 			tx.Exists(key) {
 			kept = command.AppendBytes(kept, key)
 		}
 	}
-	page.Keys = kept // Count stays: it determines the next question of a SCAN, whose answer may be there already
+	page.Keys = kept // Count stays: it determines the next request of a SCAN, whose reply may be cached already
 	return page.Reply(), nil
 }
 
-// Ask implements [kv.SandboxHost].
+// Ask implements [kv.SandboxHost]. It returns a shard's reply to a read that lists or counts keys, as for KEYS or SCAN
+// in a cross-shard script. The workspace cannot wait for the network. So the first call queues the read, aborts the run
+// and returns false, and the repeated run finds the reply under the encoded operation.
 func (w host) Ask(op command.Operation) (reply command.Reply, ok bool, err error) {
 	encoded := command.AppendOperation(nil, &op)
 	if a, ok := w.needs.answers[string(encoded)]; ok {

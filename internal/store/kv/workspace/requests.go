@@ -42,7 +42,7 @@ var (
 	errFetchReply = katakv.Errorf(katakv.CodeInternal, "a leader sent an invalid reply to a fetch")
 )
 
-// needs are the requests of a workspace.
+// needs is what a workspace must request from the shards before it can repeat an incomplete run.
 type needs struct {
 	keys  []*keyNeed
 	byKey map[kv.UsedKey]*keyNeed
@@ -71,7 +71,8 @@ type keyNeed struct {
 	walks     []kv.FetchRange
 }
 
-// of returns the need of a key, which it adds if necessary.
+// of returns the entry in which the next fetch of a key is collected, and adds it if necessary. state is the cached
+// version whose subkeys are missing, or nil if the key's record is missing.
 func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyNeed {
 	need := n.byKey[id]
 	if need == nil {
@@ -81,20 +82,24 @@ func (n *needs) of(id kv.UsedKey, state *cachedKey) *keyNeed {
 		need = &keyNeed{}
 		n.byKey[id], n.keys = need, append(n.keys, need)
 	}
+	// A fetch reads one revision, so subkeys that were wanted of another version are forgotten.
 	if need.id != id || state != nil && need.state != state {
 		*need = keyNeed{id: id, state: state}
 	}
 	return need
 }
 
+// addSubkey adds a missing subkey to the next fetch of a key. Names beyond the limits of one fetch are dropped: the
+// repeated run misses them again.
 func (n *keyNeed) addSubkey(name []byte) {
 	if len(n.names) < maxMissingSubkeys && n.nameBytes < maxMissingNameBytes {
 		n.names, n.nameBytes = append(n.names, bytes.Clone(name)), n.nameBytes+len(name)
 	}
 }
 
-// addWalk adds the rest of a walk through a value. all is the span of all its subkeys, and read the cost of those that
-// the walk has visited.
+// addWalk adds the unread rest of an interrupted scan to the next fetch of a key. all is the span of all the value's
+// subkeys, whose prefix is cut off to get names. read is the cost of the subkeys that the scan has visited. The fetch
+// may return walkGrowth times as much, so a long scan takes few rounds and a short one fetches little.
 func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 	r := kv.FetchRange{
 		Flags: kv.FetchNeeded, Budget: min(walkGrowth*read, kv.MaxFetchBytes),
@@ -109,8 +114,10 @@ func (n *keyNeed) addWalk(all, rest engine.Span, down bool, read int) {
 	n.walks = append(n.walks, r)
 }
 
-// ranges returns the ranges to fetch: what is missing first, then the read-ahead.
+// ranges returns the ranges of subkeys to fetch from a key's leader. The missing subkeys and interrupted scans come
+// first, because a full reply omits the last ranges. Read-ahead on both sides of each missing subkey follows.
 func (n *keyNeed) ranges() []kv.FetchRange {
+	// The record itself is missing. A few subkeys from both ends come with it, since that is where queues are read.
 	if n.state == nil {
 		return []kv.FetchRange{
 			{Flags: kv.FetchFew, Budget: firstReadAhead}, {Flags: kv.FetchFew | kv.FetchDown, Budget: firstReadAhead},
@@ -118,6 +125,8 @@ func (n *keyNeed) ranges() []kv.FetchRange {
 	}
 	slices.SortFunc(n.names, bytes.Compare)
 	n.names = slices.CompactFunc(n.names, bytes.Equal)
+	// The read-ahead doubles with each fetch of the key, which bounds the rounds of a command that reads at many
+	// places. The cap of 16 keeps the shift from overflowing.
 	budget := min(seekReadAhead<<min(n.state.fetches, 16), kv.MaxFetchBytes) / (len(n.walks) + len(n.names))
 	var missing, ahead []kv.FetchRange
 	for _, name := range n.names {
@@ -135,7 +144,9 @@ func (n *keyNeed) ranges() []kv.FetchRange {
 	return append(missing, ahead...)
 }
 
-// needDeclared requests the keys that an incomplete member names and has not reached yet.
+// needDeclared prefetches after a run has stopped for lack of data. It requests the keys in the arguments of m's
+// commands that the run has not reached, so that one round of fetches covers them all. Keys that are cached, or that a
+// local replica can supply, are skipped.
 func (w *Workspace) needDeclared(m *Member) {
 	add := func(database uint8, key []byte) {
 		id := keyOf(database, key)
@@ -151,14 +162,18 @@ func (w *Workspace) needDeclared(m *Member) {
 	}
 }
 
-// Expect takes the revision that a key has at its leader, before the first member of a group runs. If neither the
-// workspace nor a local replica has that revision, it requests the key and returns false.
+// Expect tells the workspace the current revision of a key, which the leader has reported when it reserved the key, so
+// that commands do not run on a stale copy. Zero means that the key is absent. Call it before the first member of a
+// group runs. If neither the cache nor a local replica has that revision, Expect queues a fetch of the key and returns
+// false.
 func (w *Workspace) Expect(id kv.UsedKey, revision katakv.Revision, local Source) (available bool) {
 	if revision == 0 {
+		// MaxRevision makes the absence override any record in a lagging local replica.
 		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
 		return true
 	}
 	if kept, _ := w.Revision(id); kept == revision {
+		// The cached state is confirmed, so it must not be dropped for its age.
 		w.cache.keys[id].keptAt = 0
 		return true
 	}
@@ -172,9 +187,11 @@ func (w *Workspace) Expect(id kv.UsedKey, revision katakv.Revision, local Source
 	return available
 }
 
-// Requests returns the operations that the leaders must execute before an incomplete member can continue. They are
-// independent of each other, and are strong reads except for the writes of [Workspace.Staging]. Call it again after
-// [Workspace.Answer] until it returns none. It must not be called between Seal and Committed.
+// Requests returns the operations that the shards' leaders must execute before a command that has lacked data can run
+// again: fetches of keys, key listings, and the pages of large copies. It remembers a handler for each reply, for
+// [Workspace.Answer]. The operations are independent of each other, and are strong reads except for the writes of
+// [Workspace.Staging]. Call it again after [Workspace.Answer] until it returns none. It must not be called between Seal
+// and Committed.
 func (w *Workspace) Requests() (requests []command.Operation) {
 	n := &w.needs
 	n.sent = nil
@@ -211,8 +228,10 @@ func errorOf(reply *command.Reply) *katakv.Error {
 	return nil
 }
 
-// Answer takes one reply for each of the last requests. Those that did not fit into a shard's answer are requested
-// again. After an error, such as [ErrStale], the workspace must be reset.
+// Answer stores the leaders' replies to the operations that [Workspace.Requests] has last returned, one for each and in
+// the same order. A request whose reply did not fit into the shard's answer (CodeNoRoom) stays queued, and is sent
+// again. Answer fails if the cache then exceeds maxWorkspaceBytes. After an error, such as [ErrStale], the workspace
+// must be reset.
 func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 	n := &w.needs
 	for i, take := range n.sent {
@@ -235,7 +254,8 @@ func (w *Workspace) Answer(replies []command.Reply) *katakv.Error {
 	return nil
 }
 
-// fetchRequest returns the request for what is missing of a key, and the function that takes its reply.
+// fetchRequest returns the operation that reads the missing record or subkeys of a key from its leader, and the
+// function that caches the reply. Below feature level 11 the key is read whole, as a DUMP payload.
 func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*command.Reply) *katakv.Error) {
 	id, k := need.id, need.state
 	if w.limits.FeatureLevel < feature.KeyPatches {
@@ -248,6 +268,7 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 			return w.takeRecord(id, ranges, reply)
 		}
 	}
+	// Further subkeys must belong to the cached revision. The leader's reply is nil if the key has changed since.
 	return internode.Fetch([]byte(id.Key), kv.EncodeFetch(k.revision, ranges)),
 		func(reply *command.Reply) *katakv.Error {
 			if len(reply.Array) == 0 {
@@ -257,8 +278,9 @@ func (w *Workspace) fetchRequest(need *keyNeed) (command.Operation, func(*comman
 		}
 }
 
-// takeChanged handles a key that no longer has the state whose subkeys were requested. If it was about to expire, it
-// counts as absent, which the commit validates. Starting again would not end if many keys expire.
+// takeChanged handles a fetch of subkeys that has failed because the key no longer has the cached revision. Usually it
+// returns ErrStale, which restarts the attempt. But a key that was about to expire, and is not in the group's read set
+// yet, is cached as absent, which the commit validates. Restarting would never end if many keys expire.
 func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
 	if at := k.record.ExpireAt; at == 0 || at > w.group.time+expiresSoon || w.group.byKey[k.id] != nil {
 		return ErrStale
@@ -267,10 +289,12 @@ func (w *Workspace) takeChanged(k *cachedKey) *katakv.Error {
 	return nil
 }
 
-// takeRecord takes the reply to the first fetch of a key.
+// takeRecord caches the leader's reply to the first fetch of a key for a cross-shard command: the key's record,
+// followed by a page of subkeys for each of the ranges. A nil reply means that the key is absent.
 func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *command.Reply) *katakv.Error {
 	switch {
 	case reply.Kind == command.ReplyNil:
+		// MaxRevision makes the absence override any record in a lagging local replica.
 		w.keep(&cachedKey{id: id, revision: katakv.MaxRevision})
 		return nil
 	case len(reply.Array) == 0 || len(reply.Array[0].Bulk) == 0:
@@ -286,14 +310,17 @@ func (w *Workspace) takeRecord(id kv.UsedKey, ranges []kv.FetchRange, reply *com
 	return k.takeSubkeys(ranges, reply.Array[1:])
 }
 
-// keep stores a state that a leader has returned, unless the open group has read another.
+// keep caches the state of a key that a leader has returned. If the open group has already read the key, the old state
+// stays, because all its commands must see one version.
 func (w *Workspace) keep(k *cachedKey) {
 	if w.group.byKey[k.id] == nil {
 		w.cache.keys[k.id] = k
 	}
 }
 
-// takeSubkeys takes the replies to the ranges of a fetch.
+// takeSubkeys caches the subkeys that a leader has returned for a fetch, one page for each of the first ranges. It also
+// records the spans for which the cache now has all subkeys, so that a name missing there needs no further fetch. A
+// page that was cut off covers its range only up to its last subkey.
 func (k *cachedKey) takeSubkeys(ranges []kv.FetchRange, pages []command.Reply) *katakv.Error {
 	if len(pages) == 0 || len(pages) > len(ranges) {
 		return errFetchReply

@@ -36,7 +36,9 @@ type Outcome struct {
 	Expiry int64
 }
 
-// Seal ends the open group. The workspace continues as if the writes had taken effect. If there are any, call
+// Seal ends the open group of cross-shard commands, and returns what its transaction must validate and write: the
+// revisions of the keys that were read, and the changes as key patches. The workspace caches the new states as if the
+// writes had taken effect, so the next group can run during the commit. If there are any writes, call
 // [Workspace.Committed] or [Workspace.Reset] before the next Requests or Seal. After an error, call Reset.
 func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 	g := &w.group
@@ -63,6 +65,8 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 		patches[i].Key, patches[i].AllowOOM = bytes.Clone(patches[i].Key), !o.Demands.DenyOOM
 		o.Writes = append(o.Writes, patches[i].Operation())
 	}
+	// Committed matches w.sealed with the replies by position. The leading patches, such as renames, write no record,
+	// and get nil entries.
 	w.sealed = make([]*cachedKey, len(patches)-len(records), len(patches))
 	for i, p := range patches[len(w.sealed):] {
 		r := records[i].Record
@@ -77,6 +81,8 @@ func (w *Workspace) Seal() (Outcome, *katakv.Error) {
 // firstExpiry returns the earlier of two times, of which zero means never.
 func firstExpiry(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
+// watched returns the condition by which the commit validates a read: the key must still be absent, or have the same
+// revision. from and until also limit the commit's time, because hash fields expire without a new revision.
 func (r *keyRead) watched() txn.WatchedIn {
 	watched := txn.Watched{Key: []byte(r.key.id.Key), AbsentSince: r.absentSince}
 	if r.present() {
@@ -85,7 +91,8 @@ func (r *keyRead) watched() txn.WatchedIn {
 	return txn.WatchedIn{DB: r.key.id.DB, Watched: watched}
 }
 
-// patches returns the changes of the open group with their events. The last ones belong to the records.
+// patches returns the writes of the open group as key patches, each with its key's keyspace events, which the key's
+// shard publishes when it applies the patch. The last patches correspond one to one to the returned records.
 func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	patches, records, events, err := w.sandbox.Patches()
 	if err != nil {
@@ -99,6 +106,8 @@ func (w *Workspace) patches() ([]patch.Patch, []logical.WrittenRecord, error) {
 	for _, e := range events {
 		key := keyOf(e.Database, e.Key)
 		p := byKey[key]
+		// An event without a write, as of an LTRIM that removes nothing, gets a patch that only notifies. Reads cause
+		// expiry and miss events, so those get none.
 		if p == nil && e.Class&(keyevent.Expired|keyevent.Miss) == 0 { // a read must not become a write
 			p = &patch.Patch{Kind: patch.KindNotify, DB: e.Database, Key: e.Key}
 			byKey[key], notices = p, append(notices, p)
@@ -168,7 +177,9 @@ func (k *cachedKey) setRecord(r layout.Record) {
 	k.record = &r
 }
 
-// updateCache stores the states of the sealed group, and drops those that are not worth keeping.
+// updateCache caches the states that the sealed group has written, for the next group. It drops the states that were
+// only read from a local replica, which can be read again. From time to time it also drops the keys that no group has
+// used for keptFor.
 func (w *Workspace) updateCache(now int64) {
 	for _, k := range w.sealed {
 		if k != nil {
@@ -187,12 +198,15 @@ func (w *Workspace) updateCache(now int64) {
 		k.keptAt, k.replica = cmp.Or(k.keptAt, now), nil
 		return k.local || now-k.keptAt > keptFor
 	})
+	// A cache of many small keys is swept again only after it has grown by a quarter, which amortizes the cost.
 	if w.cache.sweepAt = 0; len(w.cache.keys) > fewCachedKeys && w.CachedBytes() < maxKeptSubkeyBytes {
 		w.cache.sweepAt = len(w.cache.keys) * 5 / 4
 	}
 }
 
-// Committed takes the replies to the writes of the sealed group, which has taken effect.
+// Committed reports that the transaction of the sealed group has committed. replies has one reply for each of its
+// writes, with the revision that the shard has assigned. The cached keys get these revisions, which the next group's
+// commit validates. The workspace thus need not read its own writes back.
 func (w *Workspace) Committed(replies []command.Reply) {
 	for i, k := range w.sealed {
 		if k == nil {
@@ -209,6 +223,8 @@ func (w *Workspace) Committed(replies []command.Reply) {
 		r.Revision = katakv.Revision(replies[i].Int)
 		k.setRecord(r)
 		k.revision, k.base = r.Revision, min(k.base, r.Revision)
+		// A busy queue would collect deleted subkeys without end. Once the cached changes are dropped, only a replica
+		// at the new revision may supply subkeys.
 		if k.subkeys != nil && k.subkeys.Len() > maxKeptSubkeys || k.subkeyBytes > maxKeptSubkeyBytes {
 			k.subkeys, k.covered, k.subkeyBytes, k.base = nil, nil, 0, k.revision
 		}

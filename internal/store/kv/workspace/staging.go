@@ -49,8 +49,10 @@ func (w *Workspace) Staging() bool {
 	return slices.ContainsFunc(w.needs.copies, func(c *stagedCopy) bool { return !c.done })
 }
 
-// DiscardStaged returns the operations that delete the staging keys of a finished attempt, unless its commit has
-// renamed them or another copy has replaced them. They would otherwise count towards the size limit until they expire.
+// DiscardStaged returns the operations that delete the staging keys of a finished attempt: the temporary keys into
+// which large collections were copied. They would otherwise count towards the size limit until they expire. Each
+// deletion watches the staging key's revision, so it does nothing if the commit has renamed the key, or another copy
+// has replaced it.
 func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 	for _, c := range w.staged {
 		key := []byte(c.key.Key)
@@ -60,6 +62,7 @@ func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 			DB: c.key.DB, Watched: []txn.Watched{{Key: key, Revision: c.revision}},
 			Commands: []command.Operation{deletion.Operation()},
 		}
+		// Without a revision, no page is known to have been written.
 		if op, _ := t.Operation(); c.revision != 0 {
 			deletions = append(deletions, op)
 		}
@@ -68,8 +71,10 @@ func (w *Workspace) DiscardStaged() (deletions []command.Operation) {
 	return deletions
 }
 
-// stagingKey returns the name of the staging key for a copy from source to a key of a database. It skips
-// names that the open group has used up.
+// stagingKey returns the name of the temporary key into which a large collection is copied, before the commit renames
+// it to the key to. The name lies in the slot of to, so the rename moves no subkeys. It depends on source and target,
+// so a retry replaces an abandoned copy. Names that the open group has already written, by an earlier rename, are
+// skipped.
 func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.UsedKey {
 	s, hash := slot.In(database, to), xxh3.Hash(fmt.Appendf(nil, "%d %q %q", source.id.DB, source.id.Key, to))
 	for n := 0; ; n++ {
@@ -80,7 +85,10 @@ func (w *Workspace) stagingKey(source *cachedKey, database uint8, to []byte) kv.
 	}
 }
 
-// Staged implements [kv.SandboxHost].
+// Staged implements [kv.SandboxHost]. A collection that is too large for one log entry is first copied to a temporary
+// staging key in the slot of the target key to. Staged returns that key if a copy of the source's current revision is
+// complete, and otherwise nil. stageable is false if no copy can be made: the value is not stored in a shard yet, or
+// the cluster's feature level is too low.
 func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, stageable bool) {
 	source := w.cache.owners[of]
 	if source == nil || w.limits.FeatureLevel < feature.KeyPatches {
@@ -94,7 +102,9 @@ func (w host) Staged(of layout.ValueID, database uint8, to []byte) (_ []byte, st
 	return nil, true
 }
 
-// Stage implements [kv.SandboxHost].
+// Stage implements [kv.SandboxHost]. It queues the page-by-page copy of a large collection to a temporary staging key
+// in the slot of the target key to, in place of any earlier copy to that staging key. It aborts the run, which is
+// repeated when the copy is complete. The staging key has an expiry time, so an abandoned copy disappears.
 func (w host) Stage(of layout.ValueID, database uint8, to []byte, allowOOM bool) {
 	source := w.cache.owners[of]
 	key := w.stagingKey(source, database, to)
@@ -104,7 +114,9 @@ func (w host) Stage(of layout.ValueID, database uint8, to []byte, allowOOM bool)
 	w.stop()
 }
 
-// addRequests adds the write of the oldest page and the fetch of the next one.
+// addRequests adds the next requests of a large collection's copy to a staging key: the write of the oldest fetched
+// page, and the fetch of the next one. Both run in the same round, and at most two pages are held in memory. Every
+// fetch names the same revision of the source, so the copy is consistent.
 func (c *stagedCopy) addRequests(
 	w *Workspace, add func(database uint8, op command.Operation, take func(*command.Reply) *katakv.Error),
 ) {
@@ -118,6 +130,9 @@ func (c *stagedCopy) addRequests(
 	}
 }
 
+// takePage handles the leader's reply to the fetch of one page of a large collection that is being copied. It queues
+// the page for its write to the staging key, and sets the resume cursor to just after the page's last subkey. A reply
+// without a page means that the source has changed, which restarts the attempt with ErrStale.
 func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 	switch {
 	case reply.Kind == command.ReplyError:
@@ -138,7 +153,9 @@ func (c *stagedCopy) takePage(reply *command.Reply) *katakv.Error {
 	return nil
 }
 
-// write returns the operation that writes the oldest page, unless somebody else has written the staging key meanwhile.
+// write returns the operation that writes the oldest fetched page of a large collection to its temporary staging key.
+// The first page replaces whatever an abandoned copy has left there. Each later page watches the revision of the
+// previous write, so it fails if the staging key has expired or another copy has written it.
 func (c *stagedCopy) write() command.Operation {
 	key := []byte(c.key.Key)
 	p := logical.PatchOfRecord(c.key.DB, key, c.source.record)
@@ -152,8 +169,12 @@ func (c *stagedCopy) write() command.Operation {
 	return op
 }
 
+// takeWritten handles the reply to the write of one page of a large collection to its staging key. It records the key's
+// new revision, which the next write watches. After the last page it caches the staging key, so that the repeated run
+// can rename it to the target without a fetch.
 func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Error {
-	if err := errorOf(reply); err != nil && err.Code != katakv.CodeUnknown { // no client sees a staging key
+	// An unknown outcome becomes ErrStale below, and restarts the copy. That is safe: no client sees a staging key.
+	if err := errorOf(reply); err != nil && err.Code != katakv.CodeUnknown {
 		return err
 	}
 	if len(reply.Array) != 1 || reply.Array[0].Kind != command.ReplyRevision {
@@ -164,6 +185,7 @@ func (c *stagedCopy) takeWritten(w *Workspace, reply *command.Reply) *katakv.Err
 		c.expireAt += stagingLifePerPage
 		return nil
 	}
+	// The creation revision that the shard has assigned is not known here, so the record gets a unique stand-in.
 	w.foreign--
 	r := *c.source.record
 	r.Revision, r.Creation = c.revision, katakv.NewRevision(w.foreign, 0)

@@ -36,8 +36,8 @@ type Workspace struct {
 	sealed []*cachedKey
 	// staged are the copies that were begun since the last call of DiscardStaged.
 	staged []*stagedCopy
-	// index is that of the open group's pending entry. foreign is the last index given to a value that a shard has
-	// created.
+	// index is that of the open group's pending entry. [Workspace.foreign] is the last stand-in index given to a value
+	// that a shard has created, and whose real creation revision is not known.
 	index, foreign katakv.Index
 	finished       uint64 // members
 }
@@ -78,7 +78,7 @@ type group struct {
 // keyRead is a key whose state before the group matters.
 type keyRead struct {
 	key *cachedKey
-	// hidden is set if the stored record has counted as absent.
+	// hidden is set if the stored record had expired, and so has counted as absent.
 	hidden      bool
 	from, until int64
 	absentSince katakv.Index
@@ -143,8 +143,14 @@ func (w *Workspace) Explore(commands []command.Operation, now int64, local Sourc
 	w.execute(Member{Commands: commands}, now, local, true)
 }
 
+// execute runs one member (a cross-shard command, script or transaction) in the sandbox, on the data that is cached or
+// in local replicas. If data is missing, the run is rolled back, fetches are queued, and the result is Incomplete: the
+// caller fetches and executes the member again. With discard set, the run is always rolled back, and serves only to
+// find the data to fetch.
 func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Result {
 	g := &w.group
+	// A repeated run keeps its time for a while, because a script may derive key names from the time, and would
+	// otherwise never find the keys that were fetched for it.
 	if g.members == 0 && (!g.retrying || now-g.time > maxRetryAge) {
 		g.time = now
 	}
@@ -158,6 +164,7 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	// Only finished members count, so a repeated run makes the same random choices.
 	refusal := w.sandbox.Run(g.time, w.seed, w.finished, func() {
 		result = w.executeMember(&m)
+		// A key that KEYS or SCAN has listed turned out to be absent. The run is repeated with such keys filtered out.
 		if !w.needs.filtersListings && w.readAbsentListedKey() {
 			w.needs.filtersListings, w.run.incomplete = true, true
 		}
@@ -183,6 +190,9 @@ func (w *Workspace) execute(m Member, now int64, local Source, discard bool) Res
 	return result
 }
 
+// executeMember checks the WATCHed keys of a cross-shard command or transaction, and runs its commands in the sandbox
+// unless one has changed. A write by an earlier member of the same group counts as a change. It stops at the first
+// command after which the run is refused, for instance because data is missing.
 func (w *Workspace) executeMember(m *Member) (result Result) {
 	for _, watched := range m.Watched {
 		if w.sandbox.Revision(watched.DB, watched.Key) != watched.Revision ||
@@ -194,6 +204,8 @@ func (w *Workspace) executeMember(m *Member) (result Result) {
 		return result
 	}
 	for _, watched := range m.Watched {
+		// Only the shard can tell whether a key that WATCH found absent has existed since. So the commit validates
+		// that, from the earliest index of all members.
 		if r := w.group.byKey[keyOf(watched.DB, watched.Key)]; r != nil && watched.AbsentSince != 0 {
 			r.absentSince = min(cmp.Or(r.absentSince, watched.AbsentSince), watched.AbsentSince)
 		}
@@ -236,7 +248,9 @@ func (w host) KeyExpired(database uint8, key []byte) {
 	}
 }
 
-// FieldChecked implements [kv.SandboxHost].
+// FieldChecked implements [kv.SandboxHost]. It records that a command depends on whether a hash field with the expiry
+// time at has expired. Fields expire without a new revision, so validating the revision is not enough. The commit must
+// also happen within [from, until), in which every checked field is still expired or live as the command saw it.
 func (w host) FieldChecked(of layout.ValueID, at int64, expired bool) {
 	owner := w.cache.owners[of]
 	if owner == nil { // the group has created the hash
