@@ -27,8 +27,8 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
 }
 
-// decodeOperation decodes the operation at the start of data into op and returns the rest. It reuses op's slices, whose
-// elements point into data.
+// decodeOperation decodes the operation at the start of data, part of a log entry from an earlier release, into op and
+// returns the rest. It reuses op's slices, whose elements point into data.
 func decodeOperation(op *operation, data []byte) (rest []byte, err error) {
 	if data, err = takeRequestID(op, data); err != nil {
 		return nil, err
@@ -65,7 +65,8 @@ func decodeOperation(op *operation, data []byte) (rest []byte, err error) {
 	return data, nil
 }
 
-// takeRequestID decodes the request id before an operation, if there is one.
+// takeRequestID decodes the optional request id and its retention before an operation in a legacy log entry, and
+// returns the rest. It clears both fields first, because the caller reuses op for all operations of the entry.
 func takeRequestID(op *operation, data []byte) (rest []byte, err error) {
 	op.id, op.retention = nil, 0
 	if len(data) == 0 || data[0] != requestIDTag {
@@ -105,6 +106,8 @@ func takeBytes(data []byte, limit int) (b, rest []byte, ok bool) {
 	return data[:n:n], data[n:], true
 }
 
+// takeCount decodes the number of keys or values of an operation in a legacy log entry, and returns the rest. It fails
+// if the number is truncated or exceeds maxArgs.
 func takeCount(data []byte) (n int, rest []byte, ok bool) {
 	u, size := binary.Uvarint(data)
 	if size <= 0 || u > maxArgs {

@@ -63,9 +63,10 @@ func HoldsCommands(data []byte) bool {
 // IsSplit reports whether an entry's payload is a split of the shard.
 func IsSplit(data []byte) bool { return bytes.HasPrefix(data, splitPrefix) }
 
-// Apply executes the entry at index and adds its changes to b. r must contain the changes of all earlier entries, so b
-// has none of this shard. An empty payload, as Raft's own entries have, does nothing. After an error b and s may have a
-// part of the entry's changes, and neither may be used.
+// Apply executes a Raft entry that an earlier release wrote, with commands instead of effects, and adds its changes to
+// b. r must contain the changes of all earlier entries, so b must hold none for this shard. An empty payload, as Raft's
+// own entries have, does nothing. After an error b and s may have a part of the entry's changes, and neither may be
+// used.
 func Apply(r engine.Reader, b engine.Batch, s *Shard, index katakv.Index, data []byte) (SystemOperations, error) {
 	if len(data) == 0 {
 		return SystemOperations{}, nil
@@ -79,6 +80,8 @@ func Apply(r engine.Reader, b engine.Batch, s *Shard, index katakv.Index, data [
 		x.changes = make(map[string]change)
 	}
 	s.Clock = max(s.Clock, h.stamp)
+	// Entries also delete expired request ids. The amount of work depends only on the entry, so all replicas delete the
+	// same ones.
 	if h.stamp > 0 && x.sweepDue() {
 		if err := x.sweep(sweepSteps + sweepStepsPerOperation*h.count); err != nil {
 			return SystemOperations{}, err
@@ -110,6 +113,8 @@ type header struct {
 	count int
 }
 
+// takeHeader decodes the header of a legacy log entry that holds commands: version, flags, timestamp (version 2 only)
+// and number of operations. It returns the encoded operations that follow.
 func takeHeader(data []byte) (h header, rest []byte, err error) {
 	if len(data) < 3 {
 		return h, nil, fmt.Errorf("corrupt log entry: truncated header in %d bytes", len(data))

@@ -18,13 +18,16 @@ type execution struct {
 	shard    *Shard
 	index    katakv.Index
 	position int // of the current operation
-	// reads says that operations may read. changes then has what the entry has written so far, by engine key.
+	// reads says that operations may read. changes then has what the entry has written so far, by engine key, because
+	// reader does not see the batch.
 	reads     bool
 	changes   map[string]change
 	systemOps SystemOperations
 }
 
-// execute applies one operation. If the client got an error for it, it changes nothing and execute returns nil.
+// execute applies one operation of a legacy log entry, exactly as the release that wrote the entry did. Cluster map
+// changes, splits and audits are only collected for the caller. An operation for which the client got an error changes
+// nothing, and execute returns nil.
 func (x *execution) execute(op *operation) error {
 	if op.reads() && !x.reads {
 		return fmt.Errorf("kind %d reads in an entry that says none does", op.kind)
@@ -33,6 +36,7 @@ func (x *execution) execute(op *operation) error {
 	case !op.kind.writes():
 		return nil
 	case op.kind == kindMapChange:
+		// Only the meta shard, which has no slots, stores the cluster map.
 		if x.shard.Slots == nil {
 			x.systemOps.MapChanges = append(x.systemOps.MapChanges, op.values[0])
 		}
@@ -63,7 +67,8 @@ func (x *execution) ownsKeys(op *operation) bool {
 	return true
 }
 
-// write executes an operation that writes keys of the shard.
+// write dispatches a write command of a legacy log entry by its kind. No client waits for the reply: it is only needed
+// if the operation has a request id, with which it is stored.
 func (x *execution) write(op *operation) (reply, error) {
 	switch op.kind {
 	case kindSet:
@@ -95,6 +100,8 @@ func (x *execution) write(op *operation) (reply, error) {
 	}
 }
 
+// set applies SET [NX | XX] [GET] from a legacy log entry. The reply is only needed if the operation has a request id,
+// with which it is stored.
 func (x *execution) set(op *operation) (reply, error) {
 	if op.flags == 0 {
 		x.put(op.keys[0], op.values[0])
@@ -121,6 +128,7 @@ func (x *execution) set(op *operation) (reply, error) {
 	}
 }
 
+// del applies DEL from a legacy log entry, and returns the number of deleted keys as the reply.
 func (x *execution) del(op *operation) (reply, error) {
 	n := int64(0)
 	for _, key := range op.keys {
@@ -136,6 +144,8 @@ func (x *execution) del(op *operation) (reply, error) {
 	return integer(n), nil
 }
 
+// incrBy applies INCR, DECR, INCRBY or DECRBY from a legacy log entry. An absent key counts as zero. A value that is
+// not an integer, or an overflow, yields an error reply; the Go error is for storage failures.
 func (x *execution) incrBy(op *operation) (reply, error) {
 	old, found, err := x.lookup(op.keys[0])
 	if err != nil {
@@ -166,6 +176,8 @@ func parseInteger(b []byte) (int64, bool) {
 	return n, bytes.Equal(strconv.AppendInt(buf[:0], n, 10), b)
 }
 
+// append applies APPEND from a legacy log entry, and returns the new length as the reply. op.delta carries the
+// configured limit for the size of the result, so that all replicas decide alike; zero means maxValueBytes.
 func (x *execution) append(op *operation) (reply, error) {
 	old, _, err := x.lookup(op.keys[0])
 	if err != nil {
@@ -183,7 +195,8 @@ func (x *execution) append(op *operation) (reply, error) {
 	return integer(int64(len(value))), nil
 }
 
-// setIf writes a value if its condition holds.
+// setIf applies KATA SET, a conditional write, from a legacy log entry. The reply says whether the condition held, and
+// has the key's revision afterwards.
 func (x *execution) setIf(op *operation) (reply, error) {
 	if op.flags != 0 {
 		old, found, err := x.lookup(op.keys[0])
@@ -198,7 +211,8 @@ func (x *execution) setIf(op *operation) (reply, error) {
 	return conditionalReply(1, x.revision()), nil
 }
 
-// delIf deletes a key if it exists and the condition holds.
+// delIf applies KATA DEL, a conditional delete, from a legacy log entry. The reply says whether the key existed and was
+// deleted, and has the key's revision afterwards: zero if it is absent.
 func (x *execution) delIf(op *operation) (reply, error) {
 	old, found, err := x.lookup(op.keys[0])
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 
 var crcTable = crc64.MakeTable(crc64.ECMA)
 
-// fingerprint returns a hash that differs between different operations. It ignores the largest size of an APPEND's
-// result, which came from a setting.
+// fingerprint returns the checksum that earlier releases stored with a request id, to detect that a client reuses the
+// id for a different command. It leaves out the delta of APPEND: that is a size limit from a setting, which may change
+// between retries.
 func (op *operation) fingerprint() uint64 {
 	var buf [64]byte
 	b := append(buf[:0], byte(op.kind), byte(op.flags))
@@ -21,6 +22,7 @@ func (op *operation) fingerprint() uint64 {
 	b = binary.AppendUvarint(b, uint64(len(op.keys)))
 	sum := crc64.Update(0, crcTable, b)
 	for _, list := range [][][]byte{op.keys, op.values} {
+		// Each length is hashed too, so that "ab", "c" differs from "a", "bc".
 		for _, item := range list {
 			sum = crc64.Update(sum, crcTable, binary.AppendUvarint(buf[:0], uint64(len(item))))
 			sum = crc64.Update(sum, crcTable, item)
@@ -29,13 +31,15 @@ func (op *operation) fingerprint() uint64 {
 	return sum
 }
 
-// Fingerprint returns the fingerprint that a stored request of version 1 has for a command. args contain the name: SET,
-// SETNX, GETSET, MSET, APPEND, INCR, DECR, INCRBY, DECRBY, DEL, UNLINK, KATA SET or KATA DEL. A conditional write over
-// HTTP had that of KATA SET or KATA DEL. It returns false for any other command, and for one that those releases
-// refused when they parsed it.
+// Fingerprint returns the checksum that earlier releases stored with the request id of a command (request records of
+// version 1), so that a retry can still be matched with such a record.
 //
-// A command on keys of several slots was divided first: args must be the fragment for one slot, with keys in the
-// client's order.
+// args begin with the name: SET, SETNX, GETSET, MSET, APPEND, INCR, DECR, INCRBY, DECRBY, DEL, UNLINK, KATA SET or KATA
+// DEL. A conditional write over HTTP had the fingerprint of KATA SET or KATA DEL. It returns false for any other
+// command, and for one that those releases rejected when they parsed it.
+//
+// Those releases divided a command on keys of several slots first: args must be the fragment for one slot, with keys in
+// the client's order.
 func Fingerprint(args [][]byte) (uint64, bool) {
 	op, ok := parse(args)
 	if !ok {
@@ -44,12 +48,14 @@ func Fingerprint(args [][]byte) (uint64, bool) {
 	return op.fingerprint(), true
 }
 
-// parse parses a command that writes.
+// parse converts the arguments of a write command into the operation that earlier releases built for it, so that
+// [Fingerprint] can hash it as they did. ok is false for a command that they did not accept.
 func parse(args [][]byte) (op operation, ok bool) {
 	if len(args) < 2 {
 		return op, false
 	}
 	name := lower(args[0])
+	// Shift the arguments of a subcommand, so that the key is args[1] as for all other commands.
 	if name == "kata" {
 		name, args = "kata "+lower(args[1]), args[1:]
 	}
@@ -79,7 +85,8 @@ func parse(args [][]byte) (op operation, ok bool) {
 	}
 }
 
-// parseSet parses the commands on one key and a value. rest begins with the value.
+// parseSet sets the kind, value and flags of a legacy operation for a command with one key and one value, such as SET
+// or APPEND. rest begins with the value. It reports whether earlier releases accepted the command.
 func (op *operation) parseSet(name string, rest [][]byte) bool {
 	op.values, rest = rest[:1], rest[1:]
 	switch name {
@@ -101,7 +108,8 @@ func (op *operation) parseSet(name string, rest [][]byte) bool {
 	return len(rest) == 0
 }
 
-// parseOptions parses [NX | XX] [GET].
+// parseOptions parses [NX | XX] [GET], the only options of SET in earlier releases, into op.flags. It returns false for
+// any other option, and for NX together with XX.
 func (op *operation) parseOptions(options [][]byte) bool {
 	for _, option := range options {
 		switch lower(option) {
@@ -118,7 +126,8 @@ func (op *operation) parseOptions(options [][]byte) bool {
 	return op.flags&conditions != flagNX|flagXX
 }
 
-// parseCondition parses [IF revision | IF ABSENT | IF PRESENT]; KATA DEL has no IF ABSENT.
+// parseCondition parses [IF revision | IF ABSENT | IF PRESENT] of KATA SET or KATA DEL into a legacy operation, whose
+// delta holds the revision. KATA DEL has no IF ABSENT. It reports whether the condition is valid.
 func (op *operation) parseCondition(words [][]byte) bool {
 	if len(words) == 0 {
 		return true
@@ -139,7 +148,8 @@ func (op *operation) parseCondition(words [][]byte) bool {
 	return true
 }
 
-// parseDelta parses the argument of INCRBY and DECRBY.
+// parseDelta parses the argument of INCRBY, or with negate that of DECRBY, into a legacy operation. It rejects a
+// decrement of MinInt64, whose negation overflows.
 func (op *operation) parseDelta(rest [][]byte, negate bool) bool {
 	if len(rest) != 1 {
 		return false
@@ -152,6 +162,7 @@ func (op *operation) parseDelta(rest [][]byte, negate bool) bool {
 	return ok && (!negate || delta != math.MinInt64)
 }
 
+// parseMSet builds the legacy operation for MSET from alternating keys and values.
 func parseMSet(pairs [][]byte) (op operation, ok bool) {
 	op.kind = kindMSet
 	if len(pairs)%2 != 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// forgetEarly deletes an expired request before the sweep reaches it.
+// forgetEarly deletes an expired request record before the periodic sweep reaches it, so that its request id can be
+// stored again. until is the record's expiry time, which is part of the key of its expiry index entry.
 func (x *execution) forgetEarly(s katakv.Slot, id []byte, until int64) error {
 	key := forgetKey(s, until, id)
 	value, err := x.reader.Get(key)
@@ -18,7 +19,8 @@ func (x *execution) forgetEarly(s katakv.Slot, id []byte, until int64) error {
 	return x.forget(key, value, s, id)
 }
 
-// forget deletes a request and its 'e' key.
+// forget deletes the stored reply for a request id, and its entry in the expiry index, which is given as key and value.
+// The value is the size of both records, which is subtracted from the shard's total of stored requests.
 func (x *execution) forget(key, value []byte, s katakv.Slot, id []byte) error {
 	cost, size := binary.Uvarint(value)
 	if size <= 0 || size != len(value) || cost > maxRememberedBytes {
@@ -27,6 +29,7 @@ func (x *execution) forget(key, value []byte, s katakv.Slot, id []byte) error {
 	request := requestKey(s, id)
 	x.batch.Delete(key)
 	x.batch.Delete(request)
+	// The reader does not see the batch, so later operations of this entry need the deletion in changes.
 	if x.reads {
 		x.changes[string(request)] = change{}
 	}
@@ -42,7 +45,9 @@ func (x *execution) sweepDue() bool {
 	return x.shard.Remembered > 0 && x.shard.Slots != nil && x.shard.Clock >= x.shard.SweepAt
 }
 
-// sweep continues the round of deleting expired requests, for a number of steps.
+// sweep deletes expired request records while a legacy log entry is applied. It examines at most steps records, and
+// leaves a cursor in SweepSlot at which the next entry resumes. After the shard's last slot it schedules the next
+// round.
 func (x *execution) sweep(steps int) error {
 	s := x.shard
 	if s.SweepSlot < s.Slots.First {
@@ -61,7 +66,9 @@ func (x *execution) sweep(steps int) error {
 	return nil
 }
 
-// sweepFrom deletes expired requests of the next slot that has stored requests. It returns true if no slot is left.
+// sweepFrom scans the expiry index of request records from the cursor SweepSlot on, and deletes those that have
+// expired. Each record uses up one of steps. It stops at the first record that has not expired, or when the steps run
+// out. done reports that the scan has reached the end of the shard.
 func (x *execution) sweepFrom(steps *int) (done bool, err error) {
 	s := x.shard
 	if s.SweepSlot > s.Slots.Last {
@@ -85,6 +92,8 @@ func (x *execution) sweepFrom(steps *int) (done bool, err error) {
 			return false
 		}
 		*steps--
+		// The index is sorted by slot and then by expiry time, so the rest of this slot has not expired either. The
+		// caller starts a new scan at the next slot.
 		if until > s.Clock {
 			s.SweepSlot, done = at+1, false
 			return false

@@ -19,8 +19,8 @@ import (
 //
 // The times are the shard's clock: the request was executed at made, and is stored until the clock reaches until.
 //
-// A key of 'e', slot, until (u64) and request id says when to delete it. Its value is a uvarint: the bytes that both
-// keys and the stored request take, which are part of Shard.Remembered.
+// A key of 'e', slot, until (u64) and request id is its entry in the expiry index. The value is a uvarint: the bytes
+// that both keys and the stored request take, which are part of Shard.Remembered.
 const (
 	prefixRequest      = 'd'
 	prefixForget       = 'e'
@@ -29,8 +29,9 @@ const (
 	forgetKeyBytes     = slotKeyBytes + 8 // without the id
 )
 
-// executeIdempotent executes an operation with a request id, unless a request with that id is stored. It stores the
-// reply, also if that is an error of the command.
+// executeIdempotent applies an operation with a request id from a legacy log entry, unless an unexpired record of that
+// id shows that it is a retry. It stores the reply with the id, even an error reply. It does nothing if the keys span
+// slots or the shard's request records have reached their limit, because that release rejected the command then.
 func (x *execution) executeIdempotent(op *operation) error {
 	s := slot.Of(op.keys[0])
 	for _, key := range op.keys[1:] {
@@ -62,7 +63,8 @@ func (x *execution) executeIdempotent(op *operation) error {
 	return nil
 }
 
-// executeRemembered executes an operation if its reply is small enough to be stored.
+// executeRemembered executes a legacy operation whose reply will be stored with its request id. SET with GET is the
+// only one whose reply can be large: if the old value is too large to store, it is rejected before it writes.
 func (x *execution) executeRemembered(op *operation) (reply, error) {
 	if op.kind == kindSet && op.flags&flagGet != 0 {
 		old, _, err := x.lookup(op.keys[0])
@@ -76,9 +78,11 @@ func (x *execution) executeRemembered(op *operation) (reply, error) {
 	return x.write(op)
 }
 
-// remember stores a request with its reply.
+// remember stores the reply of a legacy operation under key, the engine key of its request id, so that a retry is not
+// executed again. It also adds the entry in the expiry index by which the sweep deletes the record after its retention.
 func (x *execution) remember(op *operation, s katakv.Slot, key []byte, answer reply) {
 	until := x.shard.Clock + max(op.retention, 1) // at least 1, so that this entry does not delete the request again
+	// The header holds: version, expiry time, execution time, log index and fingerprint of the command.
 	data := make([]byte, requestHeaderBytes, requestHeaderBytes+len(answer))
 	data[0] = requestVersion
 	binary.BigEndian.PutUint64(data[1:], uint64(until))
@@ -95,7 +99,8 @@ func (x *execution) remember(op *operation, s katakv.Slot, key []byte, answer re
 	x.shard.Remembered += int64(cost)
 }
 
-// lookupRequest returns until when the request with an engine key is stored, even if that time is over.
+// lookupRequest returns the expiry time of the request record under an engine key, even if that time has passed. It
+// checks the writes of the current log entry first, because the engine does not have them yet.
 func (x *execution) lookupRequest(key []byte) (until int64, found bool, err error) {
 	var data []byte
 	if c, ok := x.changes[string(key)]; ok {
@@ -119,6 +124,7 @@ func requestKey(s katakv.Slot, id []byte) []byte {
 	return append([]byte{prefixRequest, byte(s >> 8), byte(s)}, id...)
 }
 
+// forgetKey returns the engine key of a request's entry in the expiry index.
 func forgetKey(s katakv.Slot, until int64, id []byte) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte{prefixForget, byte(s >> 8), byte(s)}, uint64(until)), id...)
 }

@@ -1,8 +1,7 @@
 package commandlog
 
-// The limits as the releases had them: what an entry does depends on each.
+// The limits of the releases that wrote commands to the log. They must not change: an entry's result depends on each.
 const (
-	// These are the limits of those releases. What an entry does depends on each of them.
 	maxKeyBytes       = 64 << 10
 	maxValueBytes     = 64 << 20
 	maxArgs           = 1 << 20 // keys or values of an operation, and operations of an entry

@@ -62,7 +62,8 @@ type operation struct {
 	retention int64
 }
 
-// reads reports whether the operation needs the current value of a key, or a stored request.
+// reads reports whether a legacy operation needs the current value of a key, or the stored record of its request id.
+// Only an entry whose header says that it reads may contain such an operation.
 func (op *operation) reads() bool {
 	if op.id != nil {
 		return true
@@ -117,8 +118,9 @@ func oneKey(values int, may flags) argumentRule {
 	return argumentRule{known: true, minKeys: 1, maxKeys: 1, minValues: values, maxValues: values, flags: may}
 }
 
-// checkArguments returns an error unless the flags, delta, request id and numbers of keys and values are valid for op's
-// kind.
+// checkArguments validates an operation that is being decoded from a legacy log entry. It returns an error unless the
+// flags, request id, numbers of keys and values, and delta are valid for op's kind. Depending on the kind, delta holds
+// a revision, a slot or a shard.
 func checkArguments(op *operation, keys, values int) error {
 	s := &argumentRules[op.kind]
 	switch {

@@ -43,7 +43,8 @@ func recordKey(key []byte) []byte {
 	return append(append(make([]byte, 0, slotKeyBytes+len(key)), prefixRecord, byte(s>>8), byte(s)), key...)
 }
 
-// lookup returns the record of a key, if it exists, in memory of its own.
+// lookup returns the revision and string value of a key while a legacy log entry is applied. It checks the entry's own
+// writes first, because the engine does not have them yet. The payload is a copy, which the caller may change.
 func (x *execution) lookup(key []byte) (record, bool, error) {
 	k := recordKey(key)
 	if c, ok := x.changes[string(k)]; ok {
@@ -69,7 +70,8 @@ func (x *execution) lookup(key []byte) (record, bool, error) {
 // revision returns the revision that records get from the current operation.
 func (x *execution) revision() katakv.Revision { return katakv.NewRevision(x.index, x.position) }
 
-// put writes a string. value must not change until the entry is applied.
+// put writes a string for a legacy log entry, in the record format of the release that wrote the entry: type byte,
+// flags, an expiry time of zero, revision and value. value must not change until the entry is applied.
 func (x *execution) put(key, value []byte) {
 	revision := x.revision()
 	k, v := x.batch.SetDeferred(slotKeyBytes+len(key), recordHeaderBytes+len(value))
@@ -80,6 +82,7 @@ func (x *execution) put(key, value []byte) {
 	binary.BigEndian.PutUint64(v[2:], 0)
 	binary.BigEndian.PutUint64(v[10:], uint64(revision))
 	copy(v[recordHeaderBytes:], value)
+	// The reader does not see the batch, so later operations of this entry need the write in changes.
 	if x.reads {
 		x.changes[string(k)] = change{present: true, value: value, revision: revision}
 	}

@@ -29,20 +29,22 @@ const (
 // LimitRecordName is the file in which `katakv redis-server` records how it has applied maxmemory to the data.
 const LimitRecordName = "MAXMEMORY"
 
-// AdoptionState is what a data directory says about adoptions.
+// AdoptionState is what a data directory says about adoptions, which load Redis's RDB or AOF files into a new node.
 type AdoptionState struct {
 	// HasData is set if the directory belongs to a cluster, or does so once a committed adoption is finished.
 	HasData bool
 	// Loading is set if an adoption has begun and was not committed, and Committed if one has to be finished.
 	Loading, Committed bool
-	// Record is that of the latest committed adoption; empty if there is none.
+	// Record describes the Redis files that the latest committed adoption loaded; empty if there was none.
 	Record string
 }
 
-// PeekAdoption reads the state of a directory, which need not exist, without locking or changing it.
+// PeekAdoption reports how far the adoption of Redis's files into a data directory has got, and whether the directory
+// has data. It does not lock or change the directory, which need not exist.
 func PeekAdoption(path string) (AdoptionState, error) {
 	d := &Dir{path: path}
 	s := AdoptionState{Loading: d.has(loadingName), Committed: d.has(loadedName) || d.has(installingName)}
+	// While a committed adoption is being installed, IDENTITY may be missing or belong to the old data.
 	if !s.Committed {
 		id, _, err := Peek(path)
 		if err != nil {
@@ -51,6 +53,7 @@ func PeekAdoption(path string) (AdoptionState, error) {
 		s.HasData = !id.Empty()
 	}
 	s.HasData = s.HasData || s.Committed
+	// A record that has not been moved up yet is newer than the one in the directory itself.
 	for _, dir := range []string{loadedName, installingName, "."} {
 		record, err := os.ReadFile(filepath.Join(path, dir, adoptedName))
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -66,7 +69,8 @@ func (d *Dir) has(name string) bool {
 	return err == nil
 }
 
-// checkAdoption refuses a directory whose adoption has left it without complete data.
+// checkAdoption returns an error if an interrupted adoption of Redis's files has left the directory without complete
+// data. An uncommitted adoption does not count if the directory still has its older data.
 func (d *Dir) checkAdoption() error {
 	if d.has(loadedName) || d.has(installingName) || d.has(loadingName) && !d.has(identityName) {
 		return fmt.Errorf("the adoption of Redis's data in data directory %s was interrupted: run "+
@@ -78,16 +82,21 @@ func (d *Dir) checkAdoption() error {
 // Adoption is a locked data directory that adopts Redis's data.
 type Adoption struct{ dir *Dir }
 
-// OpenAdoption creates and locks a directory whose state the caller has seen, and finishes a committed adoption.
+// OpenAdoption creates and locks a data directory in order to load Redis's files into it, and finishes an adoption that
+// was committed before a crash. seen is the result of [PeekAdoption] on which the caller has based its decision.
 func OpenAdoption(path string, seen AdoptionState) (*Adoption, error) {
 	return openAdoption(path, seen, (*os.File).Sync)
 }
 
+// openAdoption implements [OpenAdoption]: it locks the data directory into which Redis's files are to be loaded. It
+// finishes installing an adoption that was committed before a crash, and rejects a directory that has unknown files but
+// no data. Tests replace sync.
 func openAdoption(path string, seen AdoptionState, sync func(*os.File) error) (*Adoption, error) {
 	a := &Adoption{&Dir{path: path, sync: sync}}
 	if _, err := a.dir.createAndLock(); err != nil {
 		return nil, err
 	}
+	// The caller read seen without the lock, so another process may have changed the directory since.
 	now, err := PeekAdoption(path)
 	switch {
 	case err != nil:
@@ -104,8 +113,9 @@ func openAdoption(path string, seen AdoptionState, sync func(*os.File) error) (*
 	return a, nil
 }
 
-// Begin returns the path of an empty directory in which to build the new data. From now on a directory without older
-// data does not open until Commit or Discard.
+// Begin returns the path of an empty subdirectory in which to build the new data from Redis's files. It deletes what an
+// interrupted attempt has left there. From now until Commit or Discard, [Open] rejects the data directory unless it has
+// older data.
 func (a *Adoption) Begin() (string, error) {
 	d := a.dir
 	if err := os.Mkdir(d.file(loadingName), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -126,12 +136,14 @@ func (a *Adoption) Discard() error {
 	return a.dir.syncDir(a.dir.path)
 }
 
-// Commit syncs the files of the stopped node in the directory of Begin, and replaces the data by them.
+// Commit replaces the node's data by the data that was built from Redis's files in the directory of [Adoption.Begin].
+// The node that built it must have stopped. record describes those Redis files, and is stored with the data.
 func (a *Adoption) Commit(record string) error {
 	built := &Dir{path: a.dir.file(loadingName), sync: a.dir.sync}
 	if err := built.replaceFile(adoptedName, []byte(record)); err != nil {
 		return err
 	}
+	// The loading node does not sync its log, so all files must be made durable before the commit.
 	err := filepath.WalkDir(built.path, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -141,13 +153,14 @@ func (a *Adoption) Commit(record string) error {
 	if err != nil {
 		return err
 	}
+	// This rename is the commit point. After a crash, OpenAdoption finishes the installation.
 	if err := a.advance(loadingName, loadedName); err != nil {
 		return err
 	}
 	return a.install()
 }
 
-// SetRecord replaces the record, and leaves the data as it is.
+// SetRecord replaces the description of the adopted Redis files, and leaves the data as it is.
 func (a *Adoption) SetRecord(record string) error {
 	return a.dir.replaceFile(adoptedName, []byte(record))
 }
@@ -163,9 +176,12 @@ func (a *Adoption) advance(from, to string) error {
 	return a.dir.syncDir(a.dir.path)
 }
 
-// install does the remaining steps of a committed adoption.
+// install finishes a committed adoption of Redis's files: it deletes the node's old data, and moves the new files from
+// the subdirectory up into the data directory. It can be called again after a crash at any step.
 func (a *Adoption) install() error {
 	d := a.dir
+	// The rename records that the old data is gone. Without it, a retry after a crash would also delete the new files
+	// that were already moved up.
 	if d.has(loadedName) {
 		err := removeEntries(d.path, isReplaced)
 		if err == nil {
@@ -185,7 +201,8 @@ func (a *Adoption) install() error {
 			err = os.Rename(filepath.Join(from, name), d.file(name))
 		}
 	}
-	// Earlier releases know no adoption, but refuse data without an identity. So that comes last.
+	// IDENTITY is moved last, once the other files are durable. Earlier releases know nothing of adoptions, but they
+	// reject data without an identity, so they cannot start on a partly installed directory.
 	if err == nil && d.has(filepath.Join(installingName, identityName)) {
 		if err = d.syncDir(d.path); err == nil {
 			err = a.advance(filepath.Join(installingName, identityName), identityName)
@@ -200,7 +217,8 @@ func (a *Adoption) install() error {
 	return nil
 }
 
-// isReplaced reports whether an adoption deletes a file. It keeps those that no node has made, and recovery's backups.
+// isReplaced reports whether installing an adoption deletes the file with this name. Files that KataKV did not create
+// are kept, and so are the backups of a recovery.
 func isReplaced(name string) bool {
 	name = strings.TrimSuffix(name, temporarySuffix)
 	return isDataFile(name) && !strings.HasPrefix(name, backupPrefix) ||

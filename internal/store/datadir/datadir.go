@@ -44,6 +44,8 @@ type Dir struct {
 // unfinished recovery that was never committed.
 func Open(path string) (*Dir, error) { return open(path, (*os.File).Sync) }
 
+// open implements [Open]: it creates and locks a node's data directory, and checks that the node may start from it.
+// Tests replace sync.
 func open(path string, sync func(*os.File) error) (*Dir, error) {
 	d := &Dir{path: path, sync: sync}
 	created, err := d.createAndLock()
@@ -51,9 +53,11 @@ func open(path string, sync func(*os.File) error) (*Dir, error) {
 		return nil, err
 	}
 	err = d.check()
+	// A committed recovery has another stage, so any recovery files here were never committed and can be deleted.
 	if err == nil && d.identity.Active() {
 		err = d.dropRebuild()
 	}
+	// An earlier process may have created the directory and died before it synced the parent.
 	if err == nil && !created && d.identity.Empty() {
 		err = d.syncParent()
 	}
@@ -94,8 +98,8 @@ func (d *Dir) create() (created bool, err error) {
 	return len(parents) > 0, nil
 }
 
-// syncParent makes the name of an empty directory durable, as the process that created it may have died before it did
-// so. If the parent may not be read, that is left to whoever created the directory.
+// syncParent makes the name of an empty data directory durable, because the process that created the directory may have
+// died before it did so. A parent without read permission cannot be synced, which is not an error.
 func (d *Dir) syncParent() error {
 	if err := d.syncDir(filepath.Dir(filepath.Clean(d.path))); !errors.Is(err, fs.ErrPermission) {
 		return err
@@ -121,7 +125,8 @@ func (d *Dir) lockOrFail() error {
 	return nil
 }
 
-// permissionAdvice returns what to do if err means that a directory is not writable; else it is empty.
+// permissionAdvice returns a suffix for an error message that tells the operator how to make the data directory
+// writable. It is empty unless err is a permission error or reports a read-only file system.
 func (d *Dir) permissionAdvice(err error) string {
 	const advice = ": make it writable for the user who runs katakv, or choose another --data"
 	switch {
@@ -137,13 +142,16 @@ func (d *Dir) permissionAdvice(err error) string {
 	return advice + ". As root, run '" + command + "'; for a container, run it on the host with the mount's source path"
 }
 
-// check returns an error if the directory must not be used, and reads its identity.
+// check reads the directory's identity at startup, and returns an error if the node must not start from it: after an
+// interrupted adoption or recovery, if it is marked as failed, if it has files but no valid identity, or if a Raft log
+// is lost. An interrupted bootstrap counts as an empty directory.
 func (d *Dir) check() error {
 	if err := d.checkAdoption(); err != nil {
 		return err
 	}
 	err := d.readIdentity()
-	if err == nil && d.identity.Stage == recovering { // before the marker, which the recovery may not have moved yet
+	// This precedes the check for the file FAILED, which an interrupted recovery may not have moved away yet.
+	if err == nil && d.identity.Stage == recovering {
 		return fmt.Errorf("recovery of data directory %s was interrupted: run 'katakv recover apply' again", d.path)
 	}
 	if failed := d.checkMarker(); failed != nil {
@@ -171,7 +179,9 @@ func (d *Dir) checkLogs() error {
 	return err
 }
 
-// missingLog returns the path of a log that the directory has lost, or an empty string.
+// missingLog returns the path of a Raft log that is missing or has no segment files, or an empty string. Such a node
+// has lost votes and acknowledged writes. No log counts as missing before the identity records that the logs were
+// created.
 func (d *Dir) missingLog() (string, error) {
 	if !d.identity.Logs {
 		return "", nil
@@ -188,7 +198,8 @@ func (d *Dir) missingLog() (string, error) {
 	return "", nil
 }
 
-// RecordLogs records, durably, that the node has created its logs. From then on a missing log is an error.
+// RecordLogs records durably in the identity that the node has created its Raft logs. From then on a missing log is an
+// error, because it means that votes and acknowledged writes were lost.
 func (d *Dir) RecordLogs() error {
 	if d.identity.Logs {
 		return nil
@@ -198,15 +209,16 @@ func (d *Dir) RecordLogs() error {
 	return d.SetIdentity(id)
 }
 
-// Sized reports whether the memory of the node in a directory follows the machine's: if the node is new, or was created
-// so. Anything wrong with the directory is left to [Open].
+// Sized reports whether the node in a directory derives its default memory settings from the machine's memory. That is
+// so for a new node, and for one that was created that way. Errors in the directory are left for [Open] to report.
 func Sized(path string) bool {
 	d := &Dir{path: path}
 	err := d.readIdentity()
 	return errors.Is(err, fs.ErrNotExist) || d.identity.Sized
 }
 
-// Peek returns the identity and the cached map in a directory without locking it. Both are zero for an empty node.
+// Peek reads the identity and the cached cluster map of a data directory without locking it, for decisions before the
+// node starts. Both are zero if the directory belongs to no cluster, which includes an interrupted bootstrap.
 func Peek(path string) (Identity, *placement.Map, error) {
 	d := &Dir{path: path}
 	if err := d.readIdentity(); errors.Is(err, fs.ErrNotExist) || d.identity.Stage == preparing {
@@ -218,7 +230,9 @@ func Peek(path string) (Identity, *placement.Map, error) {
 	return d.identity, m, err
 }
 
-// readIdentity reads IDENTITY. The error wraps fs.ErrNotExist if there is none.
+// readIdentity loads the file IDENTITY, which names the directory's node and cluster, into d.identity. The error wraps
+// fs.ErrNotExist if there is no such file. An unknown format is reported differently from corruption, because the
+// operator must react differently.
 func (d *Dir) readIdentity() error {
 	data, err := os.ReadFile(d.file(identityName))
 	if err != nil {
@@ -236,8 +250,9 @@ func (d *Dir) readIdentity() error {
 	return nil
 }
 
-// checkMarker refuses a directory with the file FAILED, whatever its contents: the failed disk may have kept the file
-// and lost its text.
+// checkMarker returns an error if the directory has the file FAILED, which a node writes when its disk fails or when
+// the directory turns out to be an old copy. The file counts whatever its contents: a failed disk may have kept the
+// file and lost its text.
 func (d *Dir) checkMarker() error {
 	reason, failed := d.marker()
 	if !failed {
@@ -250,7 +265,8 @@ func (d *Dir) checkMarker() error {
 		"on a healthy disk, %s", reason, d.path, katakv.RejoinAdvice)
 }
 
-// marker returns whether FAILED exists, and the reason in it.
+// marker reports whether the file FAILED exists, which bars the node from starting, and returns the reason in it. An
+// empty or unreadable file counts too, because a failed disk may lose the text.
 func (d *Dir) marker() (reason string, failed bool) {
 	text, err := os.ReadFile(d.file(failedName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -265,9 +281,9 @@ func (d *Dir) marker() (reason string, failed bool) {
 	return reason, true
 }
 
-// checkEmpty refuses a directory without a complete identity that has other files. They may belong to another program,
-// or to a node that lost its identity and must not be taken for a new one. Only the files of an interrupted bootstrap
-// are accepted, if IDENTITY says that there was one; Prepare removes them.
+// checkEmpty returns an error if a directory without a complete identity has unexpected files. They may belong to
+// another program, or to a node that has lost its identity: treated as new, that node would forget its votes. If
+// bootstrapStarted is set, the files of an interrupted bootstrap are accepted; Prepare removes them.
 func (d *Dir) checkEmpty(bootstrapStarted bool) error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
@@ -336,7 +352,8 @@ func (d *Dir) Prepare(id Identity) error {
 	return d.syncDir(d.path)
 }
 
-// SetIdentity makes id durable. It must be the last step of every change of the identity.
+// SetIdentity replaces the file IDENTITY durably. That write commits a change such as a bootstrap or a recovery, so it
+// must be the last step of the change. An active node no longer needs its join token, which is removed.
 func (d *Dir) SetIdentity(id Identity) error {
 	id, err := d.writeIdentity(id)
 	if err != nil {
@@ -358,13 +375,15 @@ func (d *Dir) writeIdentity(id Identity) (Identity, error) {
 	return id, d.replaceFile(identityName, data)
 }
 
-// NextBoot records a start durably. It returns the number of the start, and for how long from now the lease grants of
-// earlier starts may still be valid. grant is the longest lease grant that this start will give.
+// NextBoot durably records a new start of the node, with a random mark by which peers detect an old copy of the
+// directory. It returns the number of the start, and for how long from now the lease grants of earlier starts may still
+// be valid; the node must not vote during that time. grant is the longest lease grant that this start will give.
 func (d *Dir) NextBoot(grant time.Duration) (boot katakv.BootID, earlierGrant time.Duration, err error) {
 	id := d.identity
 	earlierGrant = id.LeaseGrant
 	id.Boot++
 	id.Marks = addMark(id.Marks)
+	// Keep the maximum: if this process dies soon, a longer grant of an earlier start may still be valid.
 	id.LeaseGrant = max(id.LeaseGrant, grant)
 	return id.Boot, earlierGrant, d.SetIdentity(id)
 }
@@ -421,7 +440,8 @@ func (d *Dir) Close() error {
 // temporarySuffix ends the name of a file that is being written.
 const temporarySuffix = ".new"
 
-// replaceFile replaces the contents of a file atomically and durably.
+// replaceFile replaces the contents of a file in the data directory atomically and durably: after a crash it has either
+// the old or the new contents. It syncs a temporary file, renames it, and syncs the directory.
 func (d *Dir) replaceFile(name string, data []byte) error {
 	path := d.file(name)
 	f, err := os.OpenFile(path+temporarySuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

@@ -16,7 +16,7 @@
 //	state/search/   the search indexes, which are derived from it (node/indexing)
 //
 // An empty directory belongs to no cluster. A directory with a log, a state or a map belongs to a node, and is refused
-// without a valid IDENTITY: if it were taken for a new one, the node would forget its votes. A bootstrap therefore
+// without a valid IDENTITY: if it were treated as a new one, the node would forget its votes. A bootstrap therefore
 // writes IDENTITY first, with the stage "preparing", then the state, then IDENTITY again.
 //
 // New directories have one log. Those of earlier releases have as many as the node had cores then: a shard always has
@@ -24,6 +24,6 @@
 //
 // # Concurrency
 //
-// A Dir has one owner, the node. Its methods must not run at the same time, with these exceptions: Fail, Outdate and
-// SetPeers may run beside others, and SetPeers not beside itself.
+// A Dir has one owner, the node. Its methods must not run at the same time, with these exceptions: Fail,
+// [Dir.Outdate] and SetPeers may run concurrently with other methods, but two calls of SetPeers must not overlap.
 package datadir

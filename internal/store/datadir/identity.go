@@ -56,7 +56,8 @@ type Identity struct {
 	// Cores is the number of logs. Earlier releases had one for each core, and refuse another number of cores.
 	Cores int   `json:"cores"`
 	Stage Stage `json:"stage"`
-	// Sized means that the node's memory follows the machine's, unless it is set. Earlier releases did not write it.
+	// Sized means that the node's default memory settings are derived from the machine's memory. Earlier releases did
+	// not write it.
 	Sized bool          `json:"sized,omitempty"`
 	Boot  katakv.BootID `json:"boot"`
 	// Single means that the node created its cluster with 'katakv serve --single'.
@@ -94,7 +95,7 @@ func (id *Identity) validate() error {
 	}
 }
 
-// encode returns the contents of IDENTITY.
+// encode returns the contents of the file IDENTITY: indented JSON whose first field is a checksum of the rest.
 func (id *Identity) encode() ([]byte, error) {
 	if err := id.validate(); err != nil {
 		return nil, err
@@ -103,6 +104,7 @@ func (id *Identity) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The checksum line has its own opening brace, so the file remains one valid JSON object.
 	rest := append(text[len("{\n"):], '\n')
 	return append(checksumHead(rest), rest...), nil
 }
@@ -123,18 +125,21 @@ func (f formatError) Error() string {
 	return fmt.Sprintf("has format %d, this program reads %d: use the program that wrote it", int(f), formatVersion)
 }
 
-// decodeIdentity is the reverse of encode. The error is a formatError, or says what is damaged.
+// decodeIdentity verifies the checksum of the file IDENTITY, then parses and validates it. The error is a formatError
+// if the file is intact but has a format that this release does not read. Any other error describes corruption.
 func decodeIdentity(data []byte) (Identity, error) {
 	var version struct {
 		Format int `json:"format"`
 	}
 	if len(data) < checksumHeadBytes ||
 		string(data[:checksumHeadBytes]) != string(checksumHead(data[checksumHeadBytes:])) {
+		// The first format had no checksum, so such a file is old rather than corrupt.
 		if json.Unmarshal(data, &version) == nil && version.Format == uncheckedFormat {
 			return Identity{}, formatError(uncheckedFormat)
 		}
 		return Identity{}, errors.New("its checksum does not match")
 	}
+	// The format is decoded alone first, because the other fields of another format may not fit Identity.
 	if err := json.Unmarshal(data, &version); err != nil {
 		return Identity{}, err
 	}

@@ -19,7 +19,7 @@ import (
 //	rebuild/                 state and MAP, until they are moved to their places
 //	before-recovery-<id>/    the old IDENTITY, MAP, state and logs; id is that of the new cluster
 //
-// IDENTITY decides. Nothing has changed until it has the stage "recovering". From then on no node starts here, and
+// Writing the stage "recovering" to IDENTITY commits the recovery. From then on no node starts here, and
 // Finish can be called again after any crash: it continues where the last call stopped.
 const (
 	rebuildName  = "rebuild"
@@ -41,6 +41,9 @@ func OpenStopped(path string) (*Rebuild, error) {
 	return openStopped(path, (*os.File).Sync)
 }
 
+// openStopped implements [OpenStopped]: it locks the data directory of a stopped node for a recovery from quorum loss.
+// A lost Raft log or a failure marker is not an error here, because the directory may still hold the best surviving
+// data; it is reported in Suspect. Tests replace sync.
 func openStopped(path string, sync func(*os.File) error) (*Rebuild, error) {
 	r := &Rebuild{Dir: &Dir{path: path, sync: sync}}
 	if _, err := os.Stat(r.file(identityName)); err != nil {
@@ -74,7 +77,8 @@ func openStopped(path string, sync func(*os.File) error) (*Rebuild, error) {
 // Interrupted reports whether a recovery was committed and not finished. Only Finish may be called then.
 func (r *Rebuild) Interrupted() bool { return r.identity.Stage == recovering }
 
-// Begin removes what an earlier attempt has built, and returns where to build the new state.
+// Begin starts a recovery from quorum loss in this directory. It removes what an earlier attempt has built, and returns
+// the path at which the caller builds the new state engine.
 func (r *Rebuild) Begin() (statePath string, err error) {
 	if err := r.dropRebuild(); err != nil {
 		return "", err
@@ -95,13 +99,16 @@ func (d *Dir) dropRebuild() error {
 	return nil
 }
 
-// Commit records durably that the directory becomes that of a member of m's cluster; Finish then replaces the files.
-// The new state must be durable. After Commit the recovery can only be undone by hand.
+// Commit is the commit point of a recovery from quorum loss: it records durably that the directory now belongs to m's
+// cluster. Finish then replaces the files. The new state must already be durable. After Commit the recovery can only be
+// undone by hand.
 func (r *Rebuild) Commit(m *placement.Map) error {
 	backup := backupName(m.Cluster)
 	if err := os.MkdirAll(r.file(backup), 0o700); err != nil {
 		return fmt.Errorf("create the pre-recovery backup directory: %w", err)
 	}
+	// The backup of the old identity and the new map must be durable before IDENTITY is overwritten: after a crash,
+	// Finish has only the files to work from.
 	old, err := os.ReadFile(r.file(identityName))
 	if err == nil {
 		err = r.replaceFile(filepath.Join(backup, identityName), old)
@@ -122,7 +129,9 @@ func (r *Rebuild) Commit(m *placement.Map) error {
 
 func backupName(cluster katakv.ClusterID) string { return backupPrefix + cluster.String() }
 
-// Finish moves the old files to the backup directory, whose path it returns, and the new ones to their places.
+// Finish completes a committed recovery from quorum loss. It moves the old Raft logs, failure marker, state and map to
+// the backup directory, whose path it returns, and moves the rebuilt state and map into place. The identity becomes
+// active last, so that after a crash no node starts here and Finish can be called again.
 func (r *Rebuild) Finish() (backup string, err error) {
 	if !r.Interrupted() {
 		return "", errors.New("there is no recovery to finish")
@@ -154,8 +163,9 @@ func (r *Rebuild) Finish() (backup string, err error) {
 	return backup, r.SetIdentity(id)
 }
 
-// installBuilt moves a new file to its place, and the old one to the backup. If the new file is gone, an earlier call
-// has moved it.
+// installBuilt moves a file or directory that the recovery has rebuilt into place, after moving the old one to the
+// backup directory. It can be repeated after a crash. If the rebuilt file is gone, an earlier call has installed it,
+// provided that the old one is in the backup.
 func (r *Rebuild) installBuilt(name, backup string) error {
 	built, place := filepath.Join(r.file(rebuildName), name), r.file(name)
 	if _, err := os.Stat(built); errors.Is(err, fs.ErrNotExist) {
@@ -172,7 +182,8 @@ func (r *Rebuild) installBuilt(name, backup string) error {
 	return r.move(built, place)
 }
 
-// move renames a file durably. It syncs the directory of the new name first.
+// move renames a file durably for a recovery. It syncs the target directory before the source directory, so that a
+// power failure between the syncs cannot leave the file in neither.
 func (r *Rebuild) move(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return fmt.Errorf("finish the recovery: %w", err)

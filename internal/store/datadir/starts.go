@@ -39,8 +39,10 @@ func LastStart(boot katakv.BootID, marks string) Start {
 	return Start{Boot: boot, Mark: marks[:min(markDigits, len(marks))]}
 }
 
-// KnownTo reports whether start s is part of a directory's history, as far as that can be known. boot is the number of
-// the directory's last start, and marks are its marks, the newest first.
+// KnownTo reports whether s, the last start of a peer that this node has seen, is in the history of the peer's data
+// directory. If not, the directory is an old copy that has lost votes and writes. boot is the number of the directory's
+// last start, and marks are the random marks of its recent starts, the newest first. A start that cannot be checked is
+// accepted.
 func (s Start) KnownTo(boot katakv.BootID, marks string) bool {
 	switch {
 	case boot < s.Boot:
@@ -51,6 +53,7 @@ func (s Start) KnownTo(boot katakv.BootID, marks string) bool {
 		return boot > s.Boot // an earlier version of the program, without marks, has started it since
 	}
 	ago := uint64(boot - s.Boot)
+	// The directory no longer has the mark of such an old start.
 	if ago >= uint64(len(marks)/markDigits) {
 		return true
 	}
@@ -71,7 +74,8 @@ type peersFile struct {
 	Starts  map[katakv.NodeID]Start `json:"starts"`
 }
 
-// Peers returns the last start of each other node that this node has seen.
+// Peers reads the file PEERS: the last start of each other node that this node has seen. The node uses these to detect
+// a peer that was restored from an old copy of its data directory. The result is nil if there is no such file.
 func (d *Dir) Peers() (map[katakv.NodeID]Start, error) {
 	data, err := os.ReadFile(d.file(peersName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,7 +98,8 @@ func (d *Dir) Peers() (map[katakv.NodeID]Start, error) {
 	return s.Starts, nil
 }
 
-// SetPeers stores, durably, the last start of the other nodes of a cluster. It may run beside other methods.
+// SetPeers durably stores the last start that this node has seen of each other node; see [Dir.Peers]. It may run
+// concurrently with other methods.
 func (d *Dir) SetPeers(cluster katakv.ClusterID, starts map[katakv.NodeID]Start) error {
 	text, err := json.MarshalIndent(&peersFile{cluster, starts}, "", "  ")
 	if err != nil {
@@ -107,9 +112,11 @@ func (d *Dir) SetPeers(cluster katakv.ClusterID, starts map[katakv.NodeID]Start)
 // oldCopyPrefix begins the reason in FAILED if the directory is an old copy.
 const oldCopyPrefix = "old copy: "
 
-// Outdate marks this directory as an old copy, because other nodes know a later state of it. It returns the error with
-// which the node ends. tookPart says that other nodes may have received messages from the node since it started from
-// the old copy. Those that have will refuse the latest directory too, because it does not know of these messages.
+// Outdate marks this directory as an old copy, because other nodes know a later state of it, so that the node cannot
+// start from it again. It returns the error with which the node exits.
+//
+// tookPart says that other nodes may have received messages from the node since it started from the old copy. Those
+// nodes will reject the latest directory too, because its history lacks that start.
 func (d *Dir) Outdate(reason string, tookPart bool) error {
 	way := "restore the latest directory if it still exists; otherwise"
 	if tookPart {

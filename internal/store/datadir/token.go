@@ -13,10 +13,10 @@ import (
 // tokenBytes makes two equal tokens as unlikely as two equal UUIDs.
 const tokenBytes = 16
 
-// JoinToken returns the token with which this directory, which belongs to no cluster, joins one. The first call draws
-// it at random and stores it durably; later calls return the same. So a node that did not receive the answer to its
-// request gets the same node id when it asks again. The token is removed when the node becomes active: if the directory
-// is emptied later, it belongs to a new node.
+// JoinToken returns the token with which this directory, which belongs to no cluster, joins one. The first call
+// generates it at random and stores it durably; later calls return the same token. So a node whose join reply was lost
+// gets the same node id when it retries. The token is removed when the node becomes active: if the directory is emptied
+// later, it belongs to a new node.
 func (d *Dir) JoinToken() (string, error) {
 	if !d.identity.Empty() {
 		return "", fmt.Errorf("data directory %s already belongs to node %v", d.path, d.identity.Node)

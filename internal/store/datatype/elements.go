@@ -14,7 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// ElementsOf returns the names of all elements of a map, their values, or both in turn.
+// ElementsOf returns the names of all elements of a hash or set, their values, or both alternating, for commands such
+// as HGETALL and SMEMBERS. If the map exceeds the read limit, it returns nil and the store refuses the command.
 func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
 	const presized = 1024 // elements; a large map may be refused before it is read
 	size := m.Len()
@@ -27,6 +28,7 @@ func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
 	} else {
 		array = slices.Grow(array, n)
 	}
+	// name and value are valid only during the callback, so they are copied.
 	m.All(func(name, value []byte) bool {
 		if names {
 			array = append(array, command.BulkReply(bytes.Clone(name)))
@@ -39,7 +41,8 @@ func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
 	return array
 }
 
-// DeleteElements deletes the elements that the arguments after the key name, and returns how many existed.
+// DeleteElements implements HDEL and SREM: it deletes the elements that the arguments after the key name, and returns
+// how many existed. If any did, it emits the keyspace event with this class and name.
 func DeleteElements(
 	tx command.Tx, args [][]byte, m *collection.Map, class keyevent.Classes, event string,
 ) command.Reply {
@@ -63,7 +66,7 @@ func CheckCursor(args [][]byte) *katakv.Error {
 	return err
 }
 
-// ParseScan parses HSCAN, SSCAN or ZSCAN.
+// ParseScan parses the cursor and options of HSCAN, SSCAN or ZSCAN. They are those of SCAN, except for TYPE.
 func ParseScan(args [][]byte) (keyspace.ScanOptions, *katakv.Error) {
 	o, err := keyspace.ParseScan(args[1:])
 	if err == nil && o.Type != nil {
@@ -72,7 +75,9 @@ func ParseScan(args [][]byte) (keyspace.ScanOptions, *katakv.Error) {
 	return o, err
 }
 
-// ScanElements returns a page of the elements of a map.
+// ScanElements implements a scan of one collection, such as HSCAN or SSCAN: it returns the next cursor and a page of
+// the names that match the pattern. If values is set, each name is followed by its value. As in Redis, the options are
+// not checked if the key is absent.
 func ScanElements(m *collection.Map, args [][]byte, values bool) command.Reply {
 	if m.Len() == 0 {
 		return ScanReply(0, nil)
@@ -106,6 +111,8 @@ func ScanReply(next uint64, array []command.Reply) command.Reply {
 func CutScanFlag(args [][]byte, flag string) (rest [][]byte, found bool) {
 	rest = args[:3:3]
 	for args = args[3:]; len(args) > 0; {
+		// All other options have an operand. They are skipped in pairs, so that a MATCH pattern is never mistaken for
+		// the flag.
 		n := min(2, len(args))
 		if syntax.EqualFold(args[0], flag) {
 			n, found = 1, true
@@ -130,7 +137,7 @@ var (
 	errOutside = syntax.Invalidf("value is out of range")
 )
 
-// CheckNegatable returns an error unless the argument after the key is an integer whose negative is one, too.
+// CheckNegatable returns an error unless the argument after the key is an integer that can be negated without overflow.
 var CheckNegatable = syntax.CheckAtLeast(2, -math.MaxInt64, ErrNegatable)
 
 // RandomElements returns random elements: up to n different ones, or exactly -n that may repeat if n is negative.
@@ -157,6 +164,8 @@ func CheckRandom(option string) func(args [][]byte) *katakv.Error {
 	return func(args [][]byte) *katakv.Error { return checkRandom(args, option) }
 }
 
+// checkRandom validates key [count [option]] for a command such as HRANDFIELD, where option is WITHVALUES or
+// WITHSCORES. With the option each element takes two replies, so the range of count is halved, as in Redis.
 func checkRandom(args [][]byte, option string) *katakv.Error {
 	if len(args) == 2 {
 		return nil

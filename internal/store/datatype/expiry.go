@@ -42,8 +42,8 @@ func ExpiryOptionOf(word []byte) *ExpiryOption {
 	return nil
 }
 
-// Take parses an option and its number from the start of args. It returns false if there is none, or if another option
-// was parsed before.
+// Take parses an expiry option such as EX and its number from the start of args. It returns false if there is none, or
+// if a different expiry option was parsed before. The same option may be repeated; the last number counts.
 func (e *Expiry) Take(args [][]byte) bool {
 	option := ExpiryOptionOf(args[0])
 	if option == nil || len(args) < 2 || e.Option != nil && e.Option != option {
@@ -53,8 +53,9 @@ func (e *Expiry) Take(args [][]byte) bool {
 	return true
 }
 
-// At returns when the key expires, in milliseconds since 1970; zero means never. Errors name the command. With a nil
-// tx, at only checks the number.
+// At converts an option such as EX or PXAT into the time at which the key expires, in milliseconds since 1970; zero
+// means never. It rejects a number that is not positive or would overflow, with an error that names the command. With a
+// nil tx it only validates the number, for checks that run before the command reaches its shard.
 func (e *Expiry) At(tx command.Tx, command []byte) (int64, *katakv.Error) {
 	if e.Option == nil {
 		return 0, nil

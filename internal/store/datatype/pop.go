@@ -25,7 +25,8 @@ var errCount = syntax.Invalidf("count should be greater than 0")
 
 var errNumKeys = syntax.Invalidf("numkeys should be greater than 0")
 
-// TakeCountedKeys returns the keys after the argument args[at], which is their number, and the arguments after them.
+// TakeCountedKeys parses numkeys key [key ...], as in LMPOP, where numkeys is args[at]. It returns the keys and the
+// arguments after them.
 func TakeCountedKeys(args [][]byte, at int) (keys, rest [][]byte, err *katakv.Error) {
 	n, ok := syntax.ParseInt(args[at])
 	rest = args[at+1:]
@@ -46,7 +47,9 @@ type MultiPop struct {
 	Count int64
 }
 
-// MultiPopSpec completes the row of such a command. first and last are the words for the two ends.
+// MultiPopSpec sets Options and Exec in the row of LMPOP, ZMPOP or one of their blocking forms. They share the syntax
+// numkeys key [key ...] end [COUNT count]. first and last are the words for the two ends, such as LEFT and RIGHT, and
+// pop executes the parsed command.
 func MultiPopSpec(first, last string, pop func(command.Tx, MultiPop) command.Reply, s *command.Spec) *command.Spec {
 	parse := func(args [][]byte) (o MultiPop, err *katakv.Error) {
 		if o.Keys, args, err = TakeCountedKeys(args, s.CountAt); err != nil {
@@ -69,6 +72,7 @@ func MultiPopSpec(first, last string, pop func(command.Tx, MultiPop) command.Rep
 	}
 	s.Options = syntax.Check(parse)
 	s.Exec = func(tx command.Tx, args [][]byte) command.Reply {
+		// Options has already validated the arguments.
 		o, _ := parse(args)
 		return pop(tx, o)
 	}

@@ -21,7 +21,7 @@ import (
 // shard's leader a prepare (see [Participant.Operation]) and then the steps that end the transaction (see step.go).
 // Both name the shard by its first slot, which it keeps when it is split. docs/decisions/0046 has the protocol.
 
-// ID names one attempt of a transaction over slots. A repetition has another id.
+// ID identifies one attempt of a cross-shard transaction. Each retry has a new id.
 type ID struct {
 	Node   katakv.NodeID // the coordinator
 	Number uint64        // a node uses each number once, also after a restart; below 2^63
@@ -39,8 +39,8 @@ type Participant struct {
 	Transaction ID
 	// Slot is where the participant is logged: the first slot of the shard.
 	Slot katakv.Slot
-	// Repeats is the priority: of two transactions, the one with the higher number goes first. Its lowest byte is how
-	// often the transaction has been repeated after conflicts.
+	// Repeats is the priority in lock conflicts: of two transactions, the one with the higher number goes first. Its
+	// lowest byte is how often the transaction has been retried after conflicts.
 	Repeats uint64
 	// Primary is the Slot of the primary participant, which logs the decision. It is usually the one with the
 	// transaction's first key. Only the primary has Slots, which lists the Slot of every participant, including itself.
@@ -49,8 +49,8 @@ type Participant struct {
 	// Writers is the number of participants with write commands. Each of them carries it if change feeds are to link
 	// their changes; otherwise it is zero. It needs feature level 11.
 	Writers int
-	// Idempotent is the request id of the whole transaction; nil: it has none. With one, the keys of each command are
-	// in one slot, which remembers its reply.
+	// Idempotent is the request id of the whole transaction, or nil. With a request id, the keys of each command are in
+	// one slot, which stores that command's reply for retries.
 	Idempotent *command.Idempotent
 	// ScriptRules are those of [command.Operation.ScriptRules].
 	ScriptRules []byte
@@ -65,8 +65,8 @@ type Participant struct {
 type WatchedIn struct {
 	DB uint8
 	Watched
-	// AllKeys watches a whole database other than 0, and locks it. Then there is no key, and the revision is the sum of
-	// all that [AddToDigest] makes.
+	// AllKeys watches and locks a whole database other than 0. Key is then empty, and Revision is the digest of all the
+	// database's keys; see [AddToDigest].
 	AllKeys bool
 }
 
@@ -84,18 +84,19 @@ const allowOOMMark = 200
 
 // A prepare has these arguments:
 //
-//	name  slot  head  number of watched keys  { database  key  state }
+//	name  slot  header  number of watched keys  { database  key  state }
 //	{ database  number of arguments  argument... }
 //
-// The head is binary, all numbers are uvarints:
+// The header is binary, all numbers are uvarints:
 //
 //	node  number  repeats  primary  retention in ms  length and bytes of the request id  { slot }  [16384 + writers]
 //
 // Without a request id, its length is zero. For watched keys, see also allKeysMark.
-const prepareHead = 2 // position of the head
+const prepareHead = 2 // position of the header
 
-// Operation returns the prepare, which a coordinator sends to the leader of the slot. Its reply is that of
-// [DecodeParticipantAnswer].
+// Operation encodes the participant as a prepare, the request of the first phase of two-phase commit. The coordinator
+// sends it to the leader of p.Slot, and decodes the reply with [DecodeParticipantAnswer]. The flags AllKeys and
+// AllowOOM have no arguments of their own: each is encoded as an offset on the database number.
 func (p *Participant) Operation() command.Operation {
 	args := make([][]byte, 0, p.arguments())
 	args = append(args, []byte(prepareSpec.Name), syntax.Number(p.Slot), p.appendHead(nil),
@@ -118,7 +119,7 @@ func (p *Participant) Operation() command.Operation {
 	return command.Operation{Spec: prepareSpec, Args: args, ScriptRules: p.ScriptRules}
 }
 
-// Fits reports whether the participant's prepare has so few arguments that nodes can decode it.
+// Fits reports whether the participant's prepare stays within the number of arguments that nodes can decode.
 func (p *Participant) Fits() bool { return p.arguments() <= katakv.MaxCommandArgs }
 
 func (p *Participant) arguments() int {
@@ -129,6 +130,8 @@ func (p *Participant) arguments() int {
 	return n
 }
 
+// appendHead appends the binary header of a prepare: transaction id, priority, primary participant, request id, and the
+// slots of all participants. [Participant.takeHead] decodes it.
 func (p *Participant) appendHead(dst []byte) []byte {
 	idempotent := command.Idempotent{}
 	if p.Idempotent != nil {
@@ -144,14 +147,17 @@ func (p *Participant) appendHead(dst []byte) []byte {
 	for _, s := range p.Slots {
 		dst = binary.AppendUvarint(dst, uint64(s))
 	}
+	// The optional number of writers ends the list of slots. Adding SlotCount distinguishes it from a slot.
 	if p.Writers > 0 {
 		dst = binary.AppendUvarint(dst, uint64(katakv.SlotCount+p.Writers))
 	}
 	return dst
 }
 
-// takeHead decodes the head, and reports whether it is valid.
+// takeHead decodes the binary header of a prepare into p, and reports whether it is valid. The result depends on
+// p.Slot: only the primary participant lists the slots of all participants, and that list must include its own.
 func (p *Participant) takeHead(data []byte) bool {
+	// The five numbers are: node, transaction number, priority, primary slot, and retention in milliseconds.
 	var n [5]uint64
 	for i := range n {
 		var ok bool
@@ -168,6 +174,7 @@ func (p *Participant) takeHead(data []byte) bool {
 	if len(id) > 0 {
 		p.Idempotent = &command.Idempotent{ID: id, Retention: time.Duration(n[4]) * time.Millisecond}
 	}
+	// The rest is a list of slots. A number above SlotCount is SlotCount plus the number of writers, and must be last.
 	for len(data) > 0 {
 		var s uint64
 		if s, data, ok = command.TakeUvarint(data); !ok || s == katakv.SlotCount || s > 2*katakv.SlotCount ||
@@ -185,11 +192,12 @@ func (p *Participant) takeHead(data []byte) bool {
 
 var errMalformedPrepare = syntax.Invalidf("malformed transaction part")
 
-// ParseParticipant parses the arguments of [Participant.Operation]. The result aliases args, and lacks the rules for
-// scripts.
+// ParseParticipant decodes and validates the arguments of a prepare (see [Participant.Operation]), which may come from
+// another node. The result aliases args. Its ScriptRules are not set, because they are not among the arguments.
 func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	s, _ := syntax.ParseInt(args[1])
 	p := &Participant{Slot: katakv.Slot(s)}
+	// Each watched key takes three arguments: database, key and state.
 	watched, rest, ok := syntax.TakeNumber(args[prepareHead+1:])
 	if !ok || watched > len(rest)/3 || !p.takeHead(args[prepareHead]) {
 		return nil, errMalformedPrepare
@@ -215,6 +223,8 @@ func ParseParticipant(args [][]byte) (*Participant, *katakv.Error) {
 	return p, nil
 }
 
+// parseWatched decodes the three arguments of a watched key in a prepare. A database number above allKeysMark means
+// that the whole database is watched.
 func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {
 	n, ok := syntax.ParseInt(database)
 	if w.AllKeys = n > allKeysMark; w.AllKeys {
@@ -225,6 +235,8 @@ func parseWatched(database, key, state []byte) (w WatchedIn, ok bool) {
 	return w, ok && n >= 0 && n <= slot.Single && valid && len(key) <= katakv.MaxKeyBytes
 }
 
+// takeDatabase decodes the database argument of a command in a prepare. An offset of allowOOMMark encodes the flag
+// [command.Operation.AllowOOM].
 func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
 	n, ok := syntax.ParseInt(arg)
 	if allowOOM = n >= allowOOMMark; allowOOM {
@@ -233,7 +245,8 @@ func takeDatabase(arg []byte) (database uint8, allowOOM, ok bool) {
 	return uint8(n), allowOOM, ok && n >= 0 && n <= slot.Single
 }
 
-// countPrepareCommands returns the number of commands in args, up to the first malformed one.
+// countPrepareCommands returns the number of commands in the arguments of a prepare, up to the first malformed one, so
+// that the caller can allocate its slice once. Each command is a database, an argument count, and the arguments.
 func countPrepareCommands(args [][]byte) (commands int) {
 	for ; len(args) > 0; commands++ {
 		n, rest, ok := syntax.TakeNumber(args[1:])
@@ -245,7 +258,9 @@ func countPrepareCommands(args [][]byte) (commands int) {
 	return commands
 }
 
-// takePrepareCommand parses one command.
+// takePrepareCommand decodes the first command in the remaining arguments of a prepare, and returns the arguments after
+// it. It accepts a [keyspace.FlushRange], or a valid command that has keys and is allowed in a transaction. The keys
+// may be in several slots only if the command can be divided by key, as MSET can.
 func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err *katakv.Error) {
 	database, allowOOM, ok := takeDatabase(args[0])
 	n, rest, valid := syntax.TakeNumber(args[1:])
@@ -257,6 +272,7 @@ func takePrepareCommand(args [][]byte) (c command.Operation, rest [][]byte, err 
 		return c, nil, err
 	}
 	c = command.Operation{Spec: spec, DB: database, Args: rest[:n:n], AllowOOM: allowOOM}
+	// A flush has no keys, so the checks below would reject it.
 	if _, _, flushes := keyspace.Flushes(&c); flushes && c.CheckOptions() == nil {
 		return c, rest[n:], nil
 	}
@@ -283,7 +299,8 @@ const (
 	// ParticipantChanged means that a watched key has another revision. With a request id, no attempt is executed any
 	// more.
 	ParticipantChanged
-	// ParticipantRefused means that the prepare came too late: somebody has aborted the transaction.
+	// ParticipantRefused means that the prepare came too late: the transaction has already been aborted, by its
+	// coordinator or by a node that took it over.
 	ParticipantRefused
 )
 
@@ -300,7 +317,9 @@ type ParticipantAnswer struct {
 	HasPriority bool
 }
 
-// Reply returns the answer as a reply.
+// Reply encodes the answer for the coordinator, as an array that begins with the outcome. The replies of the commands
+// follow or, for a lock conflict, the database, the locked key and optionally the lock holder's priority.
+// [DecodeParticipantAnswer] is the inverse.
 func (a *ParticipantAnswer) Reply() command.Reply {
 	rest := a.Replies
 	if a.Outcome == ParticipantConflict && len(a.Key) > 0 {

@@ -10,11 +10,11 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// A request on keys in several slots that no shard can execute alone, such as RENAME, is executed by the node that was
-// asked: see package executor. If it has a request id, its reply is remembered in the slot of one of its keys, by the
-// transaction that writes what it has changed. A retry finds it there.
+// A cross-shard request that no shard can execute alone, such as RENAME, runs on the node that received it: see package
+// executor. If the request has a request id, the transaction that commits its writes also stores its reply, in the slot
+// of one of its keys. A retry finds the reply there.
 
-// Remembered is a request with its reply.
+// Remembered is a request id with the reply that is stored for retries.
 type Remembered struct {
 	command.Idempotent
 	// Fingerprint is a checksum of the commands. It tells whether the client has used the id for other ones.
@@ -22,15 +22,15 @@ type Remembered struct {
 	Reply       command.Reply
 }
 
-// Remember returns the operation that remembers a request with one of its keys. It is refused with
-// [katakv.CodeReused] if the id is known there: then nothing of its transaction takes effect.
+// Remember returns the operation that stores a request id and its reply in the slot of key. If that slot already has
+// the id, the operation is refused with [katakv.CodeReused], and nothing of its transaction takes effect.
 func Remember(key []byte, r *Remembered) command.Operation {
 	return command.New("rememberreply", key, r.ID, strconv.AppendInt(nil, r.Retention.Milliseconds(), 10),
 		strconv.AppendUint(nil, r.Fingerprint, 10), command.AppendReply(nil, &r.Reply))
 }
 
-// Recall returns the operation that looks for a remembered request. Its reply has the remembered one as only element,
-// or is nil.
+// Recall returns the operation that looks up the stored reply for a request id in the slot of key. It replies with an
+// array whose only element is the stored reply, or with nil if there is none.
 func Recall(key []byte, r *Remembered) command.Operation {
 	return command.New("recallreply", key, r.ID, strconv.AppendUint(nil, r.Fingerprint, 10))
 }
@@ -51,6 +51,8 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 })
 
+// parseRemembered decodes and validates the arguments of [Remember]: key, request id, retention in milliseconds,
+// fingerprint and encoded reply.
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := syntax.ParseInt(args[3])
 	r = &Remembered{Idempotent: command.Idempotent{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// LongReservation is the priority of an executor that copies much data. No transaction passes it.
+	// LongReservation is the priority of an executor that copies much data. No transaction can override it.
 	LongReservation = 255
 	// WholeDatabase is the key whose reservation covers all keys of a database other than 0.
 	WholeDatabase = command.StagingPrefix + "*"
@@ -58,8 +58,10 @@ func IsReservation(op *command.Operation) bool {
 	return op.Spec.Name == reserveName || op.Spec.Name == unreserveName
 }
 
-// Passes reports whether a write may use a key despite its reservation. That holds for the holder's own commit, which
-// contains an [Unreserve], and for a [Participant] that has been repeated more often than the reservation's priority.
+// Passes reports whether the write op may use a key although a cross-shard executor holds the advisory lock r on it.
+// Two kinds of transaction may: the holder's own commit, which contains an [Unreserve] for r, and a [Participant] that
+// has been retried more often than the reservation's priority. So may a [Reserve], whose precedence the shard checks
+// itself.
 func Passes(op *command.Operation, r Reservation) bool {
 	if !op.Spec.HasCommands {
 		return op.Spec.Name == reserveName // the shard has compared the two reservations
@@ -70,6 +72,8 @@ func Passes(op *command.Operation, r Reservation) bool {
 			return true
 		}
 	}
+	// Search the flat argument list for the holder's Unreserve instead of parsing the transaction. A false match is
+	// harmless, because correctness never depends on a reservation.
 	for args := op.Args; len(args) >= unreserveArity; args = args[1:] {
 		if string(args[0]) == unreserveName {
 			if own, ok := parseReservation(args[:unreserveArity]); ok && own.Holder == r.Holder {
@@ -85,7 +89,8 @@ const (
 	unreserveArity             = 4
 )
 
-// parseReservation parses the arguments after the key. The priority is optional.
+// parseReservation parses the arguments of [Reserve] or [Unreserve] after the key: the holder's node, its number, and
+// the priority, which only Reserve has.
 func parseReservation(args [][]byte) (r Reservation, ok bool) {
 	var n [3]int64
 	for i, arg := range args[2:] {

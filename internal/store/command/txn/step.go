@@ -59,7 +59,8 @@ func StepOf(id ID, s katakv.Slot, step Step) command.Operation {
 // IsStep reports whether the operation is a step of a transaction.
 func IsStep(op *command.Operation) bool { return op.Spec == stepSpec }
 
-// ParseStep parses the arguments of [StepOf].
+// ParseStep decodes and validates the arguments of [StepOf]: slot, coordinator node, transaction number and step. A
+// step is a request to a shard after the prepares of a cross-shard transaction, such as commit or abort.
 func ParseStep(args [][]byte) (id ID, s katakv.Slot, step Step, err *katakv.Error) {
 	var n [4]int64
 	for i := range n {
@@ -98,7 +99,8 @@ type State struct {
 	Slots []katakv.Slot
 }
 
-// Reply returns the state as a reply.
+// Reply encodes a shard's answer to a transaction step: an array of the outcome and a string with the participants'
+// slots, two bytes each. [DecodeState] is the inverse.
 func (s *State) Reply() command.Reply {
 	var slots []byte
 	for _, n := range s.Slots {
@@ -109,7 +111,8 @@ func (s *State) Reply() command.Reply {
 	}
 }
 
-// DecodeState decodes the reply to a step. Any other reply is an error that wraps [command.ErrMalformed].
+// DecodeState decodes a shard's reply to a step of a cross-shard transaction, such as commit or abort; see
+// [State.Reply]. Any other reply is an error that wraps [command.ErrMalformed].
 func DecodeState(r *command.Reply) (s State, err error) {
 	a := r.Array
 	if r.Kind != command.ReplyArray || len(a) != 2 || a[0].Kind != command.ReplyInt || a[0].Int < 0 ||

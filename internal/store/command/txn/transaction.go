@@ -34,7 +34,9 @@ const (
 	transactionWatched = 2 // position of the number of watched keys
 )
 
-// Operation returns the transaction as one operation. oneSlot is false if its keys are in several slots.
+// Operation encodes the watched keys and commands of a MULTI transaction as the arguments of one internal command, so
+// that the transaction is routed and executed as a unit. That command is read-only unless one of the commands writes.
+// oneSlot is false if the keys are in several slots.
 func (t *Transaction) Operation() (op command.Operation, oneSlot bool) {
 	name, size := "readtransaction", transactionWatched+1+2*len(t.Watched)
 	for i := range t.Commands {
@@ -51,12 +53,14 @@ func (t *Transaction) Operation() (op command.Operation, oneSlot bool) {
 		}
 		args = append(append(args, syntax.Number(uint64(len(c.Args)))), c.Args...)
 	}
+	// One of the keys is repeated at a fixed position, so that the router finds the slot as for any other command.
 	first, oneSlot := t.firstKey()
 	args[0], args[transactionKey] = []byte(name), first
 	return command.Operation{Spec: command.Named(name), DB: t.DB, Args: args}, oneSlot
 }
 
-// firstKey returns the first key of the transaction, or nil, and whether all keys are in one slot.
+// firstKey returns the key by which the transaction is routed, or nil if it has none. It also reports whether all
+// watched keys and all keys of the commands are in one slot.
 func (t *Transaction) firstKey() (first []byte, oneSlot bool) {
 	oneSlot = true
 	add := func(key []byte) {
@@ -73,6 +77,8 @@ func (t *Transaction) firstKey() (first []byte, oneSlot bool) {
 			add(t.Commands[i].Key(k))
 		}
 	}
+	// A transaction without keys may contain KEYS or SCAN with a pattern that begins with a hash tag. It is then routed
+	// to the slot of that tag.
 	for i := 0; i < len(t.Commands) && first == nil && t.DB == 0; i++ {
 		first = keyspace.KeyOfListedSlot(&t.Commands[i])
 	}
@@ -96,7 +102,8 @@ func transactionSpec(name string, flags command.SpecFlags) *command.Spec {
 	}
 }
 
-// execute executes a transaction. It returns nil if a watched key has changed.
+// execute is EXEC on one shard: it checks the watched keys, runs the commands atomically, and returns their replies. If
+// a watched key has changed, it runs nothing and returns nil.
 func execute(tx command.Tx, args [][]byte) command.Reply {
 	t, err := parseTransaction(args)
 	if err != nil {
@@ -115,7 +122,8 @@ func execute(tx command.Tx, args [][]byte) command.Reply {
 
 var errNoTransaction = syntax.Invalidf("malformed transaction")
 
-// parseTransaction parses the arguments that [Transaction.Operation] returns. The result has no database.
+// parseTransaction decodes the watched keys and commands from the arguments that [Transaction.Operation] has built. It
+// rejects nested transactions and commands that are not allowed in one. The result's DB is not set.
 func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 	t := &Transaction{}
 	rest := args[transactionWatched:]
@@ -131,7 +139,7 @@ func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 		t.Watched = append(t.Watched, w)
 		rest = rest[2:]
 	}
-	t.Commands = make([]command.Operation, 0, len(rest)/3) // hardly one has fewer arguments, with their number
+	t.Commands = make([]command.Operation, 0, len(rest)/3) // most commands take at least a count, a name and a key
 	for len(rest) > 0 {
 		var n int
 		if n, rest, ok = syntax.TakeNumber(rest); !ok || n == 0 || n > len(rest) {
@@ -150,7 +158,8 @@ func parseTransaction(args [][]byte) (*Transaction, *katakv.Error) {
 	return t, nil
 }
 
-// checkTransaction checks the arguments of a transaction, which may come from another node.
+// checkTransaction validates an encoded transaction before it is executed, since it may come from another node. flags
+// are those of the enclosing internal command: a transaction that is marked read-only must not contain a write.
 func checkTransaction(args [][]byte, flags command.SpecFlags) *katakv.Error {
 	t, err := parseTransaction(args)
 	if err != nil {
@@ -175,9 +184,12 @@ func transactionCommands(args [][]byte) [][]byte {
 	return rest[2*watched:]
 }
 
-// Identity returns the arguments that must be equal when a client repeats a request id. For a transaction these are its
-// commands: in a retry the watched keys may have other revisions, for instance because the first attempt has changed
-// them. Neither do the libraries of functions or attached index definitions count, because they may have changed since.
+// Identity returns the arguments that must be equal when a client retries with the same request id. They are hashed to
+// detect an id that is reused for a different command.
+//
+// Arguments that may differ between attempts are left out. These are the watched keys of a transaction, whose revisions
+// the first attempt may have changed, and the function libraries and index definitions that the node attaches to
+// scripts.
 func Identity(op *command.Operation) [][]byte {
 	args := op.Args[op.Spec.NameArgs():]
 	if op.Spec.IsTransaction {
@@ -193,7 +205,8 @@ func Identity(op *command.Operation) [][]byte {
 	return args
 }
 
-// ParseWatchRevision parses the revision of a watched key, or ABSENT, for which it returns zero.
+// ParseWatchRevision parses the revision that a client expects a watched key to have. For the word ABSENT it returns
+// zero, the revision of a key that does not exist.
 func ParseWatchRevision(word []byte) (katakv.Revision, *katakv.Error) {
 	if syntax.EqualFold(word, "absent") {
 		return 0, nil
@@ -205,7 +218,8 @@ func ParseWatchRevision(word []byte) (katakv.Revision, *katakv.Error) {
 	return seen, nil
 }
 
-// Of returns the transaction that the operation contains, or nil if it is another command.
+// Of decodes the MULTI transaction that an operation contains, for callers that inspect its individual commands. It
+// returns nil if the operation is another command, or is malformed.
 func Of(op *command.Operation) *Transaction {
 	if !op.Spec.IsTransaction {
 		return nil
@@ -218,7 +232,9 @@ func Of(op *command.Operation) *Transaction {
 	return t
 }
 
-// EachScript calls visit for each script: the operation itself, or those in a transaction. visit may change the script.
+// EachScript calls visit for each script or function call in op: op itself, or the commands of its transaction. visit
+// may change the script, for example to replace a hash by its source. The commands of a transaction are decoded copies,
+// so op is encoded again afterwards.
 func EachScript(op *command.Operation, visit func(script *command.Operation)) {
 	if op.Spec.Flags.Has(command.SpecScript) {
 		visit(op)

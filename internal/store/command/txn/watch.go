@@ -33,8 +33,8 @@ type Watched struct {
 	OnlyTime bool
 }
 
-// Recreated reports whether a key may differ from the watched state although it has the watched revision: it was
-// absent and may have existed since, or the time is outside its limits.
+// Recreated reports whether a watched key must count as changed although its revision still matches. That is so if the
+// key was absent and may have been created and deleted since, or if the shard's time is outside From and Until.
 func (w *Watched) Recreated(tx command.Tx) bool {
 	return w.AbsentSince != 0 && tx.WrittenAfter(w.Key, w.AbsentSince) ||
 		w.From != 0 && !tx.TimeReached(w.From) || w.Until != 0 && tx.TimeReached(w.Until)
@@ -57,8 +57,9 @@ const (
 	timeMark = "/"
 )
 
-// stateArgument returns the state as an argument of an operation: the revision, or absentMark and the index, and then
-// the time limits.
+// stateArgument encodes the state in which the client has seen a watched key, as one argument of an operation. It is
+// the revision, or "@index" for a key that is absent since that log index, or "*" if only the time is checked. Time
+// limits follow as "/from/until". parseState is the inverse.
 func (w *Watched) stateArgument() []byte {
 	state := syntax.Number(uint64(w.Revision))
 	if w.AbsentSince != 0 {
@@ -73,7 +74,9 @@ func (w *Watched) stateArgument() []byte {
 	return fmt.Appendf(nil, "%s%s%d%s%d", state, timeMark, w.From, timeMark, w.Until)
 }
 
-// parseState returns a watched key by its stateArgument.
+// parseState decodes the argument that [Watched.stateArgument] has built for a watched key: a revision, "@index" for a
+// key that is absent since that log index, or "*" if only the time is checked. Time limits may follow as "/from/until",
+// and "*" is valid only with them.
 func parseState(key, state []byte) (w Watched, ok bool) {
 	w.Key = key
 	state, times, timed := bytes.Cut(state, []byte(timeMark))
@@ -99,7 +102,8 @@ func parseState(key, state []byte) (w Watched, ok bool) {
 	return w, ok && n >= 0
 }
 
-// WatchedAs returns a watched key by its element in the reply to [Watch] or [Revisions].
+// WatchedAs builds a watched key from its integer in the reply to [Watch] or [Revisions]. The integer is the revision
+// or, if negative, the negated log index since which the key is absent.
 func WatchedAs(key []byte, state int64) Watched {
 	if state < 0 {
 		return Watched{Key: key, AbsentSince: katakv.Index(-state)}
@@ -136,8 +140,9 @@ var _ = Commands.AddInternal(&command.Spec{
 // It is for clusters below feature level 11.
 func Revisions(keys [][]byte) command.Operation { return command.New("revisions", keys...) }
 
-// Watch returns the operation that reads the current state of keys. Its reply has an integer for [WatchedAs] for each
-// key, or nil if the key has an AbsentSince and may have existed since.
+// Watch returns the operation that reads the current state of keys, to begin or renew a WATCH. Its reply has an integer
+// for each key, which [WatchedAs] decodes. The element is nil instead if the key has an AbsentSince and may have
+// existed since that index.
 func Watch(keys []Watched) command.Operation {
 	args := make([][]byte, 0, 2*len(keys))
 	for i := range keys {
@@ -146,10 +151,13 @@ func Watch(keys []Watched) command.Operation {
 	return command.New("watchkeys", args...)
 }
 
+// watchKeys executes [Watch] on a shard. Its arguments are pairs of a key and the key's earlier state. For each key it
+// returns the current revision or, for an absent key, the negated log index from which later writes are detected.
 func watchKeys(tx command.Tx, args [][]byte) command.Reply {
 	states := make([]command.Reply, len(args)/2)
 	for i := range states {
 		key := args[1+2*i]
+		// The element stays nil: a renewed state would hide that the key may have changed since the earlier one.
 		if earlier, _ := parseState(key, args[2+2*i]); earlier.Recreated(tx) {
 			continue
 		}

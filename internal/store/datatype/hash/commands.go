@@ -29,6 +29,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets fields of a hash and returns how many of them are new",
 })
 
+// hashSet implements HSET: it sets fields, and returns how many of them are new.
 func hashSet(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	added := int64(0)
 	for i := 2; i < len(args); i += 2 {
@@ -60,6 +61,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets a field of a hash only if it is absent",
 })
 
+// hashSetNew implements HSETNX: it sets a field only if it is absent, and returns 1 if it did.
 func hashSetNew(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	if h.Has(args[2]) {
 		return command.IntReply(0)
@@ -134,7 +136,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the values of all fields of a hash",
 })
 
-// hashAll returns all fields of a hash, all values, or both in turn.
+// hashAll implements HGETALL, HKEYS and HVALS: it returns all fields of a hash, all values, or both alternating.
 func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values bool) command.Reply {
 	h, err := openHash(tx, key)
 	if err != nil {
@@ -191,6 +193,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Adds to the integer in a field",
 })
 
+// hashAdd implements HINCRBY: it adds to the integer in a field, and returns the sum. An absent field counts as zero.
+// It writes with Replace rather than Set, so that the field keeps its TTL.
 func hashAdd(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	n, delta := int64(0), int64(0)
 	if value, found := h.Get(args[2]); found {
@@ -215,6 +219,7 @@ var (
 	errNotFinite      = syntax.Invalidf("value is NaN or Infinity")
 )
 
+// checkFloatIncrement validates the increment of HINCRBYFLOAT, which must be a finite number.
 func checkFloatIncrement(args [][]byte) *katakv.Error {
 	switch x, ok := syntax.ParseLongDouble(args[3]); {
 	case !ok:
@@ -232,6 +237,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Increments a field by a floating-point number",
 })
 
+// hashAddFloat implements HINCRBYFLOAT: it adds to the number in a field, and returns the sum. An absent field counts
+// as zero, and an existing one keeps its TTL. The arithmetic emulates C's long double, so that the text of the result
+// is the same as in Redis.
 func hashAddFloat(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	old := new(big.Float)
 	if value, found := h.Get(args[2]); found {
@@ -270,7 +278,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns a random field, or up to count distinct ones; a negative count allows repeats",
 })
 
-// hashRandom is HRANDFIELD. With WITHVALUES, RESP3 clients get pairs.
+// hashRandom implements HRANDFIELD. Without a count it returns one random field. Otherwise it returns up to count
+// distinct fields, or for a negative count exactly that many, which may repeat. With WITHVALUES, RESP3 clients get
+// pairs of field and value.
 func hashRandom(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	if len(args) == 2 {
 		return datatype.RandomName(tx, h)

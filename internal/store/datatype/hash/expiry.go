@@ -20,7 +20,8 @@ var (
 	errExpirySign  = syntax.Invalidf("invalid expire time, must be >= 0")
 )
 
-// parseFieldList parses FIELDS numfields field [field ...].
+// parseFieldList parses FIELDS numfields field [field ...], which ends commands such as HTTL and HPERSIST, and returns
+// the fields. numfields must match the number of remaining arguments.
 func parseFieldList(args [][]byte) ([][]byte, *katakv.Error) {
 	if len(args) < 2 || !syntax.EqualFold(args[0], "fields") {
 		return nil, errNoFields
@@ -43,7 +44,7 @@ func eachField(fields [][]byte, number func(field []byte) int64) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
-// Results for a field other than a time, as in Redis.
+// The status codes that commands on field TTLs return for each field, as in Redis.
 const (
 	fieldAbsent  = -2
 	fieldForever = -1
@@ -52,8 +53,9 @@ const (
 	fieldDeleted = 2
 )
 
-// fieldExpiry parses the expiry of fields, in units of unit milliseconds, and returns it in milliseconds since 1970.
-// Errors name the command. With a nil tx it only checks the number.
+// fieldExpiry parses the time argument of a command such as HEXPIRE, and returns when the hash fields expire, in
+// milliseconds since 1970. count is in units of unit milliseconds, from now unless absolute is set. Errors name the
+// command. With a nil tx it only validates the number.
 func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool) (int64, *katakv.Error) {
 	at, ok := syntax.ParseInt(count)
 	switch {
@@ -61,6 +63,7 @@ func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool
 		return 0, syntax.ErrNotInteger
 	case at < 0:
 		return 0, errExpirySign
+	// Checked before the multiplication, which could overflow.
 	case at > maxFieldExpiry/unit:
 		return 0, syntax.ErrExpireTime(command)
 	}
@@ -73,8 +76,8 @@ func fieldExpiry(tx command.Tx, command, count []byte, unit int64, absolute bool
 	return at, nil
 }
 
-// notifyFieldsExpire reports that the expiry of fields was set, or that they were deleted because it has passed. left
-// is the number of fields that remain.
+// notifyFieldsExpire emits the keyspace event for hash fields that were given the expiry time at: "hexpire", or "hdel"
+// if that time has passed and the fields were deleted. left is the number of fields that remain.
 func notifyFieldsExpire(tx command.Tx, key []byte, at int64, left int) {
 	if at <= tx.Now() {
 		command.NotifyRemoved(tx, keyevent.Hash, "hdel", key, left)
@@ -90,6 +93,8 @@ var _ = commands.Add(
 	hashExpireSpec("hpexpireat", "unix-time-milliseconds", "at a time in milliseconds since 1970", 1, true),
 )
 
+// hashExpireSpec returns the row of HEXPIRE or one of its variants. unit is the unit of the time argument in
+// milliseconds, and absolute says that it counts from 1970 rather than from now.
 func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key " + argument + " [NX | XX | GT | LT] FIELDS numfields field [field ...]", Arity: -6,
@@ -100,6 +105,9 @@ func hashExpireSpec(name, argument, when string, unit int64, absolute bool) *com
 	}
 }
 
+// hashExpire implements HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT: it sets the expiry of hash fields, and returns a
+// status code for each. A time that has already passed deletes the field at once. unit is the unit of the time argument
+// in milliseconds, and absolute says that it counts from 1970 rather than from now.
 func hashExpire(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
 	h, err := openHash(tx, args[1])
 	if err != nil {
@@ -137,8 +145,8 @@ func hashExpire(tx command.Tx, args [][]byte, unit int64, absolute bool) command
 	return reply
 }
 
-// mayExpire reports whether the condition (NX, XX, GT, LT or none) allows a field to change its expiry from before to
-// at. before is zero if the field did not expire.
+// mayExpire reports whether the condition of HEXPIRE (NX, XX, GT, LT or none) allows a field to change its expiry from
+// before to at. before is zero if the field has no TTL, which GT and LT treat as an infinite one.
 func mayExpire(condition string, before, at int64) bool {
 	switch condition {
 	case "nx":
@@ -169,6 +177,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Keeps fields of a hash from expiring: for each 1, -1 if it does not expire, -2 if it is absent",
 })
 
+// hashPersist implements HPERSIST: it removes the TTL of hash fields, and returns a status code for each.
 func hashPersist(tx command.Tx, args [][]byte) command.Reply {
 	h, fields, err := openFields(tx, args)
 	if err != nil {
@@ -200,6 +209,8 @@ var _ = commands.Add(
 	hashExpirySpec("hpexpiretime", "when fields of a hash expire, in milliseconds since 1970", 1, true),
 )
 
+// hashExpirySpec returns the row of HTTL or one of its variants. unit is the unit of the reply in milliseconds, and
+// absolute says that it counts from 1970 rather than from now.
 func hashExpirySpec(name, what string, unit int64, absolute bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key FIELDS numfields field [field ...]", Arity: -5,
@@ -209,6 +220,9 @@ func hashExpirySpec(name, what string, unit int64, absolute bool) *command.Spec 
 	}
 }
 
+// hashExpiry implements HTTL, HPTTL, HEXPIRETIME and HPEXPIRETIME. For each field it returns the remaining time or, if
+// absolute is set, the expiry time, rounded up to units of unit milliseconds. An absent field yields -2, and a field
+// without a TTL -1.
 func hashExpiry(tx command.Tx, args [][]byte, unit int64, absolute bool) command.Reply {
 	h, fields, err := openFields(tx, args)
 	if err != nil {

@@ -16,6 +16,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the values of fields of a hash, and deletes them",
 })
 
+// hashGetDelete implements HGETDEL: it returns the values of hash fields, and deletes them. A field that is named twice
+// yields nil the second time, as if the fields were read and deleted one by one.
 func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 	h, fields, err := openFields(tx, args)
 	if err != nil {
@@ -26,7 +28,7 @@ func hashGetDelete(tx command.Tx, args [][]byte) command.Reply {
 		if h.Delete(field) {
 			deleted = true
 		} else {
-			reply.Array[i] = command.Reply{} // it may have been named before
+			reply.Array[i] = command.Reply{} // absent, or deleted earlier in this loop
 		}
 	}
 	h.Save()
@@ -43,7 +45,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the values of fields of a hash, and changes when they expire",
 })
 
-// hashGetExpire checks its options after the type of the key, as Redis does.
+// hashGetExpire implements HGETEX: it returns the values of hash fields, and optionally sets or removes their TTL. A
+// time that has already passed deletes the fields. It checks its options after the type of the key, as Redis does.
 func hashGetExpire(tx command.Tx, args [][]byte, h *collection.Map) command.Reply {
 	o, err := parseFieldOptions(tx, args, false)
 	if err != nil {
@@ -58,7 +61,7 @@ func hashGetExpire(tx command.Tx, args [][]byte, h *collection.Map) command.Repl
 	for i, field := range fields {
 		switch before, found := h.ExpireAt(field); {
 		case !found:
-			reply.Array[i] = command.Reply{} // it may have been named before, and deleted
+			reply.Array[i] = command.Reply{} // absent, or named twice and deleted earlier in this loop
 			continue
 		case persist && before == 0:
 			continue
@@ -97,6 +100,9 @@ var _ = commands.Add(&command.Spec{
 		"and XX apply to the key",
 })
 
+// hashSetExpire implements HSETEX: it sets hash fields together with their TTL, and returns 1. It sets nothing and
+// returns 0 if a condition on the key (NX, XX) or on all the fields (FNX, FXX) fails. A time that has already passed
+// deletes the fields instead, with the keyspace events that Redis emits for setting and then deleting them.
 func hashSetExpire(tx command.Tx, args [][]byte) command.Reply {
 	o, err := parseFieldOptions(tx, args, true)
 	if err != nil {

@@ -22,7 +22,9 @@ func errUnknownArgument(arg []byte) *katakv.Error {
 	return syntax.Invalidf("unknown argument: %s", syntax.Echoed(arg))
 }
 
-// takeFields parses FIELDS numfields and then words arguments for each field. errCount is for an invalid numfields.
+// takeFields parses FIELDS numfields at the start of args, and returns the arguments of that many fields; options may
+// follow them. words is the number of arguments for each field: 1, or 2 if a value follows. errCount is the error for
+// an invalid numfields, whose text differs between Redis's commands.
 func takeFields(args [][]byte, words int64, errCount *katakv.Error) ([][]byte, *katakv.Error) {
 	switch n, ok := syntax.ParseInt(args[1]); {
 	case !ok || n < 1 || n > math.MaxInt32:
@@ -34,7 +36,9 @@ func takeFields(args [][]byte, words int64, errCount *katakv.Error) ([][]byte, *
 	}
 }
 
-// parseExpireFields parses the arguments of HEXPIRE after the time.
+// parseExpireFields parses the arguments of HEXPIRE after the time: the list of fields, and an optional condition (NX,
+// XX, GT or LT) before or after it. The condition is returned in lower case. Two different conditions are an error,
+// which is only reported if there is no other.
 func parseExpireFields(args [][]byte) (condition string, fields [][]byte, err *katakv.Error) {
 	conflict := false
 	for i := 0; i < len(args) && err == nil; i++ {
@@ -73,7 +77,9 @@ type fieldOptions struct {
 	trailing              bool     // an option follows the fields
 }
 
-// parseFieldOptions parses HSETEX if sets is true, and otherwise HGETEX. With a nil tx it only checks the arguments.
+// parseFieldOptions parses the arguments of HSETEX if sets is true, and otherwise those of HGETEX. Options may precede
+// or follow the list of fields. tx gives the time from which a relative TTL counts; with a nil tx the arguments are
+// only validated.
 func parseFieldOptions(tx command.Tx, args [][]byte, sets bool) (o fieldOptions, err *katakv.Error) {
 	words, untimed := int64(1), "PERSIST"
 	if sets {
@@ -111,6 +117,8 @@ func parseFieldOptions(tx command.Tx, args [][]byte, sets bool) (o fieldOptions,
 	return o, err
 }
 
+// parseCondition parses one condition of HSETEX. FNX and FXX require that none or all of the fields exist; NX and XX
+// that the key is absent or present. The two conditions of a pair exclude each other.
 func (o *fieldOptions) parseCondition(word []byte) *katakv.Error {
 	switch absent, present := syntax.EqualFold(word, "fnx"), syntax.EqualFold(word, "fxx"); {
 	case (absent || present) && (o.absent || o.present):

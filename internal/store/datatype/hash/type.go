@@ -41,6 +41,8 @@ var commands = command.Family{
 	ReturnValues: "hgetdel hgetex",
 }
 
+// dumpHash encodes a hash in Redis's RDB format, as DUMP returns it. A hash in which any field has a TTL needs another
+// RDB type, which begins with the earliest expiry time and has a time for each field.
 func dumpHash(s collection.Store) *rdb.Encoder {
 	h := collection.OpenMap(s)
 	if first := collection.NextExpiry(s.Head()); first != 0 {
@@ -62,6 +64,8 @@ func dumpHash(s collection.Store) *rdb.Encoder {
 	return e
 }
 
+// restoreHash stores a hash that was decoded from Redis's RDB format, as RESTORE does. v.Elements alternates fields and
+// values, and v.Times, if present, has an expiry time for each field.
 func restoreHash(s collection.Store, v *rdb.Value) {
 	h := collection.OpenMap(s)
 	for i := 0; i < len(v.Elements); i += 2 {

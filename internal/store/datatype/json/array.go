@@ -16,7 +16,8 @@ func (c call) values(first int) (texts [][]byte) {
 	return texts
 }
 
-// nearest returns the position of the element that is nearest to an index; zero in an empty array.
+// nearest resolves an array index, which counts from the end if it is negative, and clamps it to the existing elements.
+// It returns zero for an empty array.
 func nearest(index, length int) int { return max(min(jsonpath.Position(index, length), length-1), 0) }
 
 var _ = commands.Add(&command.Spec{
@@ -39,6 +40,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Inserts values before an index into the arrays at a path",
 })
 
+// arrayInsert implements JSON.ARRINSERT: it inserts values before an index into each array that the path matches, and
+// returns the new lengths. A negative index counts from the end. An index outside any of the arrays fails the whole
+// command.
 func arrayInsert(c call) command.Reply {
 	index, texts := c.integer(3, 0), c.values(4)
 	return c.update(c.path(2), value.Array, func(n *document.Node) command.Reply {
@@ -56,6 +60,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Removes and returns an element, by default the last, of the arrays at a path",
 })
 
+// arrayPop implements JSON.ARRPOP: it removes and returns an element, by default the last, of each array that the path
+// matches. An index out of range selects the nearest element, and an empty array yields nil. A legacy path, one that
+// does not begin with $, supports only replies as JSON text.
 func arrayPop(c call) command.Reply {
 	format, pathAt := asText, 2
 	if len(c.args) > 3 && syntax.EqualFold(c.args[2], "format") {
@@ -81,11 +88,14 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Keeps only an inclusive range of the arrays at a path",
 })
 
+// arrayTrim implements JSON.ARRTRIM: it keeps the elements from start to stop, inclusive, of each array that the path
+// matches, and returns the new lengths.
 func arrayTrim(c call) command.Reply {
 	start, stop := c.integer(3, 0), c.integer(4, 0)
 	return c.update(c.path(2), value.Array, func(n *document.Node) command.Reply {
 		length := n.Len()
 		end := min(nearest(stop, length)+1, length)
+		// The tail is removed first, because removing the front shifts all positions.
 		n.Cut(end, length)
 		n.Cut(0, min(jsonpath.Position(start, length), end))
 		return lengthReply(n)
@@ -98,6 +108,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the first index of a value in the arrays at a path, or -1",
 })
 
+// arrayIndex implements JSON.ARRINDEX: for each array that the path matches, it returns the first position of a value
+// from start up to stop (exclusive), or -1. A stop of zero means the end of the array.
 func arrayIndex(c call) command.Reply {
 	if len(c.args) > 6 {
 		return c.fail(syntax.ErrArguments(c.args[0]))

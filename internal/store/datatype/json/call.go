@@ -39,6 +39,8 @@ type call struct {
 // reading returns a command on the document in the first argument.
 func reading(exec func(call) command.Reply) command.Func { return readingAt(1, exec) }
 
+// readingAt wraps the handler of a read-only JSON command whose key is args[key]. It opens the document, and returns
+// the document's first error, if any, instead of the handler's reply.
 func readingAt(key int, exec func(call) command.Reply) command.Func {
 	return open.At(key, func(_ command.Tx, args [][]byte, d *document.Document) command.Reply {
 		reply := exec(call{d, args})
@@ -46,7 +48,8 @@ func readingAt(key int, exec func(call) command.Reply) command.Func {
 	})
 }
 
-// writing is like reading, and also stores the changes and emits a keyspace event for them.
+// writing wraps the handler of a JSON command that edits the document at its first argument. The handler edits in
+// memory. Its changes are stored, and the keyspace event is emitted, only if it has changed something without an error.
 func writing(event string, exec func(call) command.Reply) command.Func {
 	return open.Then(func(tx command.Tx, args [][]byte, d *document.Document) command.Reply {
 		reply := exec(call{d, args})
@@ -61,7 +64,9 @@ func writing(event string, exec func(call) command.Reply) command.Func {
 	})
 }
 
-// prepare gets a document ready for its commit. One that exceeds a lowered limit may still shrink.
+// prepare computes the writes for an edited JSON document, and returns the command's first error, if any. It rejects a
+// document that grows and exceeds max-value-bytes. One that does not grow is accepted, so that a document can still be
+// edited after the limit was lowered.
 func prepare(tx command.Tx, key []byte, d *document.Document) *katakv.Error {
 	if d.Changed() && d.Err() == nil {
 		if size, limit := d.Prepare(), tx.MaxValueBytes(); size > limit && size > tx.Find(key).Size {
@@ -76,7 +81,9 @@ func (c call) fail(err *katakv.Error) command.Reply {
 	return command.Reply{}
 }
 
-// path parses an optional argument.
+// path parses the JSON path in args[at], and charges its length to the command's work limit. It returns the root path
+// if the argument is absent. It also does so after an error, which it records in the document, so callers need no
+// check.
 func (c call) path(at int) *jsonpath.Path {
 	if at >= len(c.args) {
 		return defaultPath
@@ -96,7 +103,8 @@ func parsePath(text []byte) (*jsonpath.Path, *katakv.Error) {
 	return path, nil
 }
 
-// value returns the canonical form of an argument.
+// value validates the JSON text in args[at], and returns its canonical form. It records an error in the document if the
+// text is invalid or the command's work limit is exceeded.
 func (c call) value(at int) []byte {
 	if !c.Spend(len(c.args[at])) {
 		return nil
@@ -108,7 +116,8 @@ func (c call) value(at int) []byte {
 	return text
 }
 
-// integer parses an optional argument.
+// integer parses the integer in args[at], or returns otherwise if the argument is absent. It records an invalid number
+// as the document's error, which later replaces the command's reply.
 func (c call) integer(at, otherwise int) int {
 	if at >= len(c.args) {
 		return otherwise
@@ -120,7 +129,8 @@ func (c call) integer(at, otherwise int) int {
 	return int(n)
 }
 
-// matches evaluates a path. The document must exist.
+// matches returns the values that a JSON path selects. It records an error if the key does not exist. After any error
+// it returns nil, because the matches may be incomplete.
 func (c call) matches(path *jsonpath.Path) []*document.Node {
 	if !c.Exists() {
 		c.Fail(errNoKey)
@@ -131,7 +141,8 @@ func (c call) matches(path *jsonpath.Path) []*document.Node {
 	return nil
 }
 
-// each returns an array with a reply for each node.
+// each returns an array with the result of reply for each JSON value. It charges the array to the command's work limit
+// before it allocates it, and stops at the first error.
 func (c call) each(nodes []*document.Node, reply func(*document.Node) command.Reply) command.Reply {
 	if !c.Spend(replyWork * len(nodes)) {
 		return command.Reply{}
@@ -143,7 +154,8 @@ func (c call) each(nodes []*document.Node, reply func(*document.Node) command.Re
 	return arrayReply(replies...)
 }
 
-// query replies for each match of a JSONPath, or for the first match of a legacy path, which must have one.
+// query builds the reply of a JSON read command. A JSONPath, which begins with $, yields an array with a reply for each
+// match. A legacy path yields the reply for its first match, or an error if there is none.
 func (c call) query(path *jsonpath.Path, reply func(*document.Node) command.Reply) command.Reply {
 	switch matches := c.matches(path); {
 	case !path.IsLegacy():
@@ -154,7 +166,8 @@ func (c call) query(path *jsonpath.Path, reply func(*document.Node) command.Repl
 	return c.fail(errNoPath(path, ""))
 }
 
-// queryKind is query for one kind of values. Any other yields nil, or an error with a legacy path.
+// queryKind is [call.query] for a JSON command that applies to one kind of value, such as JSON.ARRLEN. A match of
+// another kind yields nil with a JSONPath, and an error with a legacy path (one that does not begin with $).
 func (c call) queryKind(path *jsonpath.Path, kind value.Kind, reply func(*document.Node) command.Reply) command.Reply {
 	return c.query(path, func(n *document.Node) command.Reply {
 		if n.Kind() == kind {
@@ -167,8 +180,9 @@ func (c call) queryKind(path *jsonpath.Path, kind value.Kind, reply func(*docume
 	})
 }
 
-// update changes all matches of one kind. A JSONPath gets a reply for each match, which is nil for other kinds. A
-// legacy path gets that of the last change, and needs one.
+// update calls change for each JSON value of the given kind that the path matches. A JSONPath, which begins with $,
+// yields an array with a reply for each match, nil for those of other kinds. A legacy path yields the reply of the last
+// change, or an error if no match has the kind.
 func (c call) update(path *jsonpath.Path, kind value.Kind, change func(*document.Node) command.Reply) command.Reply {
 	last, found := command.Reply{}, false
 	all := c.each(c.matches(path), func(n *document.Node) command.Reply {

@@ -20,6 +20,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the values at one or more paths as JSON text",
 })
 
+// get implements JSON.GET. With one path it returns the matches as JSON text, and with several a JSON object that has a
+// member for each path. FORMAT EXPAND or EXPAND1 returns an array of RESP values for each path instead. An absent key
+// yields nil.
 func get(c call) command.Reply {
 	paths, style, format := c.parseGet(make([]*jsonpath.Path, 0, 1))
 	switch {
@@ -41,7 +44,8 @@ func get(c call) command.Reply {
 	return c.textReply(text, style)
 }
 
-// parseGet parses the options, and appends at least one path to paths.
+// parseGet parses the arguments of JSON.GET, in which formatting options and paths may be mixed. It appends the paths
+// to paths, or the root path if there are none. Errors are recorded in the document.
 func (c call) parseGet(paths []*jsonpath.Path) (_ []*jsonpath.Path, style value.Style, format replyFormat) {
 	for i := 2; i < len(c.args) && c.Err() == nil; i++ {
 		operand := func() []byte {
@@ -74,7 +78,9 @@ func (c call) parseGet(paths []*jsonpath.Path) (_ []*jsonpath.Path, style value.
 // openingBracket has no spare capacity, so appending to it copies it.
 var openingBracket = []byte{'['}
 
-// textOfPath returns a JSON array of all matches. With firstOnly it returns the first match, or nil.
+// textOfPath returns the text of a JSON array with all matches of a path, for JSON.GET and JSON.MGET. With firstOnly,
+// which is how a legacy path is answered, it returns just the first match, or nil. It records an error and stops early
+// if the text exceeds the limit for a reply.
 func (c call) textOfPath(path *jsonpath.Path, firstOnly bool) []byte {
 	if path.IsRoot() && firstOnly {
 		return c.Root().Text()
@@ -98,7 +104,9 @@ func (c call) textOfPath(path *jsonpath.Path, firstOnly bool) []byte {
 	return append(text, ']')
 }
 
-// textOfPaths returns a JSON object with a member for each path. One JSONPath makes all paths count as such.
+// textOfPaths returns the reply text of JSON.GET with several paths: a JSON object with a member for each distinct
+// path. If all are legacy paths (those that do not begin with $), each member is the path's first match, which must
+// exist. Otherwise each member is an array of all matches.
 func (c call) textOfPaths(paths []*jsonpath.Path) []byte {
 	legacy := true
 	for _, path := range paths {
@@ -127,11 +135,14 @@ func (c call) fitsReply(bytes int) bool {
 	return c.Err() == nil
 }
 
+// textReply returns compact JSON text as a bulk reply, formatted with the INDENT, NEWLINE and SPACE options of
+// JSON.GET. It records an error if the formatted text exceeds the limit for a reply.
 func (c call) textReply(text []byte, style value.Style) command.Reply {
 	if style.IsCompact() {
 		return command.BulkReply(text)
 	}
-	// The length is unknown in advance. Paying for growing limits lets the store move a long job off the core first.
+	// The formatted length is unknown, so formatting is retried with a growing limit. Each limit is charged as work in
+	// advance, so that the store can move a long read off the core before it is done.
 	for limit := 4 * (len(text) + 1); c.Spend(min(limit, maxReplyBytes)); limit *= 4 {
 		formatted, ok := style.Append(nil, text, min(limit, maxReplyBytes))
 		if ok {
@@ -150,6 +161,9 @@ var _ = commands.Add(&command.Spec{
 
 func lastPath(args [][]byte) (*jsonpath.Path, *katakv.Error) { return parsePath(args[len(args)-1]) }
 
+// getMany implements JSON.MGET: for each key it returns the matches of one path as JSON text. The element is nil if the
+// key is absent or holds another type, or if a legacy path (one that does not begin with $) has no match. The size
+// limit applies to all texts together.
 func getMany(tx command.Tx, args [][]byte) command.Reply {
 	path, _ := lastPath(args)
 	replies, total := make([]command.Reply, len(args)-2), 0

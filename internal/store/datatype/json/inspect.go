@@ -30,6 +30,9 @@ func (c call) missesLegacy(path *jsonpath.Path) bool {
 	return path.IsLegacy() && (!c.Exists() || len(c.matches(path)) == 0)
 }
 
+// typeOf implements JSON.TYPE: it returns the type names of the values at a path, or nil if the key is absent or a
+// legacy path has no match. As in Redis, RESP3 wraps the reply in one more array. The shard does not know the client's
+// protocol, so it returns both forms.
 func typeOf(c call) command.Reply {
 	var reply command.Reply
 	if path := c.path(2); c.Exists() && !c.missesLegacy(path) {
@@ -40,6 +43,8 @@ func typeOf(c call) command.Reply {
 	return command.ProtocolReply(reply, arrayReply(reply))
 }
 
+// lengthOf returns the handler of JSON.STRLEN or JSON.ARRLEN. As in Redis, an absent key yields nil with a legacy path
+// (one that does not begin with $), and an error with a JSONPath.
 func lengthOf(kind value.Kind) func(call) command.Reply {
 	return func(c call) command.Reply {
 		if path := c.path(2); c.Exists() || !path.IsLegacy() {
@@ -49,6 +54,8 @@ func lengthOf(kind value.Kind) func(call) command.Reply {
 	}
 }
 
+// objectLength implements JSON.OBJLEN: it returns the number of members of each object at a path. As in Redis, a legacy
+// path (one that does not begin with $) yields nil if it matches nothing, and a JSONPath on an absent key is an error.
 func objectLength(c call) command.Reply {
 	path := c.path(2)
 	switch {
@@ -60,6 +67,8 @@ func objectLength(c call) command.Reply {
 	return c.queryKind(path, value.Object, lengthReply)
 }
 
+// objectKeys implements JSON.OBJKEYS: it returns the member names of each object at a path. As in Redis, a legacy path
+// (one that does not begin with $) yields nil if it matches nothing.
 func objectKeys(c call) command.Reply {
 	path := c.path(2)
 	if c.missesLegacy(path) {
@@ -80,6 +89,8 @@ var _ = commands.Add(
 	},
 )
 
+// memory implements JSON.DEBUG MEMORY: it returns the size of each value at a path, in bytes of compact JSON text. An
+// absent key yields zero with a legacy path (one that does not begin with $), and an empty array with a JSONPath.
 func memory(c call) command.Reply {
 	switch path := c.path(3); {
 	case c.Exists():

@@ -17,7 +17,8 @@ const (
 	tagged                    // JSON.RESP: a container is an array that begins with its bracket
 )
 
-// parseFormat parses the operand of FORMAT. textName is the command's name for asText.
+// parseFormat parses the operand of the option FORMAT, which selects how JSON values become replies. textName is the
+// word for plain JSON text, which differs by command: STRING in JSON.GET, and STRINGS in JSON.ARRPOP.
 func (c call) parseFormat(name []byte, textName string) replyFormat {
 	switch {
 	case syntax.EqualFold(name, "expand"):
@@ -30,6 +31,8 @@ func (c call) parseFormat(name []byte, textName string) replyFormat {
 	return asText
 }
 
+// formatter returns the function that converts a JSON value into a reply in a format: either JSON text in the given
+// style, or native RESP values. FORMAT EXPAND1 converts only numbers, booleans and null.
 func (c call) formatter(format replyFormat, style value.Style) func(*document.Node) command.Reply {
 	return func(n *document.Node) command.Reply {
 		kind := n.Kind()
@@ -40,6 +43,9 @@ func (c call) formatter(format replyFormat, style value.Style) func(*document.No
 	}
 }
 
+// expand converts a JSON value recursively into native RESP values, for FORMAT EXPAND and JSON.RESP. The tagged format
+// of JSON.RESP uses no RESP3 maps or booleans: a boolean is a status reply, and a container is an array that begins
+// with "[" or "{". Each container is charged to the command's work limit before it is allocated.
 func (c call) expand(n *document.Node, format replyFormat) command.Reply {
 	switch n.Kind() {
 	case value.Null:

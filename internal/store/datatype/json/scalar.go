@@ -19,6 +19,8 @@ var _ = commands.Add(&command.Spec{
 	Complexity: perMatch, Exec: writing("json.toggle", toggle), Summary: "Negates the booleans at a path",
 })
 
+// toggle implements JSON.TOGGLE: it negates the booleans at a path. It returns the new values as 1 or 0 for a JSONPath,
+// and as the text "true" or "false" for a legacy path (one that does not begin with $).
 func toggle(c call) command.Reply {
 	path := c.path(2)
 	return c.update(path, value.Boolean, func(n *document.Node) command.Reply {
@@ -35,6 +37,8 @@ var _ = commands.Add(&command.Spec{
 	Exec: writing("json.strappend", stringAppend), Summary: "Appends a JSON string to the strings at a path",
 })
 
+// stringAppend implements JSON.STRAPPEND: it appends a JSON string to each string at a path, by default the root, and
+// returns the new lengths. The argument's type is checked only when there is a string to append to.
 func stringAppend(c call) command.Reply {
 	path, valueAt := defaultPath, 2
 	if len(c.args) > 3 {
@@ -73,7 +77,9 @@ func arithmeticSpec(name, summary string, op arithmetic) *command.Spec {
 	}
 }
 
-// exec replies with JSON text in RESP2. RESP3 gets an array of numbers, also for a legacy path.
+// exec implements JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY: it applies the operation to each number at a path.
+// The shard does not know the client's protocol, so it builds both replies. RESP3 gets an array of the results. RESP2
+// gets JSON text: an array for a JSONPath, and the last result for a legacy path (one that does not begin with $).
 func (op arithmetic) exec(c call) command.Reply {
 	path, operand := c.path(2), c.value(3)
 	all, last := append(make([]byte, 0, 24), '['), []byte(nil)
@@ -99,6 +105,9 @@ func (op arithmetic) exec(c call) command.Reply {
 	return command.ProtocolReply(text, numbers)
 }
 
+// apply computes the operation on two JSON numbers, and returns the result as JSON text. Two integers give an integer
+// if the result fits into an int64 or a uint64. If it does not, two int64 operands are an overflow error. All other
+// cases use floating point.
 func (op arithmetic) apply(number, operand []byte) ([]byte, *katakv.Error) {
 	if !value.KindOf(operand).IsNumber() {
 		return nil, syntax.Invalidf("bad input number")
@@ -109,6 +118,7 @@ func (op arithmetic) apply(number, operand []byte) ([]byte, *katakv.Error) {
 			return strconv.AppendInt(nil, result, 10), nil
 		}
 	}
+	// JSON integers reach up to the largest uint64, so an operand or the result may be valid without fitting an int64.
 	if value.KindOf(number) == value.Integer && value.KindOf(operand) == value.Integer {
 		x, _ := new(big.Int).SetString(string(number), 10)
 		y, _ := new(big.Int).SetString(string(operand), 10)
@@ -140,6 +150,7 @@ func multiply(a, b int64) (int64, bool) {
 	return a * b, a == 0 || a*b/a == b && (a != -1 || b != math.MinInt64)
 }
 
+// power raises base to exponent for JSON.NUMPOWBY. fits is false if the exponent is negative or the result overflows.
 func power(base, exponent int64) (result int64, fits bool) {
 	// From 64 on, only the bases -1, 0 and 1 do not overflow, and only the parity of the exponent matters.
 	result, fits = 1, exponent >= 0

@@ -29,6 +29,9 @@ const (
 	ifPresent
 )
 
+// set implements JSON.SET key path value [NX | XX] [FPHA type] [FORMAT JSON]. It replaces the values at the path, or
+// creates the document or an object member. FPHA rounds arrays of numbers to a floating-point precision. The reply is
+// OK, or nil if nothing was set.
 func set(c call) command.Reply {
 	path, text, when := c.path(2), c.value(3), always
 	for options := c.args[4:]; len(options) > 0 && c.Err() == nil; options = options[1:] {
@@ -55,7 +58,8 @@ func okIf(done bool) command.Reply {
 	return command.Reply{}
 }
 
-// checkInputFormat accepts the option FORMAT with the names for JSON text.
+// checkInputFormat validates the option FORMAT of JSON.SET and JSON.MERGE. It accepts JSON and STRING, which both mean
+// JSON text, and reports BSON as unsupported.
 func checkInputFormat(option [][]byte) *katakv.Error {
 	switch {
 	case len(option) != 2 || !syntax.EqualFold(option[0], "format"):
@@ -72,7 +76,9 @@ var precisions = map[string]value.Precision{
 	"BF16": value.BFloat16, "FP16": value.Float16, "FP32": value.Float32, "FP64": value.Float64,
 }
 
-// round applies the option FPHA.
+// round applies the option FPHA of JSON.SET: it rounds all arrays of numbers in a JSON text to the floating-point
+// format that option names, such as FP16. The work is charged in advance, with the commas as an estimate of how many
+// numbers there are.
 func (c call) round(text, option []byte) []byte {
 	const numberWork = 256
 	name := strings.ToUpper(string(option))
@@ -88,7 +94,9 @@ func (c call) round(text, option []byte) []byte {
 	return text
 }
 
-// put replaces the matches of a path, or creates the value if there are none. It reports whether it did either.
+// put writes a JSON value for JSON.SET and JSON.MSET, subject to NX or XX. It replaces the matches of a path, or
+// creates the value if there are none, and reports whether it did either. A match within another match is skipped,
+// because it is replaced with the outer one.
 func (c call) put(path *jsonpath.Path, text []byte, when condition) bool {
 	if c.Exists() && when != ifAbsent {
 		if matches := c.matches(path); len(matches) > 0 {
@@ -107,7 +115,9 @@ func (c call) canPut(path *jsonpath.Path) bool {
 	return name != nil || len(c.matches(path)) > 0
 }
 
-// create creates the document, or a member of an existing object, and reports whether it did.
+// create stores a JSON value at a path that has no match yet, and reports whether it did. It can create the document,
+// or a member of an existing object. The path must be static: only single names and indexes, without wildcards or
+// filters. It returns false without an error if the value exists, or if its parent is missing or is not an object.
 func (c call) create(path *jsonpath.Path, text []byte) bool {
 	switch parent, name, static := path.Split(); {
 	case path.IsRoot():
@@ -145,10 +155,13 @@ func checkTriplets(args [][]byte) *katakv.Error {
 	return nil
 }
 
+// setMany implements JSON.MSET: it applies triplets of key, path and value in order, atomically. All documents are
+// edited in memory and validated before the first is written, so an error changes nothing. The reply is OK, or nil if a
+// triplet was skipped because its path has no parent.
 func setMany(tx command.Tx, args [][]byte) command.Reply {
 	documents := map[string]*document.Document{}
 	var keys, updated [][]byte
-	// All keys are opened before the first error, so that the executor fetches them in one round.
+	// All keys are opened before any path can fail, so that the cross-shard executor fetches them in one round.
 	for triplet := range slices.Chunk(args[1:], 3) {
 		if key := triplet[0]; documents[string(key)] == nil {
 			d, err := open(tx, key)
@@ -158,7 +171,8 @@ func setMany(tx command.Tx, args [][]byte) command.Reply {
 			documents[string(key)], keys = d, append(keys, key)
 		}
 	}
-	// A path that existed before the command is no error once an earlier triplet has removed it.
+	// If a key occurs twice, an earlier triplet may remove the path of a later one. That later triplet is skipped
+	// rather than failing the command, so record which paths exist before any change.
 	var calls []call
 	existed := make([]bool, len(args)/3)
 	for triplet := range slices.Chunk(args[1:], 3) {
@@ -193,6 +207,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Applies a JSON merge patch (RFC 7396) to the values at a path",
 })
 
+// merge implements JSON.MERGE: it applies a JSON merge patch (RFC 7396) to each value at a path. If the path has no
+// match, it stores the patch there as a new value, as JSON.SET would.
 func merge(c call) command.Reply {
 	path, text := c.path(2), c.value(3)
 	if len(c.args) > 4 {
@@ -221,6 +237,8 @@ func deleteSpec(name, summary string) *command.Spec {
 	}
 }
 
+// deleteValues implements JSON.DEL and JSON.FORGET: it removes the values at a path, and returns how many it removed.
+// If that leaves the root array or object empty, it deletes the key too.
 func deleteValues(c call) command.Reply {
 	path := c.path(2)
 	if !c.Exists() {
@@ -243,6 +261,9 @@ var clearedValues = map[value.Kind][]byte{
 	value.Integer: []byte("0"), value.Float: []byte("0"), value.Array: []byte("[]"), value.Object: []byte("{}"),
 }
 
+// clearValues implements JSON.CLEAR: it empties the arrays and objects at a path, sets the numbers to zero, and returns
+// how many values changed. A match within another match is not counted, because it is removed with the outer one's
+// content.
 func clearValues(c call) command.Reply {
 	cleared := int64(0)
 	for _, n := range document.Outermost(c.matches(c.path(2))) {

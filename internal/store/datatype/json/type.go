@@ -33,7 +33,8 @@ func dump(s collection.Store) *rdb.Encoder {
 	return rdb.NewDocument(document.Text(s))
 }
 
-// validDump also makes the text canonical.
+// validDump reports whether the payload of a RESTORE is valid JSON within the size limit. It also replaces the text in
+// v by its canonical form, which restore relies on.
 func validDump(v *rdb.Value) bool {
 	text, err := value.Compact(v.Elements[0])
 	if err == nil {
@@ -42,6 +43,7 @@ func validDump(v *rdb.Value) bool {
 	return err == nil && len(text) <= katakv.MaxValueBytes
 }
 
+// restore stores a JSON document that was decoded from Redis's RDB format. validDump has made its text canonical.
 func restore(s collection.Store, v *rdb.Value) {
 	d := document.Open(s)
 	d.Root().Set(v.Elements[0])

@@ -65,8 +65,8 @@ func checkMove(args [][]byte) *katakv.Error {
 	return err
 }
 
-// moveElement moves an element from an end of one list to an end of another one, or of the same. The reply is nil if
-// there is none.
+// moveElement implements LMOVE and RPOPLPUSH: it pops an element from an end of one list, pushes it onto an end of
+// another or of the same list, and returns it. The reply is nil if the source is empty.
 func moveElement(tx command.Tx, source, destination []byte, from, to End) command.Reply {
 	l, err := openList(tx, source)
 	if err != nil {
@@ -75,6 +75,8 @@ func moveElement(tx command.Tx, source, destination []byte, from, to End) comman
 	if l.Len() == 0 {
 		return command.Reply{}
 	}
+	// The destination's type is checked before the pop, because a command that fails must not have written. The same
+	// key must share one List: two would overwrite each other's changes.
 	target := l
 	if !bytes.Equal(source, destination) {
 		if target, err = openList(tx, destination); err != nil {
@@ -95,6 +97,9 @@ func moveElement(tx command.Tx, source, destination []byte, from, to End) comman
 	return command.BulkReply(moved[0])
 }
 
+// popSeveral implements LMPOP, and also serves the blocking pops. It pops up to o.Count elements from the first
+// non-empty list among the keys, and returns the key and the elements. If all lists are empty it returns a nil array;
+// for a blocking command, the shard's leader then makes the client wait.
 func popSeveral(tx command.Tx, o datatype.MultiPop) command.Reply {
 	for _, key := range o.Keys {
 		l, err := openList(tx, key)
@@ -126,7 +131,8 @@ var _ = commands.Add(command.WaitingSpec(command.TypeList, multiPopSpec(&command
 	Summary:    "Like LMPOP, but blocks until the timeout for an element",
 })))
 
-// waitingMoveSpec is WaitingSpec for a command that moves an element from its first key to its second.
+// waitingMoveSpec completes the row of BLMOVE or BRPOPLPUSH as a blocking command; see [command.WaitingSpec]. The
+// client waits only for the first key, the source: an element in the destination must not wake it.
 func waitingMoveSpec(s *command.Spec) *command.Spec {
 	wait := command.WaitingSpec(command.TypeList, s).Wait
 	s.Wait = func(args [][]byte) *command.Wait {
@@ -146,6 +152,8 @@ var _ = commands.Add(
 	waitingPopSpec("brpop", "last", Right),
 )
 
+// waitingPopSpec returns the row of BLPOP or BRPOP. Its function never blocks: if all lists are empty it returns nil,
+// and the shard's leader makes the client wait.
 func waitingPopSpec(name, which string, from End) *command.Spec {
 	return command.WaitingSpec(command.TypeList, &command.Spec{
 		Name: name, Arity: -3, Flags: command.SpecWrite, FeatureLevel: feature.Collections, TimeoutAt: -1, FirstKey: 1,
@@ -154,6 +162,7 @@ func waitingPopSpec(name, which string, from End) *command.Spec {
 			" until the timeout, or indefinitely with 0",
 		Exec: func(tx command.Tx, args [][]byte) command.Reply {
 			reply := popSeveral(tx, datatype.MultiPop{Keys: args[1 : len(args)-1], Last: from == Right, Count: 1})
+			// LMPOP replies [key, [element]], but these commands reply [key, element].
 			if reply.Kind == command.ReplyArray && len(reply.Array[1].Array) == 1 {
 				reply.Array[1] = reply.Array[1].Array[0]
 			}

@@ -22,6 +22,7 @@ type positionsOptions struct {
 var errRank = syntax.Invalidf("RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
 	"or use negative to start from the end of the list")
 
+// parsePositions parses the options of LPOS: RANK, COUNT and MAXLEN. By default LPOS returns the first match.
 func parsePositions(args [][]byte) (positionsOptions, *katakv.Error) {
 	o := positionsOptions{rank: 1, count: 1}
 	for rest := args[3:]; len(rest) > 0; rest = rest[2:] {
@@ -61,6 +62,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the index of an element in a list, or with COUNT those of several that are equal to it",
 })
 
+// listPositions implements LPOS. With COUNT it returns an array of the indexes of matching elements, and otherwise one
+// index or nil.
 func listPositions(_ command.Tx, args [][]byte, l *List) command.Reply {
 	o, _ := parsePositions(args)
 	found := positions(l, args[2], &o)
@@ -73,6 +76,9 @@ func listPositions(_ command.Tx, args [][]byte, l *List) command.Reply {
 	return command.Reply{}
 }
 
+// positions returns the indexes of the list elements that equal wanted, for LPOS. It skips the matches before the
+// o.rank-th one, and searches from the tail if the rank is negative. It stops after o.count matches or o.maxLen
+// comparisons; zero means no limit.
 func positions(l *List, wanted []byte, o *positionsOptions) []command.Reply {
 	index, step, skip, visit := 0, 1, o.rank-1, l.Ascend
 	if o.rank < 0 {

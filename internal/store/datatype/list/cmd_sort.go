@@ -30,6 +30,8 @@ type sortOptions struct {
 	readOnly      bool
 }
 
+// parseSort parses the options of SORT and SORT_RO; only SORT accepts STORE. Without LIMIT, count is -1, which means
+// all elements.
 func parseSort(args [][]byte) (o sortOptions, err *katakv.Error) {
 	o.count, o.readOnly = -1, syntax.EqualFold(args[0], "sort_ro")
 	for i := 2; i < len(args); i++ {
@@ -85,8 +87,9 @@ func hasStar(pattern []byte) bool { return bytes.IndexByte(pattern, '*') >= 0 }
 // unsorted reports whether the elements keep their stored order: BY has a pattern without *.
 func (o *sortOptions) unsorted() bool { return o.by != nil && !hasStar(o.by) }
 
-// checkPatterns returns an error if keys of a pattern may be in another slot than the sorted key, and the operation
-// may use only that slot.
+// checkPatterns returns a cross-slot error if a BY or GET pattern of SORT may name keys outside the slot of the sorted
+// key, while the operation is confined to that slot. A pattern is safe if the text before its * has a hash tag of that
+// slot. Databases other than 0 need no check, because all their keys share one slot.
 func (o *sortOptions) checkPatterns(tx command.Tx, key []byte) *katakv.Error {
 	if tx.Database() != 0 || tx.Reach() != command.OneSlot {
 		return nil
@@ -131,6 +134,8 @@ func sortSpec(name, usage, since, summary string, flags command.SpecFlags) *comm
 	}
 }
 
+// sortElements implements SORT and SORT_RO. It reads all elements of a list, set or sorted set, sorts them, applies
+// LIMIT, and returns or stores the result. A BY pattern without * skips the sorting.
 func sortElements(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseSort(args)
 	if err := o.checkPatterns(tx, args[1]); err != nil {
@@ -141,7 +146,8 @@ func sortElements(tx command.Tx, args [][]byte) command.Reply {
 		return command.ErrorReply(err)
 	}
 	if kind == command.TypeSet && o.unsorted() && o.store > 0 {
-		o.by, o.alpha = nil, true // what is stored must not depend on how a set is held
+		// A set's order depends on its internal encoding. Sort it anyway, so that the stored list is deterministic.
+		o.by, o.alpha = nil, true
 	}
 	if !o.unsorted() {
 		if err := o.sort(tx, elements); err != nil {
@@ -156,8 +162,9 @@ func sortElements(tx command.Tx, args [][]byte) command.Reply {
 	return o.returnOrStore(tx, args, elements[from:to])
 }
 
-// elementsToSort returns the elements of a key in their stored order, or in reverse with down. The elements of a set
-// have no order to reverse.
+// elementsToSort reads all elements of a list, set or sorted set for SORT, in their stored order, or in reverse with
+// down. The elements of a set have no order to reverse. If the collection exceeds the read limit, it returns no
+// elements and the store refuses the command.
 func elementsToSort(
 	tx command.Tx, key []byte, down bool,
 ) (elements []sortedElement, kind command.Type, err *katakv.Error) {
@@ -195,7 +202,9 @@ func elementsToSort(
 	return elements, v.Type, nil
 }
 
-// sort sorts the elements by themselves, or by the values of the keys that the pattern after BY names.
+// sort orders the elements for SORT by their own values, or by those of the keys that the BY pattern names. By default
+// it compares them as numbers, where a missing key counts as zero and ties are broken by the element. With ALPHA it
+// compares bytes, and a missing key is the smallest.
 func (o *sortOptions) sort(tx command.Tx, elements []sortedElement) *katakv.Error {
 	for i := range elements {
 		e := &elements[i]
@@ -235,14 +244,15 @@ func presence(value []byte) int {
 	return 1
 }
 
-// parseSortScore parses a number as C's strtod does: leading spaces are skipped, a zero byte ends the number, and an
-// empty text means zero.
+// parseSortScore parses a value for a numeric SORT as Redis does with C's strtod: leading spaces are skipped, a zero
+// byte ends the number, and an empty text means zero.
 func parseSortScore(text []byte) (float64, bool) {
 	text, _, _ = bytes.Cut(text, []byte{0})
 	word := strings.TrimLeft(string(text), " \t\n\v\f\r")
 	if word == "" {
 		return 0, len(text) == 0
 	}
+	// Go differs from strtod: it requires an exponent in a hexadecimal number, and it may accept underscores.
 	if unsigned := strings.ToLower(strings.TrimLeft(word, "+-")); strings.HasPrefix(unsigned, "0x") &&
 		!strings.Contains(unsigned, "p") {
 		word += "p0"
@@ -251,8 +261,9 @@ func parseSortScore(text []byte) (float64, bool) {
 	return n, err == nil && !math.IsNaN(n) && !strings.Contains(word, "_")
 }
 
-// patternValue returns the value of the key that results when * in the pattern is replaced by the element. A pattern
-// such as key:*->field names a field of a hash. The result is nil if there is no such value.
+// patternValue looks up a BY or GET pattern of SORT for one element. It returns the string at the key that results when
+// the first * is replaced by the element. A pattern such as key:*->field names a field of a hash, and # the element
+// itself. The result is nil if there is no such value.
 func patternValue(tx command.Tx, pattern, element []byte) []byte {
 	if string(pattern) == "#" {
 		return element
@@ -262,6 +273,7 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 		return nil
 	}
 	behind, field, inHash := bytes.Cut(behind, []byte("->"))
+	// An arrow without a field is part of the key's name.
 	if inHash && len(field) == 0 {
 		behind, inHash = pattern[len(before)+1:], false
 	}
@@ -282,8 +294,9 @@ func patternValue(tx command.Tx, pattern, element []byte) []byte {
 	return nil
 }
 
-// returnOrStore returns the elements, or the values that GET asks for in their place, or stores them if there is a
-// destination.
+// returnOrStore produces the result of SORT from the sorted elements. With GET, each element is replaced by the values
+// of the patterns, nil where there is none. With STORE, the result is written to the destination as a list, and the
+// reply is its length.
 func (o *sortOptions) returnOrStore(tx command.Tx, args [][]byte, elements []sortedElement) command.Reply {
 	values := make([][]byte, 0, len(elements)*max(len(o.get), 1))
 	for i := range elements {

@@ -22,6 +22,7 @@ var _ = commands.Add(
 	pushSpec("rpushx", "2.2.0", "Like RPUSH if there is such a list", Right, true),
 )
 
+// pushSpec returns the row of LPUSH, RPUSH or, if present is set, of their variants that require an existing list.
 func pushSpec(name, since, summary string, at End, present bool) *command.Spec {
 	return &command.Spec{
 		Name: name, Syntax: "key element [element ...]", Arity: -3,
@@ -32,7 +33,8 @@ func pushSpec(name, since, summary string, at End, present bool) *command.Spec {
 	}
 }
 
-// push adds elements one after the other at an end. With onlyExisting, as in LPUSHX, it does nothing for an absent key.
+// push implements LPUSH and RPUSH: it adds the elements one by one at an end, and returns the new length. With
+// onlyExisting, as in LPUSHX, it does nothing for an absent key.
 func push(tx command.Tx, args [][]byte, at End, onlyExisting bool) command.Reply {
 	l, err := openList(tx, args[1])
 	if err != nil {
@@ -69,7 +71,8 @@ func popSpec(name, summary string, at End) *command.Spec {
 	}
 }
 
-// pop is LPOP and RPOP. With a count the reply is an array, and otherwise one element.
+// pop implements LPOP and RPOP. With a count the reply is an array, and otherwise one element. As in Redis, an absent
+// key yields a nil array with a count, and a nil string without.
 func pop(tx command.Tx, args [][]byte, at End) command.Reply {
 	l, err := openList(tx, args[1])
 	if err != nil {
@@ -127,7 +130,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the element at an index, from zero, or from -1 back from the end",
 })
 
-// listIndex checks the index only if the list exists, as Redis does.
+// listIndex implements LINDEX: it returns the element at an index, or nil. As in Redis, an invalid index is an error
+// only if the list exists.
 func listIndex(_ command.Tx, args [][]byte, l *List) command.Reply {
 	if l.Len() == 0 {
 		return command.Reply{}
@@ -149,6 +153,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Replaces the element at an index",
 })
 
+// listSet implements LSET: it replaces the element at an index. An absent key or an index out of range is an error.
 func listSet(tx command.Tx, args [][]byte, l *List) command.Reply {
 	if l.Len() == 0 {
 		return command.ErrorReply(command.ErrNoKey)
@@ -184,6 +189,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Removes the elements that are not between two indexes",
 })
 
+// listTrim implements LTRIM: it keeps only the elements from start to stop, inclusive. As in Redis, an existing list
+// gets the keyspace event even if nothing is removed; no write is needed then.
 func listTrim(tx command.Tx, args [][]byte, l *List) command.Reply {
 	first, n := spanOf(l, args)
 	if l.Len() == 0 {
@@ -214,6 +221,8 @@ var _ = commands.Add(&command.Spec{
 		"-1: there is none",
 })
 
+// listInsert implements LINSERT: it inserts an element before or after the first one that equals the pivot. It returns
+// the new length, 0 if the key is absent, or -1 if the pivot is not found.
 func listInsert(tx command.Tx, args [][]byte, l *List) command.Reply {
 	if l.Len() == 0 {
 		return command.IntReply(0)
@@ -238,6 +247,8 @@ var _ = commands.Add(&command.Spec{
 		"returns how many",
 })
 
+// listRemove implements LREM: it removes up to count elements that equal the argument, and returns how many it removed.
+// A negative count searches from the tail, and zero removes all matches.
 func listRemove(tx command.Tx, args [][]byte, l *List) command.Reply {
 	n, _ := syntax.ParseInt(args[2])
 	from := Left
@@ -272,7 +283,8 @@ func notifyPopped(tx command.Tx, key []byte, at End, left int) {
 	command.NotifyRemoved(tx, keyevent.List, event, key, left)
 }
 
-// spanOf returns the first index and the number of the elements between the indexes args[2] and args[3].
+// spanOf converts the inclusive start and stop of LRANGE or LTRIM, args[2] and args[3], into a first index and a number
+// of elements. Negative indexes count from the end, and the range is clamped to the list.
 func spanOf(l *List, args [][]byte) (first, n int) {
 	from, _ := syntax.ParseInt(args[2])
 	to, _ := syntax.ParseInt(args[3])

@@ -23,7 +23,9 @@ type List struct {
 	// size is the number of elements, and first and last are their outermost positions, in a list with subkeys.
 	size        int
 	first, last position
-	journal     *collection.Journal // nil for a list that was packed: its head has all elements
+	// journal records edits as Redis commands, for CDC and copies of the key. It is nil for a list that was packed,
+	// whose head has all elements.
+	journal *collection.Journal
 }
 
 // End is one of the two ends of a list.
@@ -50,7 +52,9 @@ const (
 	maxPackedListBytes = 1 << 10
 )
 
-// Open returns the list in a store.
+// Open decodes the head of a list; an absent key gives an empty list. The head of a small list has all elements packed
+// into it. That of a large list has the positions of both ends and the root of the tree of subkeys, which are read on
+// demand. Malformed packed elements are reported to the store, which refuses the command.
 func Open(store collection.Store) *List {
 	l := &List{store: store}
 	head := collection.HeadOf(store)
@@ -81,7 +85,8 @@ func Open(store collection.Store) *List {
 	return l
 }
 
-// Save writes all changes as one change of the key. Afterwards only Len may be called.
+// Save writes the list's head, which completes all changes as one change of the key. A packed list that has outgrown
+// the head first moves to subkeys, and an empty list deletes the key. Afterwards only Len may be called.
 func (l *List) Save() {
 	if l.tree == nil && !l.small() {
 		l.unpack()
@@ -123,7 +128,8 @@ func (l *List) Len() int {
 	return l.size
 }
 
-// Push adds elements at an end, one after the other. They must not change until the Raft entry is made.
+// Push adds elements one by one at an end, so a push at the left reverses their order, as LPUSH does. The list keeps
+// the slices, which must not change until the Raft entry is built.
 func (l *List) Push(at End, elements ...[]byte) {
 	switch {
 	case l.tree != nil:
@@ -183,8 +189,10 @@ func (l *List) Set(index int, element []byte) {
 	}
 }
 
-// InsertBeside adds an element on one side of the first one that equals pivot, and reports whether there is one.
+// InsertBeside inserts an element before (Left) or after (Right) the first one that equals pivot, for LINSERT. It
+// reports whether the pivot was found.
 func (l *List) InsertBeside(side End, pivot, element []byte) (found bool) {
+	// index counts the elements that will precede the new one, which includes the pivot for Right.
 	index := 0
 	l.Ascend(0, func(other []byte) bool {
 		if found = bytes.Equal(other, pivot); !found || side == Right {
@@ -213,8 +221,8 @@ func (l *List) Insert(index int, element []byte) {
 	}
 }
 
-// Ascend visits the elements from an index to the end until visit returns false. Descend visits them from an index to
-// the start. element is valid during the call of visit, which must not change the list.
+// Ascend visits the elements from an index to the end of the list until visit returns false. element is valid only
+// during the call of visit, which must not change the list.
 func (l *List) Ascend(index int, visit func(element []byte) bool) {
 	if index >= l.Len() {
 		return
@@ -230,7 +238,8 @@ func (l *List) Ascend(index int, visit func(element []byte) bool) {
 	}
 }
 
-// Descend is described at Ascend.
+// Descend visits the elements from an index back to the start of the list until visit returns false. element is valid
+// only during the call of visit, which must not change the list.
 func (l *List) Descend(index int, visit func(element []byte) bool) {
 	if index < 0 || index >= l.Len() {
 		return
@@ -247,7 +256,7 @@ func (l *List) Descend(index int, visit func(element []byte) bool) {
 	}
 }
 
-// Remove removes up to n elements that equal element, starting at an end, and returns how many it removed.
+// Remove removes up to n elements that equal element, starting at an end, for LREM. It returns how many it removed.
 func (l *List) Remove(from End, element []byte, n int) int {
 	if l.tree != nil {
 		n = l.removeFromTree(from, element, n)
@@ -262,6 +271,7 @@ func (l *List) Remove(from End, element []byte, n int) int {
 		n--
 		return true
 	}
+	// DeleteFunc works from the left, so a removal from the right reverses the list before and after.
 	l.packed = slices.Clone(l.packed)
 	if from == Right {
 		slices.Reverse(l.packed)
@@ -282,7 +292,8 @@ func (l *List) Trim(index, n int) {
 	l.trimTree(index, n)
 }
 
-// Elements returns up to n elements from an index on.
+// Elements returns up to n elements from an index on, for LRANGE. If they exceed the read limit, it returns nil and the
+// store refuses the command.
 func (l *List) Elements(index, n int) [][]byte {
 	if l.tree == nil {
 		return l.packed[min(index, len(l.packed)):min(index+n, len(l.packed))]

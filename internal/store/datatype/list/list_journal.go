@@ -14,7 +14,9 @@ func recordPushed(j *collection.Journal, at End, elements [][]byte) {
 	}
 }
 
-// recordPopped uses LTRIM, which has a short reply, and needs no Redis 6.2 for several elements.
+// recordPopped records the removal of n elements from an end of a list in the journal, as a Redis command that repeats
+// the change on a copy. It uses LTRIM rather than LPOP or RPOP: its reply is short, and popping several elements would
+// need Redis 6.2.
 func recordPopped(j *collection.Journal, at End, n int) {
 	switch {
 	case j == nil:
@@ -39,6 +41,8 @@ func recordInserted(j *collection.Journal, side End, pivot, element []byte) {
 	}
 }
 
+// recordRemoved records the removal of n equal elements in the journal, as an LREM that repeats the change on a copy of
+// the list. Nothing is recorded for n = 0, because LREM would then remove all matches.
 func recordRemoved(j *collection.Journal, from End, element []byte, n int) {
 	switch {
 	case j == nil, n == 0:

@@ -6,7 +6,9 @@ import (
 	"github.com/katakv/katakv/internal/store/collection"
 )
 
-// popFromTree is Pop for a list with subkeys.
+// popFromTree removes and returns n elements from an end of a large list, which has a subkey for each element. It
+// deletes the subkeys one by one if that fits the removal budget, which bounds the writes of one log entry, and
+// otherwise as a range. If the elements do not fit into a reply, it returns nil and the store refuses the command.
 func (l *List) popFromTree(at End, n int) [][]byte {
 	size := 0
 	popped, next, ok := l.readEnd(at, n, func(b *collection.Batch, element []byte) bool {
@@ -24,7 +26,9 @@ func (l *List) popFromTree(at End, n int) [][]byte {
 	return popped.Values()
 }
 
-// trimTree is Trim for a list with subkeys.
+// trimTree keeps n elements from an index on in a large list, which has a subkey for each element, and removes the
+// others. It either rewrites the kept elements or removes both ends. The removal budget bounds how many subkeys it
+// writes or deletes one by one.
 func (l *List) trimTree(index, n int) {
 	budget, right := l.store.Budget(), l.size-index-n
 	if n == 0 {
@@ -45,7 +49,8 @@ func (l *List) trimTree(index, n int) {
 	l.trimEnd(Right, right)
 }
 
-// trimEnd removes n elements at an end. At least one must remain.
+// trimEnd removes n elements at an end of a list with subkeys, for LTRIM. At least one must remain. It deletes them one
+// by one if that fits the removal budget, because range tombstones slow down the engine's reads.
 func (l *List) trimEnd(at End, n int) {
 	if n == 0 {
 		return
@@ -72,8 +77,10 @@ func (l *List) skimKeyAt(index int) (key []byte) {
 	return key
 }
 
-// readEnd returns n elements from an end on, and the position of the next one if there is any. It gives up when fits,
-// which it calls after each element, returns false.
+// readEnd reads the n elements at an end of a list with subkeys, in order to remove them. It also returns the position
+// of the next element, if any, which becomes the new end. It calls fits after each element, and fails as soon as that
+// returns false; so fits, rather than the usual read limit, bounds its memory. A missing element is reported as
+// corruption.
 func (l *List) readEnd(
 	at End, n int, fits func(b *collection.Batch, element []byte) bool,
 ) (_ *collection.Batch, next position, ok bool) {
@@ -99,7 +106,8 @@ func (l *List) readEnd(
 	return &read.Batch, read.next, !read.tooLarge && read.Len() == n
 }
 
-// removeEnd removes the elements that readEnd has returned one by one.
+// removeEnd deletes the subkeys of the elements that [List.readEnd] has returned, one by one. next is the position of
+// the new end.
 func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
 	l.store.Budget().Spend(removed.Cost())
 	l.tree.RemoveAll(removed.Len(), at == Right, removed.At)
@@ -107,7 +115,8 @@ func (l *List) removeEnd(at End, removed *collection.Batch, next position) {
 	l.setEnd(at, next)
 }
 
-// cutEnd removes the n elements between an end and the one at next as a range.
+// cutEnd removes n elements at an end of a list with one range deletion, for removals that are too large to delete
+// subkey by subkey. next is the position of the element that becomes the new end.
 func (l *List) cutEnd(at End, n int, next position) {
 	switch {
 	case n == l.size:
@@ -139,12 +148,15 @@ type matches struct {
 	otherBytes int
 }
 
-// search finds up to n elements that equal element, starting at an end.
+// search finds up to n elements that equal element in a list with subkeys, starting at an end, for LREM. It also
+// records the outermost positions and total size of the other elements that it passes. The caller needs those to update
+// the list's ends, and to decide whether rewriting the list is cheaper.
 func (l *List) search(from End, element []byte, n int) (m matches) {
 	m.complete = true
 	l.store.Skim(func() {
 		l.visitFrom(from, func(key, other []byte) bool {
 			p := positionOf(key)
+			// After the n-th match, one more element is visited and counted as kept, because it may become the new end.
 			if m.complete = len(m.positions) < n; m.complete && bytes.Equal(other, element) {
 				m.positions = append(collection.Doubled(m.positions, 1), p)
 				return true
@@ -159,10 +171,12 @@ func (l *List) search(from End, element []byte, n int) (m matches) {
 	return m
 }
 
-// removeFromTree is Remove for a list with subkeys. The matches are scattered, so no range deletion can remove them: it
-// either deletes each one, or rewrites the remaining elements.
+// removeFromTree removes up to n elements that equal element from a list with subkeys, for LREM, and returns how many
+// it removed. The matches are scattered, so no range deletion can remove them. It deletes each one, or rewrites the
+// remaining elements if the deletions exceed the removal budget and rewriting makes a smaller log entry.
 func (l *List) removeFromTree(from End, element []byte, n int) int {
 	m := l.search(from, element, n)
+	// CanRead(0) is false if the search has exceeded the read limit, so that the command is refused.
 	if n = len(m.positions); n == 0 || !l.store.CanRead(0) {
 		return 0
 	}
@@ -188,7 +202,9 @@ func (l *List) removeFromTree(from End, element []byte, n int) int {
 	return n
 }
 
-// keepOthers replaces the list with the elements that a complete search for element has not matched.
+// keepOthers rewrites a list without the elements that equal element, for an LREM that removes so many that deleting
+// them one by one would cost more. m must come from a search of the whole list, so that it spans all remaining
+// elements.
 func (l *List) keepOthers(element []byte, m *matches) {
 	var kept collection.Batch
 	l.store.Skim(func() {

@@ -45,7 +45,8 @@ func readPosition(head []byte) (position, []byte) {
 	return origin + position(strides<<strideBits) + position(rest), head[max(n, 0)+max(m, 0):]
 }
 
-// unpack writes a subkey for each element of a packed list.
+// unpack converts a list that has outgrown its head into one with a subkey for each element. The positions are stride
+// apart, which leaves gaps for later insertions.
 func (l *List) unpack() {
 	elements := l.packed
 	l.packed, l.tree = nil, collection.NewCounted(l.store, listTreePrefix, nil)
@@ -55,6 +56,8 @@ func (l *List) unpack() {
 	l.size, l.first, l.last = len(elements), origin, origin+position(len(elements)-1)*stride
 }
 
+// pushToTree adds an element at an end of a list with subkeys. Its position is the next multiple of stride beyond that
+// end, which leaves a gap for insertions and keeps the key short, since keys omit trailing zero bytes.
 func (l *List) pushToTree(at End, element []byte) {
 	switch {
 	case l.size == 0:
@@ -80,7 +83,8 @@ func (l *List) setEnd(at End, p position) {
 	}
 }
 
-// findEnds sets first and last to the positions of the outermost elements, which lie between the old values.
+// findEnds sets first and last to the positions of the outermost elements, after a rebalancing may have moved them. The
+// old values must enclose all elements, because they bound the scans.
 func (l *List) findEnds() {
 	var ends [2]position
 	for i, at := range []End{Left, Right} {
@@ -98,8 +102,9 @@ func (l *List) FirstKey() []byte { return l.first.key() }
 // BehindLastKey is the exclusive upper bound of the keys.
 func (l *List) BehindLastKey() []byte { return collection.Successor(l.last.key()) }
 
-// visitFrom visits the elements from an end on until take returns false. It scans only from first to last: recently
-// deleted elements may lie beyond, and the engine skips those slowly.
+// visitFrom visits the elements of a list with subkeys from an end on until take returns false. It scans only between
+// the positions first and last: tombstones of recently popped elements may lie beyond, and the engine skips those
+// slowly.
 func (l *List) visitFrom(from End, take func(key, element []byte) bool) {
 	first, behindLast := l.FirstKey(), l.BehindLastKey()
 	if from == Left {
@@ -118,8 +123,9 @@ func (l *List) keyAt(index int) []byte {
 	return key
 }
 
-// treeElementAt returns the element at an index and its key. If the element is missing, it reports corruption, and key
-// is nil.
+// treeElementAt returns the element at an index of a list with subkeys, and its key in the tree. Near an end it scans
+// from that end, which is faster than a search by rank. If the element is missing, it reports corruption, and key is
+// nil.
 func (l *List) treeElementAt(index int) (key, element []byte) {
 	from, steps := Left, index
 	if index > l.size/2 {
@@ -142,13 +148,15 @@ func (l *List) treeElementAt(index int) (key, element []byte) {
 	return key, element
 }
 
-// insertIntoTree inserts an element before the one at an index, which is not the first.
+// insertIntoTree inserts an element before the one at an index, which is not the first, in a list with subkeys. The new
+// element gets the position halfway between its neighbors, so that no other subkey is rewritten.
 func (l *List) insertIntoTree(index int, element []byte) {
 	key := l.keyAt(index)
 	if key == nil { // damage was reported, so the command is refused
 		return
 	}
 	next, before := positionOf(key), l.positionBefore(key)
+	// No position is free between the neighbors. Rebalancing moves them, so they must be looked up again.
 	if next-before < 2 {
 		l.rebalance(before)
 		key = l.keyAt(index)
@@ -167,12 +175,13 @@ func (l *List) positionBefore(key []byte) (p position) {
 	return p
 }
 
-// rebalance opens a gap after a position. It spreads the elements evenly in the smallest aligned range around the
-// position that is not too full. The larger the range, the less full it may be. So an insertion moves few elements on
-// average: about the logarithm of their number.
+// rebalance opens a gap after a position, when an insertion into a list with subkeys finds no free position there. It
+// spreads the elements evenly in the smallest aligned range around the position that is not too full. The larger the
+// range, the less full it may be. So an insertion moves few elements on average: about the logarithm of their number.
 func (l *List) rebalance(around position) {
 	for bits := 3; ; bits++ {
 		size := position(1) << bits
+		// A range of size positions may hold about size^(5/8)/2 elements.
 		from, limit := around&^(size-1), 1<<(bits-bits*3/8)/2
 		var keys, elements [][]byte
 		l.tree.Ascend(from.key(), (from + size).key(), func(key, element []byte) bool {
@@ -189,6 +198,7 @@ func (l *List) rebalance(around position) {
 		for i, element := range elements {
 			l.tree.Insert((from + position(i)*distance).key(), element)
 		}
+		// The first or last element may have moved anywhere in the range, and findEnds scans only within these bounds.
 		l.first, l.last = min(l.first, from), max(l.last, from+size-1)
 		l.findEnds()
 		return

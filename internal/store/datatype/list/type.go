@@ -39,8 +39,8 @@ var commands = command.Family{
 // maxListpackBytes is the largest size of a list that Redis stores as one listpack.
 const maxListpackBytes = 8 << 10
 
-// listEncoding returns the encoding that Redis 7.2 would report for a list that has only grown. It stops reading once
-// the size exceeds a listpack.
+// listEncoding returns the answer to OBJECT ENCODING: what Redis 7.2 would report for a list that has only grown,
+// regardless of how KataKV stores it. It stops reading once the size exceeds a listpack.
 func listEncoding(s collection.Store) string {
 	size := rdb.EmptyListpackBytes
 	Open(s).Ascend(0, func(element []byte) bool {
@@ -53,6 +53,7 @@ func listEncoding(s collection.Store) string {
 	return "listpack"
 }
 
+// dumpList encodes a list in Redis's RDB format, as DUMP returns it.
 func dumpList(s collection.Store) *rdb.Encoder {
 	l := Open(s)
 	e := rdb.NewList(l.Len())

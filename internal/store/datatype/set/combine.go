@@ -73,7 +73,8 @@ func storeSet(tx command.Tx, key []byte, members [][]byte, event string) command
 	})
 }
 
-// parseIntersection parses numkeys key [key ...] [LIMIT limit]. A limit of zero means no limit.
+// parseIntersection parses numkeys key [key ...] [LIMIT limit]. A limit of zero means no limit. These are the arguments
+// of SINTERCARD, for which Redis has its own message if keys are missing.
 func parseIntersection(args [][]byte) (keys [][]byte, limit int, err *katakv.Error) {
 	keys, rest, err := datatype.TakeCountedKeys(args, 1)
 	if err == syntax.ErrSyntax {
@@ -97,6 +98,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns how many members all of the sets have, or the limit if there are more",
 })
 
+// countIntersection implements SINTERCARD: it returns the size of the intersection of sets, up to the optional limit.
 func countIntersection(tx command.Tx, args [][]byte) command.Reply {
 	keys, limit, _ := parseIntersection(args)
 	sets, err := openSets(tx, keys)

@@ -18,6 +18,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Adds members to a set and returns how many of them are new",
 })
 
+// setAdd implements SADD: it adds members to a set, and returns how many of them are new. A set is a map without
+// values.
 func setAdd(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	added := int64(0)
 	for _, member := range args[2:] {
@@ -92,9 +94,12 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Moves a member from one set to another",
 })
 
+// setMove implements SMOVE: it moves a member from one set to another, and returns 1 if the source had it. As in Redis,
+// an absent source yields 0 even if the destination holds another type. Both types are checked before the first write,
+// because a command that fails must not have written.
 func setMove(tx command.Tx, args [][]byte) command.Reply {
 	if !tx.Find(args[1]).Found() {
-		return command.IntReply(0) // whatever the other key holds
+		return command.IntReply(0)
 	}
 	source, err := openSet(tx, args[1])
 	if err != nil {
@@ -136,6 +141,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Removes a random member of a set, or up to count, and returns them",
 })
 
+// setPop implements SPOP: it removes and returns one random member, or with a count a set of up to that many.
+// Randomness is safe here, because replicas apply the leader's writes instead of executing the command.
 func setPop(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	if len(args) == 2 {
 		name, _, found := s.Random(tx.Random)
@@ -164,6 +171,7 @@ func membersReply(members []collection.Element) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: array}
 }
 
+// checkRandomMembers validates the arguments of SRANDMEMBER: key [count], where count may be negative.
 func checkRandomMembers(args [][]byte) *katakv.Error {
 	switch {
 	case len(args) == 2:
@@ -180,6 +188,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns a random member, or up to count distinct ones; a negative count allows repeats",
 })
 
+// setRandom implements SRANDMEMBER. Without a count it returns one random member. Otherwise it returns up to count
+// distinct members, or for a negative count exactly that many, which may repeat.
 func setRandom(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 	if len(args) == 2 {
 		return datatype.RandomName(tx, s)

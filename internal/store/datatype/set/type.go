@@ -38,6 +38,7 @@ var commands = command.Family{
 	ReturnValues: "spop",
 }
 
+// dumpSet encodes a set in Redis's RDB format, as DUMP returns it.
 func dumpSet(s collection.Store) *rdb.Encoder {
 	m := collection.OpenSet(s)
 	e := rdb.NewSet(m.Len())

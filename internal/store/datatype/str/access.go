@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// setNeeds returns the permissions for SET, which reads only with the option GET.
+// setNeeds returns the ACL permissions that SET needs for its key: write, and also read if the option GET returns the
+// old value.
 func setNeeds(args [][]byte) command.Needs {
 	for _, arg := range args[3:] {
 		if syntax.EqualFold(arg, "get") {
@@ -17,7 +18,9 @@ func setNeeds(args [][]byte) command.Needs {
 	return command.NeedsWrite
 }
 
-// bitFieldNeeds returns the permissions for BITFIELD, which writes unless all its operations are GET.
+// bitFieldNeeds returns the ACL permissions that BITFIELD needs for its key. It needs only read permission if it has
+// nothing but GET operations and OVERFLOW options. Anything else, including malformed arguments, also needs write
+// permission.
 func bitFieldNeeds(args [][]byte) command.Needs {
 	for rest := args[2:]; len(rest) > 0; {
 		switch {
@@ -42,6 +45,7 @@ var accessFor = [...]string{
 	command.NeedsRead | command.NeedsWrite: "RW access update",
 }
 
+// setAccess returns the flags, in Redis's notation, that describe how SET with these arguments uses its key.
 func setAccess(args [][]byte) string {
 	if setNeeds(args) == command.NeedsWrite && slices.ContainsFunc(args[3:], isValueCondition) {
 		return "RW update"

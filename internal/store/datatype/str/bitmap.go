@@ -73,9 +73,13 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Summary: "Sets a bit of a value, with zeros before it if the value is shorter, and returns what it was",
 })
 
+// setBit implements SETBIT: it sets one bit of a string, counted from the most significant bit of the first byte, and
+// returns the old bit. An offset beyond the end extends the string with zeros, even if the new bit is zero. Otherwise
+// an unchanged bit causes no write.
 func setBit(tx command.Tx, args [][]byte) command.Reply {
 	offset, _ := parseBitOffset(args[2])
 	at, mask, size := offset/8, byte(0x80)>>(offset%8), tx.Find(args[1]).Size
+	// A string that already exceeds a lowered size limit may still be changed, but may not grow.
 	if at >= max(size, tx.MaxValueBytes()) {
 		return command.ErrorReply(command.ErrTooLong)
 	}
@@ -102,6 +106,7 @@ func parseUnit(word []byte) (int64, *katakv.Error) {
 	return 0, syntax.ErrSyntax
 }
 
+// checkBitCount validates the arguments of BITCOUNT: key [start end [BYTE | BIT]].
 func checkBitCount(args [][]byte) *katakv.Error {
 	if len(args) == 3 || len(args) > 5 {
 		return syntax.ErrSyntax
@@ -129,6 +134,8 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Summary: "Returns how many bits of a value are ones",
 })
 
+// bitCount implements BITCOUNT: it counts the set bits of a string, optionally within an inclusive range of bytes or
+// bits. Negative positions count from the end.
 func bitCount(tx command.Tx, args [][]byte) command.Reply {
 	size, start, end, unit := tx.Find(args[1]).Size, int64(0), int64(-1), int64(8)
 	if len(args) > 2 {
@@ -138,6 +145,7 @@ func bitCount(tx command.Tx, args [][]byte) command.Reply {
 	if len(args) > 4 {
 		unit, _ = parseUnit(args[4])
 	}
+	// Checked before clamping, which would move two positions before the start to 0 and so make the range non-empty.
 	if start < 0 && end < 0 && start > end {
 		return command.IntReply(0)
 	}
@@ -155,15 +163,17 @@ func bitCount(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(int64(n))
 }
 
-// chunkBytes is how much of a string is read at a time, because strings can be much larger than memory should be used
-// for.
+// chunkBytes is how much of a string is read at a time, so that scanning a large string needs little memory.
 const chunkBytes = 256 << 10
 
-// eachChunk reads the bytes that contain the bits from first to last, and calls f with each chunk and its position
-// until f returns false. In the first and the last byte, bits outside of the range are replaced by those of outside.
+// eachChunk scans the bits from first to last of a string, for BITCOUNT and BITPOS. It calls f with each chunk of bytes
+// and its byte offset until f returns false. In the first and the last byte, bits outside the range are replaced by
+// those of outside, which the caller chooses so that they do not affect its result.
 func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f func(at int, chunk []byte) bool) {
 	from, to := int(first/8), int(last/8)
 	for at := from; first <= last && at <= to; {
+		// The first and the last byte are chunks of their own. They are masked in a copy, because the result of Read
+		// must not be changed.
 		end := at + 1
 		if at != from && at != to {
 			end = min(at+chunkBytes, to)
@@ -189,6 +199,8 @@ func eachChunk(tx command.Tx, key []byte, first, last int64, outside byte, f fun
 	}
 }
 
+// checkBitPos validates the arguments of BITPOS: key bit [start [end [BYTE | BIT]]]. It checks them in Redis's order,
+// so that the same error is reported if several are wrong.
 func checkBitPos(args [][]byte) *katakv.Error {
 	if bit, ok := syntax.ParseInt(args[2]); !ok {
 		return syntax.ErrNotInteger
@@ -199,7 +211,7 @@ func checkBitPos(args [][]byte) *katakv.Error {
 		return syntax.ErrSyntax
 	}
 	for i, arg := range args[3:min(len(args), 5)] {
-		if i == 1 && len(args) == 6 { // Redis looks at the unit before the end
+		if i == 1 && len(args) == 6 { // Redis checks the unit before the argument end
 			if _, err := parseUnit(args[5]); err != nil {
 				return err
 			}
@@ -217,8 +229,9 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Summary: "Returns the position of the first bit with this value, or -1",
 })
 
-// bitPos returns the position after the end of the string if a zero is wanted, all bits are ones, and the client gave
-// no end.
+// bitPos implements BITPOS: it returns the position of the first 0 or 1 bit in a string or a range of it, or -1. As in
+// Redis, a string counts as padded with zeros unless the client gives an end. So a search for 0 among only ones returns
+// the position after the string, and one in an absent key returns 0.
 func bitPos(tx command.Tx, args [][]byte) command.Reply {
 	one, v := args[2][0] == '1', tx.Find(args[1])
 	start, end, unit := int64(0), int64(-1), int64(8)
@@ -238,6 +251,7 @@ func bitPos(tx command.Tx, args [][]byte) command.Reply {
 	case first > last:
 		return command.IntReply(-1)
 	}
+	// other is a byte without the wanted bit. It also masks the bits outside the range.
 	other, position := byte(0xff), int64(-1)
 	if one {
 		other = 0
@@ -254,7 +268,8 @@ func bitPos(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(position)
 }
 
-// bitInBytes returns the position of the first bit that differs from other, or -1. All bits of other must be equal.
+// bitInBytes returns the position of the first bit in data that differs from the bits of other, or -1, for BITPOS.
+// other must be 0x00 or 0xff. It skips eight bytes at a time while they all equal other.
 func bitInBytes(data []byte, other byte) int {
 	at, same := 0, uint64(other)*0x0101010101010101
 	for at+8 <= len(data) && binary.LittleEndian.Uint64(data[at:]) == same {
@@ -295,6 +310,8 @@ var bitOperations = map[string]bitOperation{
 	"one":   {fold: orBits, result: xorBits, exclusive: true, level: feature.Redis8Commands},
 }
 
+// checkBitOp validates the operation of BITOP and its number of source keys: NOT takes exactly one, and DIFF, DIFF1 and
+// ANDOR at least two.
 func checkBitOp(args [][]byte) *katakv.Error {
 	name := string(syntax.Lower(nil, args[1]))
 	switch operation, ok := bitOperations[name]; {
@@ -318,6 +335,9 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Summary: "Combines the bits of keys, stores the result and returns its length",
 })
 
+// bitOp implements BITOP: it combines the source strings bitwise, stores the result in the destination, and returns its
+// length, which is that of the longest source. Shorter sources count as padded with zeros. If all sources are empty or
+// absent, it deletes the destination, as Redis does.
 func bitOp(tx command.Tx, args [][]byte) command.Reply {
 	target, sources, size := args[2], args[3:], 0
 	for _, key := range sources {
@@ -347,8 +367,9 @@ func bitOp(tx command.Tx, args [][]byte) command.Reply {
 	return command.IntReply(int64(size))
 }
 
-// apply combines the sources in result, which has the length of the longest and is zero. Its cost depends on the
-// sum of their lengths.
+// apply computes BITOP: it combines the source strings in result, which must be zeroed and as long as the longest. It
+// reads them from last to first, because operations such as DIFF combine the first source with the fold of all the
+// others. Short sources are not padded, so the cost depends only on the sum of the lengths.
 func (o *bitOperation) apply(tx command.Tx, result []byte, sources [][]byte) {
 	var repeated []byte // the bits that are set in more than one source
 	if o.exclusive {
@@ -372,7 +393,9 @@ func (o *bitOperation) apply(tx command.Tx, result []byte, sources [][]byte) {
 			}
 			combine(chunk, source, step)
 		}
-		if used = max(used, length); step(1, 0) == 0 { // the zeros after a short source clear the result
+		// A short source counts as padded with zeros. If a zero source bit clears the result, as with AND, the rest of
+		// the result must be cleared. Otherwise it stays as it is.
+		if used = max(used, length); step(1, 0) == 0 {
 			clear(result[length:used])
 			used = length
 		}
@@ -382,7 +405,8 @@ func (o *bitOperation) apply(tx command.Tx, result []byte, sources [][]byte) {
 	}
 }
 
-// combine stores the result of the operation on a and b in a. Both must have the same length.
+// combine applies a bitwise operation of BITOP to a and b, eight bytes at a time, and stores the result in a. Both must
+// have the same length.
 func combine(a, b []byte, operation func(a, b uint64) uint64) {
 	for ; len(a) >= 8; a, b = a[8:], b[8:] {
 		binary.LittleEndian.PutUint64(a, operation(binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b)))

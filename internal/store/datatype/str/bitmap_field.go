@@ -52,7 +52,8 @@ var (
 	errFieldReadOnly = syntax.Invalidf("BITFIELD_RO only supports the GET subcommand")
 )
 
-// parseFields parses the operations after the key.
+// parseFields parses the GET, SET and INCRBY operations of BITFIELD. OVERFLOW is not an operation: it sets the mode for
+// all operations after it, which is why next is reused.
 func parseFields(args [][]byte) (list []fieldOperation, err *katakv.Error) {
 	next := fieldOperation{}
 	for args = args[2:]; len(args) > 0; {
@@ -102,8 +103,9 @@ func parseOverflow(word []byte) (overflow, *katakv.Error) {
 	return 0, errFieldOverflow
 }
 
-// parseField parses an encoding, such as i16 or u8, and an offset. The offset counts bits, or after a # integers of
-// that width.
+// parseField parses the location of an integer for BITFIELD: an encoding, such as i16 or u8, and an offset. The offset
+// counts bits, or multiples of the width if it begins with #. u64 is rejected, because replies are signed 64-bit
+// integers.
 func parseField(encoding, offset []byte) (f field, err *katakv.Error) {
 	if len(encoding) == 0 || encoding[0] != 'i' && encoding[0] != 'u' {
 		return f, errFieldType
@@ -150,8 +152,10 @@ var _ = bitmapCommands.Add(&command.Spec{
 	Summary: "Returns integers of 1 to 64 bits within a value",
 })
 
-// bitField extends the string to contain every field that an operation may write, even if OVERFLOW FAIL then prevents
-// the write.
+// bitField implements BITFIELD and BITFIELD_RO: it executes operations on integers within a string in order, and
+// returns a reply for each. Changes are buffered and written at the end, because a command must read strings before its
+// first write. As in Redis, the string is extended to contain every field that an operation may write, even if OVERFLOW
+// FAIL then prevents the write.
 func bitField(tx command.Tx, args [][]byte) command.Reply {
 	list, _ := parseFields(args)
 	b := bitmap{tx: tx, key: args[1], size: tx.Find(args[1]).Size, changed: map[int]byte{}}
@@ -169,6 +173,7 @@ func bitField(tx command.Tx, args [][]byte) command.Reply {
 	for i := range list {
 		array[i] = b.execute(&list[i])
 	}
+	// Only changed bytes are written, so a zero in the last byte is needed to extend the string.
 	if _, ok := b.changed[length-1]; !ok && b.grows {
 		b.changed[length-1] = 0
 	}
@@ -213,7 +218,8 @@ func (f *field) decode(bits uint64) int64 {
 	return int64(bits << unused >> unused)
 }
 
-// result returns the new value of the field, and whether the exact result fits into it.
+// result computes the new value of an integer for SET or INCRBY of BITFIELD, and reports whether the exact result fits
+// into the field. If it does not, next is saturated for OVERFLOW SAT, and otherwise wraps around.
 func (o *fieldOperation) result(old int64) (next int64, fits bool) {
 	most := int64(math.MaxInt64) >> (64 - o.width)
 	least := -most - 1
@@ -222,7 +228,9 @@ func (o *fieldOperation) result(old int64) (next int64, fits bool) {
 	}
 	next = o.value
 	above, below := next > most, next < least
-	if below && (!o.signed || next < most-math.MaxInt64) { // as in Redis, where such a difference overflows
+	// Redis treats two kinds of too small values in SET as too large: any negative one for an unsigned field, and one
+	// for which its subtraction most-value overflows.
+	if below && (!o.signed || next < most-math.MaxInt64) {
 		above, below = true, false
 	}
 	if o.action == fieldAdd {
@@ -241,7 +249,8 @@ func (o *fieldOperation) result(old int64) (next int64, fits bool) {
 	return least, false
 }
 
-// window returns nine bytes from position at on, because a field of 64 bits can span nine.
+// window returns nine bytes of the string from byte position at on, including the changes that BITFIELD has buffered. A
+// field of 64 bits that does not begin on a byte boundary spans nine bytes.
 func (b *bitmap) window(at int) []byte {
 	data := readPadded(b.tx, b.key, b.size, at, 9)
 	for i := range data {
@@ -258,7 +267,8 @@ func (b *bitmap) load(offset int) uint64 {
 	return binary.BigEndian.Uint64(data)<<shift | uint64(data[8])>>(8-shift)
 }
 
-// store replaces width bits from an offset on by the lowest bits of value.
+// store buffers a write of BITFIELD: it replaces width bits from a bit offset on by the lowest bits of value. An
+// unaligned field may reach into a ninth byte. Only bytes that differ are recorded.
 func (b *bitmap) store(offset, width int, value uint64) {
 	old, shift := b.window(offset/8), offset%8
 	value, mask := value<<(64-width), uint64(math.MaxUint64)<<(64-width)
@@ -275,7 +285,9 @@ func (b *bitmap) store(offset, width int, value uint64) {
 // no more than another write.
 const maxGapBytes = 4 << 10
 
-// write writes the changes with as few writes as possible.
+// write writes the bytes that BITFIELD has changed, and emits the keyspace event. Changes that lie close together are
+// joined into one write, with the old bytes between them. All those bytes are read first, because a command must read
+// strings before its first write.
 func (b *bitmap) write() {
 	type run struct {
 		at   int

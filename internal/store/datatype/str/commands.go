@@ -27,8 +27,8 @@ func stringReply(tx command.Tx, key []byte) command.Reply {
 	return command.ErrorReply(command.ErrWrongType)
 }
 
-// requireString returns exec with a check in front, which returns an error if the first key holds another type than a
-// string.
+// requireString wraps a string command so that it returns WRONGTYPE if its first key holds another type. An absent key
+// passes, because only TypeNone is below TypeString.
 func requireString(
 	exec command.Func,
 ) command.Func {
@@ -117,6 +117,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets the values of several keys only when all are absent",
 })
 
+// msetNX implements MSETNX: it sets all keys and returns 1 if none of them exists, and otherwise sets none and returns
+// 0.
 func msetNX(tx command.Tx, args [][]byte) command.Reply {
 	for i := 1; i < len(args); i += 2 {
 		if tx.Exists(args[i]) {
@@ -159,10 +161,13 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns a part of a value, as GETRANGE does",
 })
 
+// getRange implements GETRANGE and SUBSTR: it returns the bytes from start to end, inclusive. Negative positions count
+// from the end of the string.
 func getRange(tx command.Tx, args [][]byte) command.Reply {
 	size := int64(tx.Find(args[1]).Size)
 	first, _ := syntax.ParseInt(args[2])
 	last, _ := syntax.ParseInt(args[3])
+	// Checked before clamping, which would move two positions before the start to 0 and so make the range non-empty.
 	if first < 0 && last < 0 && first > last {
 		return command.BulkReply([]byte{})
 	}
@@ -193,6 +198,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Overwrites a part of a value, with zeros before it if the value is shorter, and returns the new length",
 })
 
+// setRange implements SETRANGE. An empty value changes nothing, and does not create the key. The offset is capped so
+// that adding the length cannot overflow; [write] then rejects it as too large.
 func setRange(tx command.Tx, args [][]byte) command.Reply {
 	offset, _ := syntax.ParseInt(args[2])
 	if len(args[3]) == 0 {
@@ -201,7 +208,8 @@ func setRange(tx command.Tx, args [][]byte) command.Reply {
 	return write(tx, "setrange", args[1], int(min(offset, katakv.MaxValueBytes)), args[3])
 }
 
-// write overwrites a part of a string, reports the event and returns the new length.
+// write overwrites or extends a string from position at on, for APPEND and SETRANGE. It emits the keyspace event, and
+// returns the new length, or an error if the write would end beyond max-value-bytes.
 func write(tx command.Tx, event string, key []byte, at int, data []byte) command.Reply {
 	size := tx.Find(key).Size
 	if at+len(data) > tx.MaxValueBytes() {

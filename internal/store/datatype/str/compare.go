@@ -37,8 +37,8 @@ var comparisonWords = [...]string{
 	compareEqual: "ifeq", compareDifferent: "ifne", compareDigestEqual: "ifdeq", compareDigestDifferent: "ifdne",
 }
 
-// take parses an option such as IFEQ and its argument from the start of args. It returns false if there is none, or if
-// another condition was parsed before.
+// take parses a condition on the current value (IFEQ, IFNE, IFDEQ or IFDNE) and its operand from the start of args, for
+// SET and DELEX. It returns false if there is none, or if a different condition was parsed before.
 func (c *comparison) take(args [][]byte) bool {
 	for by := compareEqual; by <= compareDigestDifferent; by++ {
 		if syntax.EqualFold(args[0], comparisonWords[by]) && len(args) > 1 && (c.by == compareNone || c.by == by) {
@@ -49,7 +49,8 @@ func (c *comparison) take(args [][]byte) bool {
 	return false
 }
 
-// takeExistence parses NX or XX. It returns false for another word, or if another condition was parsed before.
+// takeExistence parses the condition NX or XX of SET. It returns false for another word, or if a different condition
+// was parsed before.
 func (c *comparison) takeExistence(word []byte) bool {
 	by := compareNone
 	switch {
@@ -70,8 +71,9 @@ const digestBytes = 16
 
 var errDigest = syntax.Invalidf("must be exactly %d hexadecimal characters", digestBytes)
 
-// holds reports whether the condition is true for the key. An absent key differs from every value. value is the current
-// value if the caller has read it, otherwise nil; holds then reads it only if necessary.
+// holds evaluates the condition of a command such as SET or DELEX: on the key's existence, its value, or the digest of
+// its value. An absent key differs from every value. value is the current value if the caller has read it, otherwise
+// nil. holds then reads it only if necessary: not if the lengths already differ.
 func (c *comparison) holds(tx command.Tx, key []byte, v command.KeyInfo, value []byte) (bool, *katakv.Error) {
 	switch {
 	case c.by == compareNone:

@@ -51,7 +51,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Subtracts one from the integer at a key",
 })
 
-// add adds delta to the integer under the key and returns the sum. An absent key counts as zero.
+// add implements INCR, DECR, INCRBY and DECRBY: it adds delta to the integer under the key and returns the sum. An
+// absent key counts as zero, and an existing one keeps its TTL. A value that is too long for an integer is rejected
+// without being read.
 func add(tx command.Tx, key []byte, delta int64) command.Reply {
 	n, v := int64(0), tx.Find(key)
 	if v.Type > command.TypeString {
@@ -82,7 +84,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Increments a key by a floating-point number",
 })
 
-// incrByFloat checks the increment after the current value, as Redis does.
+// incrByFloat implements INCRBYFLOAT: it adds to the number under the key, keeps the TTL, and returns the sum. The
+// arithmetic emulates C's long double, so that the text of the result is the same as in Redis. It checks the increment
+// only after the key, as Redis does.
 func incrByFloat(tx command.Tx, args [][]byte) command.Reply {
 	v, old, ok := tx.Find(args[1]), new(big.Float), true
 	if v.Found() {

@@ -14,7 +14,8 @@ var (
 	errDamagedHyperLogLog = katakv.Errorf(katakv.CodeDamagedValue, "Corrupted HLL object detected")
 )
 
-// readHyperLogLog returns the HyperLogLog under the key, which must not be changed, or nil if the key is absent.
+// readHyperLogLog returns the HyperLogLog that is stored as a string under the key, or nil if the key is absent. The
+// result may be shared, so callers must clone it before they change it.
 func readHyperLogLog(tx command.Tx, key []byte) (hyperloglog.Sketch, *katakv.Error) {
 	v := tx.Find(key)
 	switch {
@@ -30,7 +31,8 @@ func readHyperLogLog(tx command.Tx, key []byte) (hyperloglog.Sketch, *katakv.Err
 	return h, nil
 }
 
-// writeHyperLogLog stores a changed HyperLogLog. The expiry of the key stays.
+// writeHyperLogLog stores a changed HyperLogLog for PFADD and PFMERGE, and keeps the key's TTL. It marks the cached
+// cardinality in the header as stale, so that PFCOUNT computes a new one.
 func writeHyperLogLog(tx command.Tx, key []byte, h hyperloglog.Sketch) *katakv.Error {
 	if len(h) > tx.MaxValueBytes() {
 		return command.ErrTooLong
@@ -48,6 +50,8 @@ var _ = hyperLogLogCommands.Add(&command.Spec{
 	Summary: "Adds elements to a HyperLogLog, and returns whether that changed it",
 })
 
+// pfAdd implements PFADD: it adds elements to a HyperLogLog, and returns 1 if that created the key or changed a
+// register. It works on a clone, because the stored bytes may be shared.
 func pfAdd(tx command.Tx, args [][]byte) command.Reply {
 	old, err := readHyperLogLog(tx, args[1])
 	if err != nil {
@@ -72,8 +76,9 @@ func pfAdd(tx command.Tx, args [][]byte) command.Reply {
 	return command.FlagReply(changed)
 }
 
-// mergeHyperLogLogs returns the highest value of each register among the keys, and whether any of them has the dense
-// encoding.
+// mergeHyperLogLogs computes the union of the HyperLogLogs under the keys, for PFCOUNT and PFMERGE: the maximum of each
+// register. Absent keys are skipped. dense reports whether any of them has the dense encoding, which PFMERGE then gives
+// to its result.
 func mergeHyperLogLogs(tx command.Tx, keys [][]byte) (registers *hyperloglog.Registers, dense bool, err *katakv.Error) {
 	registers = new(hyperloglog.Registers)
 	for _, key := range keys {
@@ -98,8 +103,9 @@ var _ = hyperLogLogCommands.Add(&command.Spec{
 	Summary: "Estimates the cardinality of the union of HyperLogLogs",
 })
 
-// pfCount uses the estimate in the header for a single key. Unlike Redis it never updates the header, because it only
-// reads.
+// pfCount implements PFCOUNT: it estimates the cardinality of the union of HyperLogLogs. For a single key it uses the
+// cached estimate in the header, unless that is stale. Unlike Redis it never updates the cache, because the command is
+// read-only here.
 func pfCount(tx command.Tx, args [][]byte) command.Reply {
 	if len(args) == 2 {
 		h, err := readHyperLogLog(tx, args[1])
@@ -125,6 +131,8 @@ var _ = hyperLogLogCommands.Add(&command.Spec{
 	Summary: "Adds the elements of HyperLogLogs to the first one",
 })
 
+// pfMerge implements PFMERGE: it stores the union of all the HyperLogLogs, including the destination, in the
+// destination. It raises the registers in a clone of the destination, so that the encoding is the same as in Redis.
 func pfMerge(tx command.Tx, args [][]byte) command.Reply {
 	registers, dense, err := mergeHyperLogLogs(tx, args[1:])
 	if err != nil {

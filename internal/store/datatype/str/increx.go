@@ -32,6 +32,8 @@ var (
 	minLongDouble = new(big.Float).Neg(maxLongDouble)
 )
 
+// parseIncrEx parses the options of INCREX, each of which may occur once. The increment defaults to the integer 1, and
+// the bounds to the whole range of an int64 or, with BYFLOAT, of a long double.
 func parseIncrEx(args [][]byte) (o boundedIncrement, err *katakv.Error) {
 	lowerAt, upperAt := 0, 0 // the bounds are parsed once the kind of number is known
 	for i := 2; i < len(args) && err == nil; i++ {
@@ -72,6 +74,8 @@ func parseIncrEx(args [][]byte) (o boundedIncrement, err *katakv.Error) {
 	return o, err
 }
 
+// checkIncrEx validates the options of INCREX before the command reaches its shard: their syntax, the order of the
+// bounds, that ENX comes with an expiry, and the expiry's number.
 func checkIncrEx(args [][]byte) *katakv.Error {
 	o, err := parseIncrEx(args)
 	switch {
@@ -86,7 +90,8 @@ func checkIncrEx(args [][]byte) *katakv.Error {
 	return err
 }
 
-// parseNumber parses a number of the increment's kind. The error starts with what.
+// parseNumber parses a number for INCREX: a float with BYFLOAT, and otherwise an integer. what names the number in the
+// error message.
 func (o *boundedIncrement) parseNumber(what string, text []byte) (*big.Float, *katakv.Error) {
 	if o.float {
 		if x, ok := syntax.ParseLongDouble(text); ok {
@@ -109,12 +114,16 @@ var _ = commands.Add(&command.Spec{
 		"increment. A result out of bounds changes nothing, or is capped with SATURATE",
 })
 
+// incrEx implements INCREX: it increments a number within bounds, optionally changes the key's TTL, and returns the new
+// value and the increment that was applied. A result out of bounds is capped with SATURATE. Without SATURATE nothing
+// changes, and the applied increment is zero. An expiry time that has already passed deletes the key.
 func incrEx(tx command.Tx, args [][]byte) command.Reply {
 	o, _ := parseIncrEx(args)
 	key, old := args[1], new(big.Float)
 	v := tx.Find(key)
 	expireAt, err := o.expiry.At(tx, args[0])
 	if err == nil && v.Found() {
+		// One byte more than the longest number is enough to reject a large string.
 		old, err = o.parseNumber("value", tx.Read(key, 0, min(v.Size, syntax.MaxLongDoubleBytes+1)))
 	}
 	if err != nil {
@@ -127,6 +136,7 @@ func incrEx(tx command.Tx, args [][]byte) command.Reply {
 	if capped && !o.saturate {
 		return o.reply(old, new(big.Float))
 	}
+	// After saturation the applied increment differs from the requested one, and may not be representable.
 	applied, finite := syntax.AddLongDoubles(value, new(big.Float).Neg(old))
 	if !finite {
 		return command.ErrorReply(syntax.Invalidf("applied increment would be Infinity"))
@@ -150,7 +160,8 @@ func incrEx(tx command.Tx, args [][]byte) command.Reply {
 	return o.reply(value, applied)
 }
 
-// add returns the incremented value, or the bound that it exceeds.
+// add returns old plus the increment of INCREX. If the sum is out of bounds or overflows, it returns the bound that was
+// exceeded, and capped is true.
 func (o *boundedIncrement) add(old *big.Float) (value *big.Float, capped bool) {
 	switch sum, finite := syntax.AddLongDoubles(old, o.by); {
 	case sum.Cmp(o.upper) > 0, !finite && sum.Sign() > 0:
@@ -171,6 +182,8 @@ func (o *boundedIncrement) store(tx command.Tx, key []byte, value *big.Float, ex
 	tx.Event(keyevent.String, event, key)
 }
 
+// reply returns the reply of INCREX: the key's value and the applied increment, as doubles with BYFLOAT and otherwise
+// as integers.
 func (o *boundedIncrement) reply(value, applied *big.Float) command.Reply {
 	number := func(x *big.Float) command.Reply {
 		if o.float {

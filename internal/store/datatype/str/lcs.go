@@ -24,6 +24,8 @@ type lcsOptions struct {
 	shortest                   int64 // MINMATCHLEN: leave out shorter matches
 }
 
+// parseLCS parses the options of LCS (longest common subsequence): LEN, IDX, MINMATCHLEN and WITHMATCHLEN. LEN and IDX
+// exclude each other.
 func parseLCS(args [][]byte) (o lcsOptions, err *katakv.Error) {
 	for i := 3; i < len(args); i++ {
 		switch {
@@ -56,6 +58,9 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the longest common subsequence of two strings, its length (LEN) or its positions (IDX)",
 })
 
+// longestCommon implements LCS: it returns the longest common subsequence of two strings, its length (LEN), or the
+// ranges that match (IDX). An absent key counts as an empty string. The time grows with the product of the lengths, so
+// that product is limited before the strings are read.
 func longestCommon(tx command.Tx, args [][]byte) command.Reply {
 	valueA, valueB := tx.Find(args[1]), tx.Find(args[2])
 	if valueA.Type > command.TypeString || valueB.Type > command.TypeString {

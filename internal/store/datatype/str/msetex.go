@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// parseMSetEx returns keys and values in turn, and the options after them.
+// parseMSetEx parses MSETEX numkeys key value [key value ...] [options], and returns the alternating keys and values,
+// and the options. Those are the options of SET, except for GET and the comparisons with a value, such as IFEQ.
 func parseMSetEx(args [][]byte) (pairs [][]byte, o setOptions, err *katakv.Error) {
 	n, ok := syntax.ParseInt(args[1])
 	switch {
@@ -42,6 +43,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets several keys and their expiry atomically, optionally only if none exists (NX) or all do (XX)",
 })
 
+// msetEx implements MSETEX: it sets several keys with one expiry, or keeps each key's TTL, and returns 1. With NX or XX
+// it checks all keys before the first write, and returns 0 without a change if one fails.
 func msetEx(tx command.Tx, args [][]byte) command.Reply {
 	pairs, o, _ := parseMSetEx(args)
 	expireAt, err := o.expiry.At(tx, args[0])
@@ -60,7 +63,7 @@ func msetEx(tx command.Tx, args [][]byte) command.Reply {
 			expireAt = old[i/2].ExpireAt
 		}
 		tx.Set(pairs[i], pairs[i+1], expireAt)
-		if o.expiry.Option != nil { // before "set", unlike with SET
+		if o.expiry.Option != nil { // unlike SET, MSETEX emits "expire" before "set"
 			tx.Event(keyevent.Generic, "expire", pairs[i])
 		}
 		command.NotifySet(tx, pairs[i], false, expireAt)

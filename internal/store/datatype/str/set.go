@@ -26,6 +26,8 @@ func parseSet(args [][]byte) (o setOptions, err *katakv.Error) {
 	return parseSetOptions(args[3:])
 }
 
+// parseSetOptions parses the options of SET and MSETEX. It accepts one kind of condition (NX, XX or a comparison such
+// as IFEQ), GET, and either an expiry or KEEPTTL. Conflicting options are a syntax error.
 func parseSetOptions(args [][]byte) (o setOptions, err *katakv.Error) {
 	for i := 0; i < len(args); i++ {
 		switch rest := args[i:]; {
@@ -67,7 +69,9 @@ var _ = commands.Add(&command.Spec{
 		"comparison",
 })
 
-// set stores a string. It reads the old value only if an option needs it.
+// set implements SET with all its options. It reads the old value only if an option needs it. The reply is OK, or nil
+// if a condition fails; with GET it is the old value in both cases. An expiry time that has already passed deletes the
+// key instead.
 func set(tx command.Tx, args [][]byte) command.Reply {
 	key, value := args[1], args[2]
 	if len(args) == 3 {
@@ -116,6 +120,7 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Sets the value of a key only when it is absent",
 })
 
+// setNX implements SETNX: it sets a key only if it is absent, and returns 1 if it did.
 func setNX(tx command.Tx, args [][]byte) command.Reply {
 	if tx.Exists(args[1]) {
 		return command.IntReply(0)
@@ -188,7 +193,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Returns the value of a key, and changes when it expires",
 })
 
-// getEx checks the number of an expiry option only if the key exists, as Redis does.
+// getEx implements GETEX: it returns the value of a key, and optionally sets or removes its TTL. A time that has
+// already passed deletes the key. As in Redis, an invalid expiry time is an error only if the key exists.
 func getEx(tx command.Tx, args [][]byte) command.Reply {
 	e, persist, _ := parseGetEx(args)
 	v := tx.Find(args[1])
@@ -231,6 +237,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Deletes a key if its value passes a comparison",
 })
 
+// delEx implements DELEX: it deletes a key, optionally only if its value passes a comparison such as IFEQ. Without a
+// condition it is DEL, for a key of any type. As in Redis, an invalid condition is an error only if the key exists.
 func delEx(tx command.Tx, args [][]byte) command.Reply {
 	if len(args) == 2 {
 		return keyspace.Del(tx, args)
@@ -254,6 +262,8 @@ var _ = commands.Add(&command.Spec{
 	Summary: "Deletes a key if it has this value",
 })
 
+// deleteIf deletes a key if its value passes the comparison, for DELEX and DELIFEQ. It returns 1 if it deleted the key,
+// and otherwise 0.
 func deleteIf(tx command.Tx, key []byte, c comparison) command.Reply {
 	v := tx.Find(key)
 	if !v.Found() {

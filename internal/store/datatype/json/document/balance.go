@@ -14,9 +14,10 @@ func (p *page) fill() (size, capacity int) {
 	return len(p.links), sizes.links
 }
 
-// settle encodes the edits below a page, from the leaves up. It splits, merges or deletes the descendants that were
-// read, and stages them. The page itself gets its final text or links but is not staged: it may be empty or too large,
-// which is for the caller to resolve. settle reports whether the page has shrunk.
+// settle encodes the in-memory edits below a page of a JSON value's B-tree, from the leaves up, and rebalances the
+// tree. It splits, merges or deletes the descendants that were read, and stages their writes for Commit. The page
+// itself gets its final text or links but is not staged: it may be empty or too large, which is for the caller to
+// resolve. settle reports whether the page has shrunk.
 func (d *Document) settle(p *page) (shrunk bool) {
 	before, _ := p.fill()
 	if p.height == 0 {
@@ -60,8 +61,8 @@ func (d *Document) settle(p *page) (shrunk bool) {
 	return len(links) < before
 }
 
-// shorten lowers a settled tree while its root has a single child. The child's content moves up into the root, which
-// must keep its ID: the reference in the container names it.
+// shorten reduces the height of a JSON value's B-tree after [Document.settle], while its root has a single child. The
+// child's content moves up into the root, which must keep its ID because the enclosing JSON value refers to it.
 func (d *Document) shorten(root *page) {
 	for len(root.links) == 1 {
 		child := d.child(root, 0)
@@ -73,7 +74,8 @@ func (d *Document) shorten(root *page) {
 	}
 }
 
-// stageRoot stages a settled root page. If that is too large, its content moves into new levels below it.
+// stageRoot stages the write of the root page of a JSON value's B-tree, and returns the reference that the enclosing
+// value stores. If the root is too large, its content moves into new levels below it, so that the root keeps its ID.
 func (d *Document) stageRoot(root *page) reference {
 	for pages := root.split(); len(pages) > 1; pages = root.split() {
 		// The object is about to get several leaves, so it needs a stored index. Splitting does not change positions,
@@ -87,7 +89,8 @@ func (d *Document) stageRoot(root *page) reference {
 	return reference{root.kind, root.id}
 }
 
-// stagePages stages pages, and appends links to them.
+// stagePages stages the writes of B-tree pages for Commit, and appends the parent's links to them. It assigns IDs to
+// new pages.
 func (d *Document) stagePages(links []link, pages []*page) []link {
 	for _, p := range pages {
 		if p.id == 0 {
@@ -99,7 +102,9 @@ func (d *Document) stagePages(links []link, pages []*page) []link {
 	return links
 }
 
-// split returns a settled page if it fits, and otherwise its content in new pages that are up to two thirds full.
+// split divides an overfull B-tree page of a JSON value into new pages that are up to two thirds full, which leaves
+// space for later insertions. A page that fits is returned as it is. Its edits must have been encoded by
+// [Document.settle].
 func (p *page) split() (pages []*page) {
 	size, capacity := p.fill()
 	if size <= capacity {
@@ -126,8 +131,9 @@ func (p *page) split() (pages []*page) {
 	return pages
 }
 
-// cutEntries returns the end and the number of the entries in about the first size bytes of a leaf. A member whose name
-// exceeds the capacity gets a leaf of its own.
+// cutEntries finds where to split a leaf of a JSON array or object. It returns the end and the number of the whole
+// entries in about the first size bytes. It stops before an entry that would overfill the leaf, but takes at least one,
+// so a member whose name exceeds the capacity gets a leaf of its own.
 func cutEntries(text []byte, size int) (end, count int) {
 	for ; end < min(size, len(text)); count++ {
 		next := min(value.EntryEnd(text, end)+1, len(text))

@@ -51,7 +51,9 @@ type Document struct {
 	staged map[subkeyName][]byte
 }
 
-// Open returns the document in a store, which may be empty.
+// Open returns the JSON document in a store, which is empty if the key is absent. It reads only the head. That is the
+// whole text of a small document. For a large one it is the mark pagedHead, the last page ID, and a text with
+// references to pages, which are read on demand.
 func Open(store collection.Store) *Document {
 	d := &Document{store: store}
 	head := collection.HeadOf(store)
@@ -63,6 +65,7 @@ func Open(store collection.Store) *Document {
 			return d
 		}
 		d.paged, d.lastID, d.root.text = true, pageID(id), head[1+n:]
+		// The store's size is the length of the whole text, so whatever the head does not hold is in pages.
 		d.pagedBytes = store.Size() - textBytes(d.root.text)
 	}
 	return d
@@ -125,7 +128,9 @@ func (d *Document) damaged(what string) {
 	d.Fail(errUnreadable)
 }
 
-// Spend counts work, and reports whether the command may continue.
+// Spend charges work, in units of about one byte scanned or allocated, and reports whether the command may continue. It
+// records an error once the document's work limit or the store's read limit is exceeded. The store's limit bounds whole
+// transactions and scripts, and moves long reads off the core.
 func (d *Document) Spend(work int) bool {
 	// Charge the store one read for each multiple of subkeyWork that the total passes, so that small amounts add up.
 	subkeys := (d.work+work)/subkeyWork - d.work/subkeyWork
@@ -140,13 +145,15 @@ func (d *Document) Spend(work int) bool {
 	return d.err == nil
 }
 
-// read returns a page or an index bucket, which must exist. A staged version takes precedence over the stored one.
+// read returns a subkey of a large JSON document: a B-tree page or a bucket of a member index. A missing one is
+// reported as corruption. A write that is staged for Commit takes precedence over the stored version.
 func (d *Document) read(name subkeyName) []byte {
 	if data := d.staged[name]; data != nil || d.err != nil {
 		return data
 	}
 	var data []byte
-	// The subkeys of the largest document exceed the store's usual read limit. Spend bounds them instead.
+	// Skim raises the store's read limit, which the subkeys of the largest document would exceed. Spend bounds them
+	// instead.
 	d.store.Skim(func() { data, _ = d.store.Subkey(name.encode()) })
 	if len(data) == 0 {
 		d.damaged("corrupt document: missing page or index bucket")

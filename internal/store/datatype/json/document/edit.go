@@ -9,22 +9,25 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
 )
 
-// admit reports whether a value may be placed within so many containers.
+// admit reports whether a JSON text may be inserted inside depth containers without exceeding the limits on nesting and
+// work. It marks the document as changed.
 func (d *Document) admit(text []byte, depth uint8) bool {
 	d.changed = true
 	depthLeft := value.MaxDepth - int(depth)
+	// Each level of nesting takes two brackets, so a short text needs no scan. At depth 0, Compact has checked it.
 	if d.Spend(2*len(text)) && depth > 0 && len(text)/2 > depthLeft && value.Depth(text) > depthLeft {
 		d.Fail(errTooDeep)
 	}
 	return d.err == nil
 }
 
-// Set replaces the value.
+// Set replaces a JSON value by a canonical text, in memory. The pages of the old value are scheduled for deletion.
 func (n *Node) Set(text []byte) {
 	d := n.doc
 	if !d.admit(text, n.depth) {
 		return
 	}
+	// Replacing the root makes all pages obsolete, so Commit clears the subkeys without reading them.
 	if n == &d.root {
 		d.clears, d.paged, d.pagedBytes = d.clears || d.paged, false, 0
 	} else {
@@ -33,19 +36,22 @@ func (n *Node) Set(text []byte) {
 	n.text, n.body = text, nil
 }
 
-// AppendString appends a quoted string to a string.
+// AppendString appends a quoted JSON string to a string value, in memory. Of a large string it reads only the pages on
+// the way to the last leaf.
 func (n *Node) AppendString(quoted []byte) {
 	if !n.doc.admit(quoted, 0) {
 		return
 	}
 	escaped := value.Inside(quoted)
+	// Pages hold escaped text but count unescaped bytes, and seek adds length to each count on the way.
 	_, length := value.CutEscaped(escaped, len(escaped))
 	if leaf, _ := n.doc.seek(n.open(), n.Len(), length); leaf != nil {
 		leaf.text = append(leaf.text, escaped...)
 	}
 }
 
-// Insert inserts elements into an array, at a position up to Len.
+// Insert inserts canonical JSON texts as elements into an array, at a position up to Len. It inserts none if one of
+// them exceeds the limit on nesting or work.
 func (n *Node) Insert(position int, texts [][]byte) {
 	var entries []entry
 	for _, text := range texts {
@@ -70,7 +76,8 @@ func (n *Node) Cut(from, to int) {
 	n.doc.cut(n.open(), from, to)
 }
 
-// Add appends a member to an object that has none with that name.
+// Add appends a member to a JSON object, which must have none with that quoted name, and updates the object's name
+// index if it has one. It returns the new member's node even after an error, so that callers need no check.
 func (n *Node) Add(name, text []byte) *Node {
 	member := n.newChild(name, text)
 	if n.doc.admit(text, member.depth) && n.doc.Spend(2*len(name)) {
@@ -81,7 +88,8 @@ func (n *Node) Add(name, text []byte) *Node {
 	return member
 }
 
-// removeMember removes a member, if it exists. As in Redis, the last member takes its place.
+// removeMember removes a member of a JSON object, if it exists. As in Redis, the last member takes its place, so only
+// one other position changes in the object's name index.
 func (n *Node) removeMember(name []byte) {
 	member := n.Member(name)
 	if member == nil {
@@ -89,6 +97,7 @@ func (n *Node) removeMember(name []byte) {
 	}
 	position, last := int(member.position), n.Len()-1
 	moved := n.At(last)
+	// Only the last leaf loses an entry, so only the second seek lowers the counts on its way.
 	leaf, i := n.doc.seek(n.open(), position, 0)
 	lastLeaf, k := n.doc.seek(n.open(), last, -1)
 	if n.doc.err != nil {
@@ -102,10 +111,12 @@ func (n *Node) removeMember(name []byte) {
 	}
 }
 
-// Merge applies a JSON merge patch (RFC 7396), which must be a literal.
+// Merge applies a JSON merge patch (RFC 7396) to the value: a null member of the patch deletes that member, other
+// members are merged recursively, and a patch that is not an object replaces the value. patch must come from
+// [Document.Literal].
 func (n *Node) Merge(patch *Node) {
 	if n.doc.changed = true; n.Kind() != value.Object || patch.Kind() != value.Object {
-		// A patch that deletes nothing is the result as it stands.
+		// There are no members to keep, so the patch is the result, unless it has null members that must be left out.
 		if patch.Kind() != value.Object || !bytes.Contains(patch.text, []byte(":null")) {
 			n.Set(patch.text)
 			return
@@ -132,7 +143,9 @@ const (
 	taken
 )
 
-// Outermost returns the nodes without repetitions, and without those that lie within another one.
+// Outermost filters the matches of a JSON path: it drops duplicates, and nodes that lie within another one of the
+// nodes. Commands that replace or remove values use it, because changing the outer value also disposes of the inner
+// ones. It uses Node.mark instead of a set, and resets the marks before it returns.
 func Outermost(nodes []*Node) []*Node {
 	if len(nodes) < 2 {
 		return nodes
@@ -156,7 +169,9 @@ func Outermost(nodes []*Node) []*Node {
 	return outermost
 }
 
-// Remove removes values that were looked up since the last change. It returns the number of [Outermost] ones.
+// Remove removes values from their arrays or objects, for JSON.DEL; removing the root deletes the document. The nodes
+// must have been looked up since the last change, because their positions must be current. It returns how many values
+// it removed, not counting duplicates or those within another removed value.
 func (d *Document) Remove(nodes []*Node) int {
 	type removal struct {
 		node *Node
@@ -178,7 +193,8 @@ func (d *Document) Remove(nodes []*Node) int {
 			named = append(named, removal{node: n, name: value.Unquote(n.name)})
 		}
 	}
-	// Descending positions stay valid. The order of names is Redis's; it determines that of the remaining members.
+	// Array elements are removed from the highest position down, so that the other positions stay valid. Object members
+	// are removed in Redis's order: each removal moves the last member, so it decides the order of the remaining ones.
 	slices.SortFunc(named, func(a, b removal) int { return bytes.Compare(a.name, b.name) })
 	slices.SortFunc(numbered, func(a, b removal) int {
 		return cmp.Or(cmp.Compare(b.number, a.number), bytes.Compare(a.node.name, b.node.name))

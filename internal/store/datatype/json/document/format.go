@@ -49,6 +49,8 @@ type subkeyName struct {
 	bucket int
 }
 
+// encode returns the name under which a page or index bucket of a JSON document is stored: 'p' and the page ID, or 'x',
+// the ID of the object's root page and the bucket field.
 func (n subkeyName) encode() []byte {
 	name := binary.BigEndian.AppendUint64(append(make([]byte, 0, 16), 'p'), uint64(n.page))
 	if n.bucket == 0 {
@@ -70,7 +72,9 @@ func (r reference) append(dst []byte) []byte {
 
 func isReference(text []byte) bool { return len(text) > 0 && text[0] == referenceMark }
 
-// cutReference finds the first reference in a text. A damaged one names a page that does not exist.
+// cutReference splits stored JSON text around its first reference, the placeholder for a large value that is stored in
+// pages. A reference is referenceMark, a letter for the kind, and the decimal ID of the root page. Malformed references
+// are not detected here: they name a page that does not exist, which fails when it is read.
 func cutReference(text []byte) (before []byte, r reference, after []byte, found bool) {
 	at := bytes.IndexByte(text, referenceMark)
 	if at < 0 {
@@ -86,6 +90,7 @@ func cutReference(text []byte) (before []byte, r reference, after []byte, found 
 	return text[:at], r, after, true
 }
 
+// references yields the references in stored JSON text: the placeholders for large values that are stored in pages.
 func references(text []byte) iter.Seq[reference] {
 	return func(yield func(reference) bool) {
 		_, r, rest, found := cutReference(text)
@@ -95,8 +100,9 @@ func references(text []byte) iter.Seq[reference] {
 	}
 }
 
-// textBytes returns what a stored text adds to the length of the document. A reference adds the two quotes of a string,
-// or one bracket: the comma after the last entry in the leaves accounts for the other.
+// textBytes returns how many bytes a stored text adds to the length of the whole JSON document. The content of a
+// referenced value is counted in its own pages, so a reference adds only the delimiters: two quotes for a string, and
+// one bracket for a container. The comma after the last entry in the container's leaves accounts for the other bracket.
 func textBytes(text []byte) (n int) {
 	for {
 		before, r, after, found := cutReference(text)

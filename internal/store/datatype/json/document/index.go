@@ -42,7 +42,8 @@ func appendSlot(dst []byte, hash uint32, position int) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, hash), uint32(position))
 }
 
-// storedIndex returns the index for a root page that was just read, or nil if it has none.
+// storedIndex returns a handle on the stored name index of a JSON object whose root page was just read. Buckets are
+// read on demand. It returns nil for other values, and for an object with a single leaf, which has no stored index.
 func (d *Document) storedIndex(root *page) *index {
 	if root.kind != value.Object || root.height == 0 {
 		return nil
@@ -53,7 +54,8 @@ func (d *Document) storedIndex(root *page) *index {
 	}
 }
 
-// buildIndex indexes an object that consists of one scanned leaf.
+// buildIndex builds, in memory, the hash index from member names to positions for a JSON object that consists of one
+// scanned leaf. All buckets count as changed, so that [index.stage] would write them.
 func (d *Document) buildIndex(leaf *page) *index {
 	x := &index{doc: d, root: leaf.id, members: len(leaf.entries), changed: map[int][]byte{}}
 	buckets := make([][]byte, bucketsFor(x.members))
@@ -72,8 +74,9 @@ func (d *Document) buildIndex(leaf *page) *index {
 // parentBucket returns the bucket from which bucket b is split off: b without its highest bit.
 func parentBucket(b int) int { return b &^ (1 << (bits.Len(uint(b)) - 1)) }
 
-// bucketOf returns the bucket for a hash: as many of its low bits as the last bucket's number has. If that bucket does
-// not exist yet, its slots are still in its parent. The result depends on x.members.
+// bucketOf returns the bucket of a JSON object's name index for a hash, by linear hashing. It takes as many low bits of
+// the hash as the last bucket's number has. If that bucket does not exist yet, its entries are still in the bucket from
+// which it will be split. The result depends on x.members.
 func (x *index) bucketOf(hash uint32) int {
 	buckets := bucketsFor(x.members)
 	b := int(hash & (1<<bits.Len(uint(buckets-1)) - 1))
@@ -83,7 +86,8 @@ func (x *index) bucketOf(hash uint32) int {
 	return b
 }
 
-// slots returns the content of a bucket, a hash and a position for each member. The caller must not change it.
+// slots returns the entries in bucket b of a JSON object's name index: a name hash and a position for each member. It
+// prefers this command's changed copy, and reads a stored bucket only once. The caller must not change the result.
 func (x *index) slots(b int) []byte {
 	slots, known := x.changed[b]
 	if !known {
@@ -91,6 +95,7 @@ func (x *index) slots(b int) []byte {
 	}
 	if !known {
 		data := x.doc.read(subkeyName{x.root, 1 + b})
+		// A stored bucket is the byte bucketMark followed by whole entries.
 		if len(data)%slotBytes != 1 {
 			x.doc.damaged("corrupt member index: truncated bucket")
 			return nil
@@ -109,7 +114,8 @@ func (x *index) edit(b int) []byte {
 	return x.changed[b]
 }
 
-// candidates yields the positions of the members whose names have the same hash as name.
+// candidates yields the positions of the JSON object's members whose names have the same hash as name. Hashes may
+// collide, so the caller must compare the names.
 func (x *index) candidates(name []byte) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		hash := hashOf(name)
@@ -128,7 +134,8 @@ func (x *index) candidates(name []byte) iter.Seq[int] {
 	}
 }
 
-// add indexes a new last member.
+// add adds a member that was appended to a JSON object to the object's name index. By linear hashing, the index gains
+// one bucket for every bucketMembers members.
 func (x *index) add(name []byte) {
 	x.link(name, x.members)
 	if x.members++; x.members%bucketMembers != 0 {
@@ -170,7 +177,8 @@ func (x *index) link(name []byte, position int) {
 	x.changed[b] = appendSlot(x.edit(b), hash, position)
 }
 
-// unlink removes the slot that maps a name to a position. Names may share a hash, so the position must match too.
+// unlink removes the entry that maps a member name to a position from a JSON object's name index. Names may share a
+// hash, so the position must match too. A missing entry is reported as corruption.
 func (x *index) unlink(name []byte, position int) {
 	hash := hashOf(name)
 	b := x.bucketOf(hash)
@@ -185,7 +193,8 @@ func (x *index) unlink(name []byte, position int) {
 	x.doc.damaged("corrupt member index: missing entry")
 }
 
-// stage stages the changes of the index.
+// stage buffers the writes of a JSON object's name index for Commit: the changed buckets, and the deletion of those
+// that the object no longer needs.
 func (x *index) stage() {
 	for b, slots := range x.changed {
 		x.doc.stage(subkeyName{x.root, 1 + b}, nil, append([]byte{bucketMark}, slots...))

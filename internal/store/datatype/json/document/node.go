@@ -22,6 +22,7 @@ type Node struct {
 	mark       mark
 }
 
+// body is the content of a string, array or object once it has been opened for lookups or edits.
 type body struct {
 	root  *page
 	index *index // nil for arrays, strings and small objects
@@ -41,12 +42,15 @@ func kindOf(text []byte) value.Kind {
 // Name returns the name of a member, and nil for other values.
 func (n *Node) Name() []byte { return n.name }
 
-// open returns the root page of a string, array or object.
+// open returns the root page of a JSON string, array or object, through which its content is looked up and edited. The
+// first call reads the page if the value is stored in pages. An inline value gets a single leaf in memory, so that
+// callers treat both alike.
 func (n *Node) open() *page {
 	if n.body != nil {
 		return n.body.root
 	}
 	d := n.doc
+	// Valid documents are never this deep, but corrupt references could form a cycle.
 	if n.depth > value.MaxDepth {
 		d.damaged("corrupt document: nesting too deep")
 	}
@@ -69,7 +73,8 @@ func (n *Node) Len() int {
 	return n.open().count
 }
 
-// At returns the element or member at a position below Len.
+// At returns the array element or object member at a position below Len. After an error it returns a detached null
+// value, so that callers need no check.
 func (n *Node) At(position int) *Node {
 	leaf, i := n.doc.seek(n.open(), position, 0)
 	if leaf == nil {
@@ -83,6 +88,8 @@ func (n *Node) newChild(name, text []byte) *Node {
 	return &Node{doc: n.doc, parent: n, name: name, text: text, depth: n.depth + 1}
 }
 
+// nodeAt returns the node for the i-th entry of a leaf, and records its position within n. The node is created once and
+// cached, so that all lookups of a value see the same edits.
 func (n *Node) nodeAt(leaf *page, i, position int) *Node {
 	e := &leaf.entries[i]
 	if e.node == nil {
@@ -92,7 +99,9 @@ func (n *Node) nodeAt(leaf *page, i, position int) *Node {
 	return e.node
 }
 
-// splitEntry returns the name and value of a leaf's i-th entry.
+// splitEntry returns the quoted name and the value text of the i-th entry in a leaf of a JSON object or array. The name
+// is nil for an array element. An entry that has a node is taken from there, because it may have been added or replaced
+// since the leaf was read.
 func (p *page) splitEntry(i int) (name, text []byte) {
 	e := p.entries[i]
 	if e.node != nil {
@@ -119,7 +128,9 @@ func (n *Node) Containers(yield func(*Node) bool) {
 	}
 }
 
-// walk yields the children in [from, to). If wanted is not nil, it spares the nodes of the texts that it rejects.
+// walk yields the children of a JSON array or object at the positions [from, to), one leaf at a time. If wanted is not
+// nil, children whose text it rejects are skipped without allocating a node. The walk ends early when the command's
+// work limit is exceeded.
 func (n *Node) walk(from, to int, wanted func(text []byte) bool, yield func(*Node) bool) {
 	for from < to {
 		leaf, i := n.doc.seek(n.open(), from, 0)
@@ -135,12 +146,15 @@ func (n *Node) walk(from, to int, wanted func(text []byte) bool, yield func(*Nod
 	}
 }
 
-// Member returns the member with a name; nil if there is none, or n is no object.
+// Member returns the member of a JSON object with a quoted name; nil if there is none, or n is not an object. A large
+// object is searched through its hash index, and a small one linearly.
 func (n *Node) Member(name []byte) *Node {
 	if n.Kind() != value.Object {
 		return nil
 	}
 	root := n.open()
+	// An object without a stored index may have grown large during this command. A temporary index keeps repeated
+	// lookups from taking quadratic time.
 	if n.body.index == nil && root.count > maxUnindexed {
 		n.body.index = n.doc.buildIndex(root)
 	}
@@ -162,9 +176,11 @@ func (n *Node) Member(name []byte) *Node {
 	return nil
 }
 
-// Find returns the position of the first element in [from, to) that equals a literal, or -1.
+// Find returns the position of the first element in [from, to) of a JSON array that equals a literal, or -1.
 func (n *Node) Find(literal *Node, from, to int) int {
 	kind, position := literal.Kind(), -1
+	// The first function rejects elements by their text, without allocating nodes. Strings and containers may be stored
+	// in pages, so only Equal can compare them.
 	n.walk(from, to, func(text []byte) bool {
 		return kindOf(text) == kind && (kind >= value.String || equalScalars(text, literal.text))
 	}, func(element *Node) bool {
@@ -176,7 +192,8 @@ func (n *Node) Find(literal *Node, from, to int) int {
 	return position
 }
 
-// Equal compares two values. The order of members does not matter, and no integer equals a float.
+// Equal reports whether two JSON values are deeply equal. The order of object members does not matter, and no integer
+// equals a float.
 func (n *Node) Equal(other *Node) bool {
 	switch kind := n.Kind(); {
 	case kind != other.Kind():
@@ -200,6 +217,8 @@ func (n *Node) Equal(other *Node) bool {
 	return true
 }
 
+// equalScalars compares the canonical texts of two scalars. The floats 0.0 and -0.0 are equal although their texts
+// differ.
 func equalScalars(a, b []byte) bool {
 	isZero := func(text []byte) bool { return string(text) == "0.0" || string(text) == "-0.0" }
 	return bytes.Equal(a, b) || isZero(a) && isZero(b)

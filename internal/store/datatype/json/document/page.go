@@ -39,7 +39,9 @@ type entry struct {
 	node       *Node
 }
 
-// readPage returns a stored page, or an empty leaf after an error.
+// readPage reads and decodes a page of the B-tree that stores a large JSON string, array or object. Its first byte is
+// the height. A leaf then has JSON text, and an inner page the ID and entry count of each child. After an error, which
+// is recorded in the document, it returns an empty leaf.
 func (d *Document) readPage(kind value.Kind, id pageID) *page {
 	p := &page{id: id, kind: kind, stored: d.read(subkeyName{page: id})}
 	if d.err != nil {
@@ -75,7 +77,9 @@ func (p *page) encode() []byte {
 	return append(data, p.text...)
 }
 
-// child returns the i-th child of an inner page, without scanning it.
+// child returns the i-th child of an inner B-tree page, and reads it on first use. It does not parse the entries of a
+// leaf. A child must be exactly one level lower, which keeps corrupt links from forming a cycle; otherwise it is
+// reported as corrupt and replaced by an empty leaf.
 func (d *Document) child(p *page, i int) *page {
 	l := &p.links[i]
 	if l.page == nil {
@@ -87,7 +91,8 @@ func (d *Document) child(p *page, i int) *page {
 	return l.page
 }
 
-// scannedChild returns a child whose count is that of its link, unless the document has failed.
+// scannedChild returns the i-th child of an inner B-tree page, with the entries of a leaf parsed. It reports corruption
+// unless the child's count equals that in the parent's link, on which lookups by position rely.
 func (d *Document) scannedChild(p *page, i int) *page {
 	child := d.scan(d.child(p, i))
 	if child.count != p.links[i].count {
@@ -96,7 +101,8 @@ func (d *Document) scannedChild(p *page, i int) *page {
 	return child
 }
 
-// scan finds the entries of a leaf.
+// scan parses a leaf of a JSON value's B-tree on first use, and returns p. It finds the boundaries of the array
+// elements or object members, or counts the unescaped bytes of a string. Inner pages need no parsing.
 func (d *Document) scan(p *page) *page {
 	if p.height > 0 || p.scanned || !d.Spend(len(p.text)) {
 		return p
@@ -141,7 +147,9 @@ func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 	return nil, 0
 }
 
-// cut removes the entries in [from, to) below a page. Pages that become empty stay in the tree until settle.
+// cut removes the array elements at the positions [from, to) below a B-tree page, in memory, and lowers the counts on
+// the way. The pages of removed values are scheduled for deletion. Pages that become empty stay in the tree until
+// [Document.settle] rebalances it.
 func (d *Document) cut(p *page, from, to int) {
 	if !d.Spend(len(p.links) + len(p.entries)/4) {
 		return
@@ -182,8 +190,9 @@ func (p *page) hasName(i int, name []byte) bool {
 	return bytes.HasPrefix(p.text[p.entries[i].start:], name)
 }
 
-// appendLeaf appends the content of a leaf, with a comma after each entry. The functions append stored text, and the
-// value of a node.
+// appendLeaf appends the current content of a leaf of a JSON value to dst, with a comma after each entry. It calls text
+// for unchanged stored text, and node for the value of an entry that has a node and so may have been edited. These
+// callbacks decide whether references to pages are kept, for storing, or resolved, for a reply.
 func (p *page) appendLeaf(dst []byte, text func(dst, text []byte) []byte, node func(*Node, []byte) []byte) []byte {
 	if !p.scanned || p.kind == value.String {
 		return text(dst, p.text)

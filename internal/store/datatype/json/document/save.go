@@ -10,8 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/json/value"
 )
 
-// Prepare computes the writes for all changes, and returns the new length of the text. It writes nothing, so the caller
-// can still give up. Nodes must not be used afterwards.
+// Prepare computes the writes for all in-memory edits of a JSON document, and returns the new length of its text. It
+// writes nothing, so the caller can still reject the command before Commit. Nodes must not be used afterwards.
 //
 // There are no dirty flags: it encodes every page that was read, and keeps those that differ.
 func (d *Document) Prepare() (size int) {
@@ -41,11 +41,12 @@ func (d *Document) Prepare() (size int) {
 
 func (d *Document) size() int { return textBytes(d.root.text) + d.pagedBytes }
 
-// Commit writes what Prepare has computed, unless there is an error.
+// Commit writes the head and the subkeys that Prepare has computed for a JSON document, unless there is an error.
 func (d *Document) Commit() {
 	if d.err != nil {
 		return
 	}
+	// A deleted document needs no ClearSubkeys: setting an empty head deletes the key with all its subkeys.
 	if d.clears && d.Exists() {
 		d.store.ClearSubkeys()
 	}
@@ -67,8 +68,9 @@ func (d *Document) writeStaged() {
 	}
 }
 
-// stage buffers the write of a subkey for Commit, or its deletion if data is nil. old is the stored value. It is only
-// needed for pages: to skip unchanged ones, and to keep pagedBytes right.
+// stage buffers the write of a JSON document's page or index bucket for Commit, or its deletion if data is nil. old is
+// the stored value. It is only needed for pages: to skip unchanged ones, and to update pagedBytes, the length of the
+// text in pages.
 func (d *Document) stage(name subkeyName, old, data []byte) {
 	if data != nil && bytes.Equal(old, data) {
 		return
@@ -146,8 +148,9 @@ func (p *page) appendStoredLeaf(dst []byte) []byte {
 	return p.appendLeaf(dst, func(dst, text []byte) []byte { return append(dst, text...) }, (*Node).appendStored)
 }
 
-// appendSpilled appends a text, and moves its large values to new pages. It works from the inside out in one pass, so
-// the containers around a large value stay inline if the rest of them is small.
+// appendSpilled appends JSON text to dst, but moves each large string, array or object in it to new pages and appends a
+// reference instead. It works from the inside out in one pass, so the containers around a large value stay inline if
+// the rest of them is small.
 func (d *Document) appendSpilled(dst, text []byte) []byte {
 	if len(text) <= sizes.inline {
 		return append(dst, text...)
@@ -173,7 +176,8 @@ func (d *Document) appendSpilled(dst, text []byte) []byte {
 	return dst
 }
 
-// spill replaces the string, array or object in dst[start:] by a reference to new pages, if it is large.
+// spill moves the JSON string, array or object in dst[start:] to new pages if it is too large to stay inline. It stages
+// those pages for Commit, and replaces the value in dst by a reference to them.
 func (d *Document) spill(dst []byte, start int) []byte {
 	text := dst[start:]
 	if len(text) <= sizes.inline {

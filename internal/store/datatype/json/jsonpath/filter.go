@@ -58,6 +58,7 @@ var operators = []struct {
 	{">", greater},
 }
 
+// disjunction parses the expression of a JSONPath filter: tests joined by && and ||, where && binds more tightly.
 func (p *parser) disjunction() condition {
 	var alternatives anyOf
 	for more := true; more; more = p.take("||") {
@@ -70,6 +71,8 @@ func (p *parser) disjunction() condition {
 	return alternatives
 }
 
+// test parses one term of a JSONPath filter: a negation, an expression in parentheses, a comparison, a regular
+// expression match, or a bare operand, which tests for existence. It limits the nesting, because parsing is recursive.
 func (p *parser) test() condition {
 	if p.nesting++; p.nesting > maxNesting {
 		p.fail(fmt.Sprintf("at most %d nested expressions", maxNesting))
@@ -98,6 +101,8 @@ func (p *parser) test() condition {
 	return existence{left}
 }
 
+// operand parses one side of a comparison in a JSONPath filter: a path from the tested value (@) or from the root ($),
+// or a literal, which it converts to canonical JSON text.
 func (p *parser) operand() *operand {
 	switch b := p.peek(); b {
 	case '@', '$':
@@ -143,7 +148,9 @@ func (c regexMatch) holds(e *evaluation, n *document.Node) bool {
 	})
 }
 
-// anyPair reports whether some value of left and some value of right pass the test.
+// anyPair evaluates a comparison in a JSONPath filter for the value n. Each operand may match several values, and the
+// result is true if any pair of them passes the test. The operands' matches are pushed onto e.matches only temporarily,
+// since they are not results of the whole path.
 func (e *evaluation) anyPair(n *document.Node, left, right *operand, test func(a, b *document.Node) bool) bool {
 	defer e.truncate(len(e.matches))
 	lefts, rights := left.values(e, n), right.values(e, n)
@@ -157,7 +164,9 @@ func (e *evaluation) anyPair(n *document.Node, left, right *operand, test func(a
 
 func (e *evaluation) truncate(matches int) { e.matches = e.matches[:matches] }
 
-// values returns the values of the operand when n is tested. It may add them to e.matches, which the caller truncates.
+// values returns the values of an operand of a JSONPath filter while the filter tests n. It may push them onto
+// e.matches, which the caller truncates. A literal or a path from the root does not depend on n, so it is evaluated
+// once and cached.
 func (o *operand) values(e *evaluation, n *document.Node) []*document.Node {
 	if !e.doc.Spend(stepWork) {
 		return nil
@@ -184,6 +193,9 @@ func (o *operand) values(e *evaluation, n *document.Node) []*document.Node {
 	return constant
 }
 
+// compare orders two JSON values for a JSONPath filter. Integers and floats compare numerically with each other; other
+// values of different kinds are unrelated. Arrays and objects have no order, so equal ones are reported as identical,
+// which satisfies == but not <= or >=.
 func compare(a, b *document.Node) ordering {
 	var sign int
 	switch kind := a.Kind(); {

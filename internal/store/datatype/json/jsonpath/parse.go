@@ -32,7 +32,8 @@ var (
 	legacyRoot = &Path{text: []byte("."), legacy: true}
 )
 
-// Parse parses a JSONPath or a legacy path. The result aliases text.
+// Parse parses the path argument of a JSON command. That is a JSONPath such as $.a[0], or a legacy path of RedisJSON 1
+// such as .a[0] or a[0]. The result aliases text.
 func Parse(text []byte) (*Path, error) {
 	switch {
 	case string(text) == "$":
@@ -82,8 +83,9 @@ func (p *Path) String() string {
 	return string(p.text)
 }
 
-// Split divides a path that consists of single names and indexes before its last step. member is the quoted name in
-// that step, or nil for an index. Split fails for the root and for all other paths.
+// Split separates the last step of a path from its parent, so that JSON.SET can create a missing member. member is the
+// quoted name in that step, or nil for an array index. ok is false for the root, and for a path that could match
+// several values: every step must be a single name or index.
 func (p *Path) Split() (parent *Path, member []byte, ok bool) {
 	for _, s := range p.steps {
 		_, isIndex := s.selectors[0].(index)
@@ -147,7 +149,9 @@ func (p *parser) takeWhile(accept func(byte) bool) []byte {
 
 func isNameByte(b byte) bool { return b > ' ' && strings.IndexByte(`.[]()*,'"\=!<>&|?{};`, b) < 0 }
 
-// steps parses as many steps as there are. The first one needs no dot.
+// steps parses the steps of a JSON path, such as .name, ..name, .* or [selectors], up to the first byte that cannot
+// begin one. The first step needs no dot, as in the legacy path a.b. The caller checks what follows, because a path may
+// be an operand within a filter.
 func (p *parser) steps() (steps []step) {
 	for {
 		s := step{descends: p.take("..")}
@@ -172,6 +176,8 @@ func (p *parser) steps() (steps []step) {
 	}
 }
 
+// selector parses one selector in the brackets of a JSON path: a wildcard, a filter (?expression), a quoted member
+// name, an array index, or a slice (from:to:step, each optional).
 func (p *parser) selector() selector {
 	switch {
 	case p.take("*"):
@@ -197,7 +203,8 @@ func (p *parser) selector() selector {
 	return s
 }
 
-// integer parses an optional integer. It saturates at 32 bits, beyond the length of any array.
+// integer parses an optional array index or slice bound in a JSON path, and returns otherwise if there is none. The
+// range error of ParseInt is ignored on purpose: the value saturates at 32 bits, beyond the length of any array.
 func (p *parser) integer(otherwise int) (n int, found bool) {
 	text := p.takeWhile(func(b byte) bool { return b == '-' || b-'0' <= 9 })
 	if len(text) == 0 {
@@ -210,7 +217,8 @@ func (p *parser) integer(otherwise int) (n int, found bool) {
 	return int(parsed), true
 }
 
-// string parses a string in single or double quotes, and returns its canonical form.
+// string parses a string in single or double quotes within a JSON path. It returns the canonical JSON string, with
+// quotes, so that it can be compared byte for byte with stored member names. \' is accepted besides JSON's escapes.
 func (p *parser) string() []byte {
 	var text []byte
 	quote := p.text[p.at]

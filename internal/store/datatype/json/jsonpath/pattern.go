@@ -24,6 +24,9 @@ type pattern struct {
 	instructions int
 }
 
+// matchPattern evaluates =~ in a JSONPath filter: it reports whether text matches the regular expression in a quoted
+// JSON string. Each pattern is compiled once for an evaluation, and an invalid one matches nothing. Matching cannot be
+// interrupted, so its worst case is charged to the command's work limit in advance.
 func (e *evaluation) matchPattern(quoted, text []byte) bool {
 	p, known := e.patterns[string(quoted)]
 	if !known {
@@ -35,8 +38,13 @@ func (e *evaluation) matchPattern(quoted, text []byte) bool {
 	return p.Regexp != nil && e.doc.Spend(matchWork*p.instructions*(1+len(text))) && p.Match(text)
 }
 
+// compile compiles the regular expression of a JSONPath filter. The result has no Regexp if the expression is invalid
+// or too expensive. Package regexp cannot be interrupted, so the worst cases of parsing and of compiling are each
+// charged to the command's work limit in advance.
 func (e *evaluation) compile(source string) (p pattern) {
 	work := compileWork*len(source) + classWork*(strings.Count(source, `\p`)+strings.Count(source, `\P`))
+	// With the flag (?i), the parser case-folds a character range one code point at a time, which is slow for a range
+	// that ends beyond ASCII.
 	for i, mayFold := 1, strings.Contains(source, "(?"); mayFold && i < len(source); i++ {
 		if source[i-1] == '-' && (source[i] >= utf8.RuneSelf || strings.HasPrefix(source[i:], `\x{`)) {
 			work += foldWork
@@ -53,7 +61,9 @@ func (e *evaluation) compile(source string) (p pattern) {
 	return p
 }
 
-// instructions estimates the size of the program for an expression.
+// instructions estimates the size of the compiled program for a regular expression, so that compiling and matching can
+// be charged to the command's work limit in advance. A counted repetition such as x{100} is compiled to that many
+// copies.
 func instructions(tree *syntax.Regexp) int {
 	if tree.Op == syntax.OpLiteral {
 		return len(tree.Rune)

@@ -28,7 +28,9 @@ type evaluation struct {
 	patterns  map[string]pattern
 }
 
-// follow adds the matches of steps, starting at n.
+// follow evaluates the remaining steps of a JSON path from the value n, depth first, and appends the matches to
+// e.matches. For recursive descent (..) it also applies the same steps to every nested array and object. It stops when
+// the command's work limit is exceeded.
 func (e *evaluation) follow(n *document.Node, steps []step) {
 	if len(steps) == 0 {
 		if e.doc.Spend(stepWork) {

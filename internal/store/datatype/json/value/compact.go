@@ -12,8 +12,9 @@ import (
 // MaxDepth limits the nesting of arrays and objects, as in Redis, because all processing is recursive.
 const MaxDepth = 128
 
-// Compact validates a JSON text and returns its canonical form, which may alias text. A repeated member keeps its first
-// position and gets its last value. Errors use RedisJSON's words.
+// Compact validates a JSON text and returns its canonical form, in which documents are stored: no whitespace, minimal
+// escapes and shortest floats. A repeated member keeps its first position and gets its last value. Text that is already
+// canonical is returned without a copy. Errors use RedisJSON's wording.
 func Compact(text []byte) ([]byte, error) {
 	c := compactor{in: text}
 	if !utf8.Valid(text) {
@@ -30,6 +31,8 @@ func Compact(text []byte) ([]byte, error) {
 	return append(c.out, text[c.copied:]...), nil
 }
 
+// validPrefix returns the length of the longest prefix of text that is valid UTF-8, which is the position for an error
+// message.
 func validPrefix(text []byte) (length int) {
 	for {
 		r, size := utf8.DecodeRune(text[length:])
@@ -48,7 +51,8 @@ type compactor struct {
 	err     error
 }
 
-// fail records the first error. It returns the end of the input, where all callers stop.
+// fail records the first syntax error in a JSON text, with line and column as RedisJSON reports them. It returns the
+// end of the input as the next position, so that all parsing loops stop without an error check.
 func (c *compactor) fail(at int, what string) int {
 	if c.err == nil {
 		if at >= len(c.in) {
@@ -86,6 +90,7 @@ func (c *compactor) space(i int) int {
 	return c.omitSpace(i)
 }
 
+// omitSpace skips the JSON whitespace at start, leaves it out of the canonical text, and returns the position after it.
 func (c *compactor) omitSpace(start int) int {
 	i := start
 	for b := c.peek(i); b == ' ' || b == '\n' || b == '\t' || b == '\r'; b = c.peek(i) {
@@ -97,6 +102,8 @@ func (c *compactor) omitSpace(start int) int {
 	return i
 }
 
+// value validates and canonicalizes the JSON value at position i of the input, and returns the position after it. depth
+// is the number of enclosing arrays and objects, which is limited because parsing is recursive.
 func (c *compactor) value(i, depth int) int {
 	switch b := c.peek(i); {
 	case b == '"':
@@ -119,6 +126,7 @@ func (c *compactor) value(i, depth int) int {
 	return c.object(i, depth+1)
 }
 
+// word checks that the JSON literal true, false or null is at position i, and returns the position after it.
 func (c *compactor) word(i int, word string) int {
 	for k := range len(word) {
 		if c.peek(i+k) != word[k] {
@@ -128,6 +136,8 @@ func (c *compactor) word(i int, word string) int {
 	return i + len(word)
 }
 
+// array validates and canonicalizes the JSON array whose opening bracket is at position i, and returns the position
+// after its closing bracket.
 func (c *compactor) array(i, depth int) int {
 	if i = c.space(i + 1); c.peek(i) == ']' {
 		return i + 1
@@ -153,6 +163,9 @@ type member struct {
 // An object is checked for repeated names without allocating up to stackMembers, and without sorting up to fewMembers.
 const stackMembers, fewMembers = 24, 64
 
+// object validates and canonicalizes the JSON object whose opening brace is at position i, and returns the position
+// after its closing brace. It hashes the member names as it parses, so that the slow merging of repeated names runs
+// only if two hashes are equal.
 func (c *compactor) object(i, depth int) int {
 	if i = c.space(i + 1); c.peek(i) == '}' {
 		return i + 1
@@ -164,7 +177,9 @@ func (c *compactor) object(i, depth int) int {
 		}
 		start, end := c.offset(i), c.string(i)
 		name := c.in[i:end]
-		if c.copied > i { // an escape was rewritten
+		// If an escape in the name was rewritten, hash the canonical name, so that all spellings of it are equal. The
+		// empty omit copies the rest of the name to out.
+		if c.copied > i {
 			c.omit(end, end)
 			name = c.out[start:]
 		}
@@ -177,6 +192,7 @@ func (c *compactor) object(i, depth int) int {
 			i = c.space(i + 1)
 		case '}':
 			if hashRepeats(members) {
+				// mergeRepeated works on out, so the input up to here is copied there first.
 				c.omit(i, i)
 				c.mergeRepeated(members)
 			}
@@ -187,6 +203,9 @@ func (c *compactor) object(i, depth int) int {
 	}
 }
 
+// hashRepeats reports whether two member names of a JSON object have the same hash, and so may be duplicates. It sorts
+// the hashes of a large object. For a small one, a table by the lowest byte of the hash avoids most comparisons without
+// an allocation.
 func hashRepeats(members []member) bool {
 	if len(members) > fewMembers {
 		hashes := make([]uint64, len(members))
@@ -206,7 +225,8 @@ func hashRepeats(members []member) bool {
 	return false
 }
 
-// mergeRepeated rewrites the members at the end of out, so that each name occurs once.
+// mergeRepeated removes duplicate names from the JSON object whose members are at the end of c.out. A repeated name
+// keeps its first position and gets its last value.
 func (c *compactor) mergeRepeated(members []member) {
 	var unique [][]byte
 	positions := map[string]int{}

@@ -17,6 +17,7 @@ const (
 
 func isDigit(b byte) bool { return b-'0' <= 9 }
 
+// digits returns the position after the digits at start, within a JSON number. At least one digit is required.
 func (c *compactor) digits(start int) int {
 	i := start
 	for isDigit(c.peek(i)) {
@@ -28,6 +29,9 @@ func (c *compactor) digits(start int) int {
 	return i
 }
 
+// number validates the JSON number at start, and returns the position after it. An integer that fits into an int64 or a
+// uint64 is kept as it is, and so is a decimal that is certain to be in its shortest form. Any other number, including
+// -0, is parsed as a float64 and replaced by its canonical text.
 func (c *compactor) number(start int) int {
 	first := start
 	if c.in[first] == '-' {
@@ -62,14 +66,17 @@ func (c *compactor) number(start int) int {
 	return i
 }
 
-// isShortDecimal reports whether digits with a decimal point are certain to be canonical.
+// isShortDecimal reports whether digits with a decimal point are certain to be canonical, so that they need not be
+// parsed. They must be few enough to be exact, have no redundant trailing zero, and not be so small as to need an
+// exponent.
 func isShortDecimal(text []byte) bool {
 	n := len(text)
 	return n-1 <= exactFloatDigits && (text[n-1] != '0' || text[n-2] == '.') &&
 		!bytes.HasPrefix(text, []byte("0.00000"))
 }
 
-// isLongInteger reports whether text is a negative int64 or a uint64.
+// isLongInteger reports whether the digits of a JSON number are a negative int64 or a uint64, and so are stored as an
+// integer rather than a float. -0 is not: only a float keeps its sign.
 func isLongInteger(text []byte) bool {
 	if text[0] == '-' {
 		n, err := strconv.ParseInt(string(text), 10, 64)
@@ -79,7 +86,9 @@ func isLongInteger(text []byte) bool {
 	return err == nil
 }
 
-// AppendFloat appends the canonical form of a finite float, which has a decimal point or an exponent.
+// AppendFloat appends a finite float as RedisJSON prints it: the shortest digits that round-trip, with an exponent only
+// for very small or large magnitudes. The text always has a decimal point or an exponent, so that it is not read back
+// as an integer.
 func AppendFloat(dst []byte, f float64) []byte {
 	if size := math.Abs(f); size == 0 || size >= minPlainFloat && size < maxPlainFloat {
 		if dst = strconv.AppendFloat(dst, f, 'f', -1, 64); f == math.Trunc(f) {

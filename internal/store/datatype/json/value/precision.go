@@ -17,8 +17,9 @@ var (
 	Float64  = Precision{53, 1023}
 )
 
-// RoundArrays converts the elements of all arrays that hold only numbers to floats of the precision. It fails if a
-// number is out of range.
+// RoundArrays implements the option FPHA of JSON.SET on canonical JSON text. It rounds the elements of all arrays that
+// hold only numbers to floats of the precision, and copies everything else. It fails if a number is out of the
+// precision's range.
 func (p Precision) RoundArrays(text []byte) (out []byte, ok bool) {
 	copied := 0
 	for i := 0; i < len(text); i++ {
@@ -28,6 +29,7 @@ func (p Precision) RoundArrays(text []byte) (out []byte, ok bool) {
 		if text[i] != '[' {
 			continue
 		}
+		// An array holds only numbers if nothing but their characters and commas precedes its closing bracket.
 		end := len(text) - len(bytes.TrimLeft(text[i+1:], "0123456789-.e,"))
 		if end == i+1 || end == len(text) || text[end] != ']' {
 			continue
@@ -45,13 +47,16 @@ func (p Precision) RoundArrays(text []byte) (out []byte, ok bool) {
 	return append(out, text[copied:]...), true
 }
 
+// round rounds f to the nearest number of the precision, with ties to even. It does not check for overflow.
 func (p Precision) round(f float64) float64 {
 	_, exponent := math.Frexp(f)
 	unit := max(exponent, 2-p.maxExponent) - p.bits // subnormal numbers share the lowest exponent
 	return math.Ldexp(math.RoundToEven(math.Ldexp(f, -unit)), unit)
 }
 
-// Shortest returns the decimal with the fewest digits that rounds to f, which must be a finite number of the precision.
+// Shortest returns the decimal with the fewest digits that rounds to f in the precision, so that a rounded 0.1 is
+// printed as 0.1 again. f must be a finite number of the precision. strconv does this only for 32 and 64 bits; for the
+// 16-bit formats it tries more and more digits.
 func (p Precision) Shortest(f float64) float64 {
 	decimal := func(digits, bitSize int) float64 {
 		var buffer [32]byte

@@ -25,7 +25,8 @@ func (k Kind) IsNumber() bool { return k == Integer || k == Float }
 // IsContainer reports whether k is Array or Object.
 func (k Kind) IsContainer() bool { return k == Array || k == Object }
 
-// KindOf returns the kind of a value.
+// KindOf returns the type of a JSON value from its canonical text, without validating it. A number is a Float if it has
+// a decimal point or an exponent.
 func KindOf(text []byte) Kind {
 	if len(text) == 0 {
 		return Null
@@ -60,7 +61,8 @@ func Inside(text []byte) []byte {
 
 var isStructural = [256]bool{'"': true, ',': true, '[': true, ']': true, '{': true, '}': true}
 
-// EntryEnd returns the end of the entry that begins at i in a comma-separated list of elements or members.
+// EntryEnd returns the end of the array element or object member that begins at i in comma-separated JSON text: the
+// position of the next comma outside of strings and nested containers, or the end of the text.
 func EntryEnd(list []byte, i int) int {
 	for depth := 0; i < len(list); i++ {
 		switch b := list[i]; {

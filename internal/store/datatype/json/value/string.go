@@ -15,7 +15,8 @@ const escapeLetters, escapedBytes = `"\bfnrt`, "\"\\\b\f\n\r\t"
 
 const unicodeEscapeBytes = len(`\u0000`)
 
-// plainEnd returns the position of the next quote, backslash or control character, or the end of the text.
+// plainEnd returns the position of the next byte from i on that is special in a JSON string: a quote, a backslash or a
+// control character. It returns the end of the text if there is none. For speed it tests eight bytes at a time.
 func plainEnd(text []byte, i int) int {
 	const ones, highBits = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
@@ -31,6 +32,8 @@ func plainEnd(text []byte, i int) int {
 	return i
 }
 
+// string validates the JSON string whose opening quote is at position i, and returns the position after its closing
+// quote. It rewrites \u escapes and \/ in their shortest form, so that equal strings have equal canonical text.
 func (c *compactor) string(i int) int {
 	for i++; ; {
 		switch i = plainEnd(c.in, i); c.peek(i) {
@@ -52,8 +55,9 @@ func (c *compactor) string(i int) int {
 	}
 }
 
-// Unescape decodes the escape at the start of text, which begins with a backslash. size is zero if the escape is
-// invalid, or an unpaired surrogate.
+// Unescape decodes the JSON escape sequence at the start of text, which begins with a backslash, and returns the
+// character and the sequence's length. Two \u escapes that form a UTF-16 surrogate pair are decoded together. size is
+// zero if the escape is invalid, or an unpaired surrogate.
 func Unescape(text []byte) (r rune, size int) {
 	if len(text) < 2 {
 		return 0, 0
@@ -85,6 +89,8 @@ func codeUnit(text []byte) rune {
 	return rune(binary.BigEndian.Uint16(unit[:]))
 }
 
+// appendRune appends a character as it appears in a canonical JSON string. Only quotes, backslashes and control
+// characters are escaped, with a two-character escape where JSON has one.
 func appendRune(dst []byte, r rune) []byte {
 	if r >= ' ' && r != '"' && r != '\\' {
 		return utf8.AppendRune(dst, r)
@@ -107,7 +113,8 @@ func Quote(text []byte) []byte {
 	}
 }
 
-// Unquote is the inverse of [Quote]. The result may alias quoted.
+// Unquote returns the content of a canonical JSON string, without its quotes and with its escapes decoded. If there are
+// no escapes, the result aliases quoted.
 func Unquote(quoted []byte) []byte {
 	var text []byte
 	for rest := Inside(quoted); ; {
@@ -123,7 +130,8 @@ func Unquote(quoted []byte) []byte {
 	}
 }
 
-// StringEnd returns the position after the string whose opening quote is at i.
+// StringEnd returns the position after the JSON string whose opening quote is at i. It skips the byte after each
+// backslash, so that an escaped quote does not end the string.
 func StringEnd(text []byte, i int) int {
 	for i = plainEnd(text, i+1); i < len(text); i = plainEnd(text, i+2) {
 		if text[i] == '"' {
@@ -133,8 +141,9 @@ func StringEnd(text []byte, i int) int {
 	return len(text)
 }
 
-// CutEscaped measures the first size bytes of the [Inside] of a string, or a few more to complete an escape. It returns
-// their end, and their length without escapes.
+// CutEscaped finds where the content of a JSON string (see [Inside]) can be split into pages without dividing an escape
+// sequence. end is size, or a few bytes more to complete an escape, but at most len(escaped). length is the number of
+// bytes up to end once the escapes are decoded.
 func CutEscaped(escaped []byte, size int) (end, length int) {
 	for size = min(size, len(escaped)); end < size; {
 		plain := bytes.IndexByte(escaped[end:size], '\\')

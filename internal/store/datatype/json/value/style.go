@@ -7,7 +7,9 @@ type Style struct{ Indent, Newline, Space []byte }
 // IsCompact reports whether the style leaves a text unchanged.
 func (s Style) IsCompact() bool { return len(s.Indent)+len(s.Newline)+len(s.Space) == 0 }
 
-// Append appends a formatted value to dst. It gives up once the result exceeds limit bytes.
+// Append appends canonical JSON text to dst, pretty-printed with the options of JSON.GET. Empty arrays and objects stay
+// on one line. Clients choose the indentation, so the result can be huge: Append stops and returns false once it
+// exceeds limit bytes.
 func (s Style) Append(dst, text []byte, limit int) (out []byte, ok bool) {
 	for i, depth := 0, 0; i < len(text) && len(dst) <= limit; i++ {
 		switch b := text[i]; b {
