@@ -35,12 +35,14 @@ func (l *Log) makeDir() error {
 	return nil
 }
 
-// list returns the ids of the segments in order, and the names of the spares.
+// list returns the ids of the segment files in the log's directory, in ascending order, and the names of the spares:
+// files that are kept for reuse as segments.
 func (l *Log) list() (ids []uint64, spares []string, err error) {
 	names, err := l.opts.FS.List(l.dir)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list: %w", err)
 	}
+	// Segment names have a fixed width, so sorting the names sorts the ids.
 	slices.Sort(names)
 	for _, name := range names {
 		if id, ok := parseSegmentName(name); ok {

@@ -74,7 +74,8 @@ func appendSegmentHeader(b []byte, h segmentHeader) []byte {
 	return b
 }
 
-// parseSegmentHeader reads the header at the start of data and checks that it belongs to segment.
+// parseSegmentHeader decodes and verifies the header at the start of a segment file. segment is the id in the file's
+// name. A recycled file can still have the valid header of its earlier use, and only the id reveals that.
 func parseSegmentHeader(data []byte, segment uint64) (segmentHeader, error) {
 	if len(data) < segmentHeaderBytes {
 		return segmentHeader{}, errShort
@@ -112,7 +113,9 @@ func beginBatch(b []byte) []byte {
 	return append(b[:0], head[:]...)
 }
 
-// finishBatch pads the batch b, which beginBatch started, and fills in its header.
+// finishBatch pads the batch b, which beginBatch started, and fills in its header and checksum. segment and offset say
+// where the batch will be written, so that recovery never accepts stale bytes of a recycled file as a batch. oldest is
+// the id of the oldest segment that the log still needs.
 func finishBatch(b []byte, segment uint64, offset int64, oldest uint64, flags byte) []byte {
 	for len(b)%batchAlign != 0 {
 		b = append(b, 0)
@@ -133,11 +136,13 @@ func parseBatch(data []byte, offset int, segment uint64) (batch, error) {
 	return parseFirstBatch(data[offset:], offset, segment)
 }
 
-// parseFirstBatch is parseBatch for a slice b that begins at offset of the segment.
+// parseFirstBatch decodes and verifies the batch (the records of one disk write) at the start of b, which holds a
+// segment's bytes from offset on. An error other than ErrVersion says why there is no valid batch.
 func parseFirstBatch(b []byte, offset int, segment uint64) (batch, error) {
 	if len(b) < batchHeaderBytes {
 		return batch{}, errShort
 	}
+	// A recycled file still holds batches of its earlier use, with correct checksums. The segment id rejects those.
 	switch {
 	case string(b[:4]) != batchMagic:
 		return batch{}, errMagic
@@ -154,6 +159,7 @@ func parseFirstBatch(b []byte, offset int, segment uint64) (batch, error) {
 	if crc32.Checksum(b[8:end], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 		return batch{}, errChecksum
 	}
+	// The version is checked after the checksum, so that damage is never reported as a newer format.
 	if b[12] != formatVersion || b[13]&^flagSeal != 0 {
 		return batch{}, fmt.Errorf("batch at offset %d of version %d, flags %#x, this program knows version %d: %w",
 			offset, b[12], b[13], formatVersion, ErrVersion)
@@ -171,7 +177,8 @@ func looksTorn(data []byte, offset int, segment uint64) bool {
 	return len(b) >= batchHeaderBytes && string(b[:4]) == batchMagic && binary.LittleEndian.Uint64(b[16:]) == segment
 }
 
-// findBatch returns the offset of the first valid batch of segment at or after offset.
+// findBatch returns the offset of the first valid batch of segment at or after offset. Recovery searches past invalid
+// bytes with it: a later batch proves that those bytes had been synced, so they are damage and not a torn write.
 func findBatch(data []byte, offset int, segment uint64) (int, bool) {
 	// Every batch contains its own offset, so random bytes or a client's value cannot make this loop compute many long
 	// checksums.

@@ -5,7 +5,8 @@ import (
 	"github.com/katakv/katakv/internal/base/invariant"
 )
 
-// The checks on the path of every append stand behind an if: their arguments would be allocated each time.
+// On the path of every append, invariant.Check is called inside an if. Otherwise each call would allocate its
+// arguments.
 
 // location is where a live record, or one live entry of a record, is. The zero location means none, as segment ids
 // begin at 1.
@@ -42,7 +43,8 @@ func (l *Log) replica(key ReplicaKey) *replicaState {
 	return r
 }
 
-// segmentOf returns the segment that contains p, or nil if p is none.
+// segmentOf returns the segment file that contains p, or nil for the zero location. Segment ids have no gaps, so the
+// distance from the oldest id is the position in l.segments.
 func (l *Log) segmentOf(p location) *segment {
 	if p.segment == 0 {
 		return nil
@@ -54,13 +56,15 @@ func (l *Log) segmentOf(p location) *segment {
 	return &l.segments[at]
 }
 
-// addLive counts the record at p as live, and dropLive reverses that.
+// addLive counts the record at p as live (still needed for recovery), which keeps its segment from being removed.
 func (l *Log) addLive(p location) {
 	if s := l.segmentOf(p); s != nil {
 		s.live += int64(p.bytes)
 	}
 }
 
+// dropLive subtracts an obsolete record from the live bytes of its segment. A segment can be removed once it and all
+// older ones have no live bytes.
 func (l *Log) dropLive(p location) {
 	if s := l.segmentOf(p); s != nil {
 		s.live -= int64(p.bytes)
@@ -76,7 +80,9 @@ func (l *Log) setHardState(r *replicaState, p location) {
 	l.addLive(p)
 }
 
-// setSnapshot lets r's log continue after mark, and drops all entries.
+// setSnapshot updates the in-memory index for a snapshot mark that is stored at p. The state engine durably holds the
+// replica's state up to the mark, so all its entries and its previous mark become obsolete, and its log continues after
+// the mark.
 func (l *Log) setSnapshot(r *replicaState, mark SnapshotMark, p location) {
 	invariant.Check(mark.Index >= r.mark.Index, "raft log: %v %v: snapshot mark %d follows %d",
 		r.key.Shard, r.key.Replica, mark.Index, r.mark.Index)
@@ -89,8 +95,11 @@ func (l *Log) setSnapshot(r *replicaState, mark SnapshotMark, p location) {
 	l.addLive(p)
 }
 
-// truncateFrom drops the entries from index first on, which new ones replace.
+// truncateFrom drops a replica's entries from index first on from the in-memory index, before the caller appends
+// entries that begin at first. Such entries exist only when Raft overwrites a conflicting suffix. Their bytes stay on
+// the disk, but no longer count as live.
 func (l *Log) truncateFrom(r *replicaState, first katakv.Index) {
+	// New entries must neither reach into the snapshot nor leave a gap. r.next is 0 while the last index is unknown.
 	if first <= r.mark.Index || r.next != 0 && first > r.next {
 		invariant.Check(false, "raft log: %v %v: entry %d does not continue a log at %d, snapshot mark %d",
 			r.key.Shard, r.key.Replica, first, r.next-1, r.mark.Index)
@@ -116,12 +125,14 @@ func (l *Log) pushEntry(r *replicaState, p location) {
 	l.addLive(p)
 }
 
-// releaseTo drops the entries before upTo, but never the last one. The entry at upTo stays: with its term the core
-// checks that the log continues the engine's state.
+// releaseTo drops a replica's entries before upTo from the in-memory index, so that their segments can be removed. The
+// state engine has flushed them. The entry at upTo stays: after a restart, the core uses its term to check that the log
+// continues the engine's state.
 func (l *Log) releaseTo(r *replicaState, upTo katakv.Index) {
 	if len(r.entries) == 0 || upTo <= r.first {
 		return
 	}
+	// The last entry always stays, because recovery learns the replica's last index from it.
 	n := len(r.entries) - 1
 	if count := upTo - r.first; count < katakv.Index(n) {
 		n = int(count)
@@ -133,7 +144,9 @@ func (l *Log) releaseTo(r *replicaState, upTo katakv.Index) {
 	r.first += katakv.Index(n)
 }
 
-// removeReplica drops a destroyed replica and records that its tombstone is in the active segment.
+// removeReplica drops all records of a destroyed replica from the in-memory index, so that their space can be
+// reclaimed. It records that the replica's tombstone is in the active segment, and the log forgets the replica when
+// that segment is removed.
 func (l *Log) removeReplica(key ReplicaKey) {
 	if r := l.replicas[key]; r != nil {
 		for _, e := range r.entries {

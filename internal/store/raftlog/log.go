@@ -84,6 +84,8 @@ type Options struct {
 	direct bool // write past the page cache, see [disk.SyncedWriter]
 }
 
+// withDefaults returns the options with defaults in place of zero fields, or an error if a size is out of range. It
+// enables direct I/O only for synced writes to the operating system's file system.
 func (o Options) withDefaults() (Options, error) {
 	if o.FS == nil {
 		o.FS, o.direct = vfs.Default, true
@@ -171,7 +173,7 @@ func (l *Log) Append(batches []*Batch) error {
 	if err := l.zeroAhead(); err != nil {
 		return l.fail("zero a spare segment", err)
 	}
-	// A log that is never idle gets no calls of Tidy, but must not grow without bound either.
+	// A busy log gets few calls of Tidy, but must not grow without bound. So each rollover checks its size.
 	if l.active().id != activeBefore && l.oversized() {
 		return l.tidy()
 	}
@@ -247,7 +249,8 @@ func (l *Log) begin(size int64) error {
 	return nil
 }
 
-// writeEmpty writes a batch without records.
+// writeEmpty writes and syncs a batch without records. Its header proves to recovery that all earlier batches were
+// synced, and names the oldest segment that is still needed. An error is final for the log.
 func (l *Log) writeEmpty() error {
 	err := l.begin(0)
 	if err == nil {
@@ -325,6 +328,9 @@ func (l *Log) encodeUpdate(u *Update) {
 	}
 }
 
+// encodeEntries adds a replica's contiguous Raft entries to the started batch, as one record. As in Raft, they replace
+// any entries from the first one's index on. The in-memory index gets a location for each entry, because entries are
+// released and truncated individually.
 func (l *Log) encodeEntries(r *replicaState, entries []*raftpb.Entry) {
 	first := katakv.Index(entries[0].GetIndex())
 	l.truncateFrom(r, first)

@@ -91,6 +91,8 @@ func appendEntriesHead(b []byte, flags byte, key ReplicaKey, first katakv.Index,
 	return binary.AppendUvarint(b, uint64(count))
 }
 
+// appendEntry appends the type, term and data of a Raft entry. The index is not stored, since it follows from the
+// record's first index. The size is stored plus one, so that 0 can distinguish nil data from empty data.
 func appendEntry(b []byte, e *raftpb.Entry) []byte {
 	b = binary.AppendUvarint(b, uint64(e.GetType()))
 	b = binary.AppendUvarint(b, e.GetTerm())
@@ -101,8 +103,10 @@ func appendEntry(b []byte, e *raftpb.Entry) []byte {
 	return append(b, e.Data...)
 }
 
-// maxUpdateBytes returns an upper bound of the encoded size of u.
+// maxUpdateBytes returns an upper bound of the encoded size of u. Append needs it before it encodes anything, to decide
+// whether the active segment has enough space.
 func maxUpdateBytes(u *Update) int64 {
+	// One record of each kind: HardState, snapshot mark, entries and tombstone.
 	size := int64(4 * maxRecordHeadBytes)
 	for _, e := range u.Entries {
 		size += maxEntryHeadBytes + int64(len(e.Data))
@@ -120,6 +124,7 @@ type decoder struct {
 // Its allocations are at most proportional to the input.
 func (d *decoder) next(rec *record) (bool, error) {
 	if d.at == len(d.in) || d.in[d.at] == kindEnd {
+		// Only the zeroes that pad the batch may follow the last record.
 		for _, b := range d.in[d.at:] {
 			if b != 0 {
 				return false, fmt.Errorf("%w: bytes after the last record", errRecord)
@@ -140,6 +145,8 @@ func (d *decoder) next(rec *record) (bool, error) {
 	return err == nil, err
 }
 
+// body decodes the part of a log record that follows its kind, shard and replica. It rejects records that the log never
+// writes, with an error that wraps errRecord.
 func (d *decoder) body(rec *record) error {
 	var v [3]uint64
 	switch rec.kind {
@@ -160,6 +167,7 @@ func (d *decoder) body(rec *record) error {
 		}
 		return d.entries(rec, v[0], v[1])
 	case kindTombstone:
+		// Compaction never copies a tombstone: once its segment is the oldest, no older record of the replica is left.
 		if rec.moved {
 			return fmt.Errorf("%w: moved tombstone", errRecord)
 		}
@@ -168,7 +176,10 @@ func (d *decoder) body(rec *record) error {
 	return fmt.Errorf("%w: kind %d", errRecord, rec.kind)
 }
 
+// entries decodes the count Raft entries of a record into rec. first is the index of the first one. Their data aliases
+// the input. Each entry also gets its byte range, which the index and compaction use to locate it.
 func (d *decoder) entries(rec *record, first, count uint64) error {
+	// The count must fit the remaining bytes, and the last index must not overflow.
 	if count == 0 || count > uint64(len(d.in)-d.at)/minEntryBytes || first == 0 || first+count < first {
 		return fmt.Errorf("%w: %d entries from index %d in %d bytes", errRecord, count, first, len(d.in)-d.at)
 	}
@@ -182,6 +193,7 @@ func (d *decoder) entries(rec *record, first, count uint64) error {
 		if e.entryType > maxEntryType {
 			return fmt.Errorf("%w: entry type %d", errRecord, e.entryType)
 		}
+		// The stored size is the length plus one. 0 means nil data.
 		if v[2] > 0 {
 			size := v[2] - 1
 			if size > uint64(len(d.in)-d.at) {

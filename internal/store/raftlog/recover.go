@@ -65,6 +65,8 @@ func Open(dir string, opts Options) (*Log, Recovered, error) {
 	return l, rec, nil
 }
 
+// open recovers the log at startup. It replays and verifies all segment files, deletes obsolete ones, cuts a torn tail,
+// and opens the last segment for appending, or creates the first one. It returns the Raft state of all replicas.
 func (l *Log) open() (Recovered, error) {
 	if err := l.makeDir(); err != nil {
 		return Recovered{}, err
@@ -116,7 +118,8 @@ func (l *Log) open() (Recovered, error) {
 	return rec, nil
 }
 
-// load reads a whole segment into memory. It overwrites buffer if that is large enough.
+// load reads a whole segment file into memory, for recovery. It overwrites buffer if that is large enough, so that one
+// buffer can serve all segments in turn.
 func (l *Log) load(id uint64, buffer []byte) (segmentFile, error) {
 	img := segmentFile{id: id, name: segmentName(id)}
 	f, err := l.opts.FS.Open(l.path(img.name))
@@ -143,7 +146,8 @@ type scan struct {
 	tornBytes int64
 }
 
-// read replays all segments in order and checks them. It changes nothing on disk.
+// read replays the segment files with the given sorted ids into p, for recovery. It returns a DamagedError if a needed
+// segment is missing or damaged. It changes nothing on disk: files that the caller may delete are returned as obsolete.
 func (l *Log) read(ids []uint64, p *replay) (scan, error) {
 	var out scan
 	if len(ids) == 0 {
@@ -202,7 +206,8 @@ const (
 	inUse                         // at least one batch
 )
 
-// checkNewest returns the state of the newest segment file.
+// checkNewest reports how far the newest segment file was written before the process ended. Recovery needs that to tell
+// an interrupted rollover, which is harmless, from lost data.
 func (l *Log) checkNewest(id uint64) (newestState, error) {
 	img, err := l.load(id, nil)
 	if err != nil {
@@ -213,6 +218,8 @@ func (l *Log) checkNewest(id uint64) (newestState, error) {
 		return unfinished, l.damaged(img.name, 0, headerErr)
 	}
 	_, batches := findBatch(img.data, segmentHeaderBytes, id)
+	// The header is synced before any batch is written. So an invalid header is damage if batches follow it, and
+	// otherwise the trace of a crash while the file was created.
 	switch {
 	case headerErr != nil && batches:
 		return unfinished, l.damaged(img.name, 0, fmt.Errorf("%w: %w", errHeader, headerErr))

@@ -54,7 +54,8 @@ func newReplay() *replay {
 	return &replay{replicas: map[ReplicaKey]*replayedReplica{}, tombstones: map[ReplicaKey]uint64{}}
 }
 
-// batch applies the records of b, which is in the given segment.
+// batch applies the records of one verified batch of a segment to the replicas that recovery is rebuilding. It fails
+// for a malformed record, and for a record of a destroyed replica, whose id is never reused.
 func (p *replay) batch(segment uint64, b batch) error {
 	p.oldest, p.lastBatchEmpty = b.oldest, true
 	d, base := decoder{in: b.records}, b.offset+batchHeaderBytes
@@ -72,7 +73,9 @@ func (p *replay) batch(segment uint64, b batch) error {
 	}
 }
 
-// record applies one record. base is the offset of its batch's records in the segment.
+// record applies one log record to the state that recovery is rebuilding for its replica. base is the offset of its
+// batch's records in the segment. A moved record is a copy that compaction made of an older record. It only supplies
+// what is absent, because its original or a newer record may have been replayed already.
 func (p *replay) record(segment uint64, base int, rec *record) {
 	if rec.kind == kindTombstone {
 		delete(p.replicas, rec.key)
@@ -101,13 +104,14 @@ func (p *replay) record(segment uint64, base int, rec *record) {
 		}
 	case kindEntries:
 		// A normal record repeats what Raft did: it overwrites the log from its first index on. A moved record is a
-		// copy of old entries that lies behind newer ones in the file. If it truncated too, it would drop those.
+		// copy of old entries that comes after newer ones in the file. If it truncated too, it would drop those.
 		if !rec.moved {
 			r.truncateFrom(rec.first)
 		}
 		applied := p.applied[rec.key]
 		for i, e := range rec.entries {
 			index := rec.first + katakv.Index(i)
+			// The caller does not need the data of applied entries, which may be most of the log.
 			if index <= applied {
 				e.data = nil
 			}
@@ -116,7 +120,8 @@ func (p *replay) record(segment uint64, base int, rec *record) {
 	}
 }
 
-// truncateFrom drops the entries from index first on.
+// truncateFrom drops the replayed entries from index first on, as Raft did when it overwrote them. It works backward
+// through the runs (sequences of consecutive entries), and removes a run rather than leave it empty.
 func (r *replayedReplica) truncateFrom(first katakv.Index) {
 	for n := len(r.runs); n > 0 && r.runs[n-1].end() > first; n = len(r.runs) {
 		last := &r.runs[n-1]
@@ -128,7 +133,9 @@ func (r *replayedReplica) truncateFrom(first katakv.Index) {
 	}
 }
 
-// addIfAbsent adds an entry unless there is one at its index.
+// addIfAbsent adds a replayed entry unless the replica already has one at its index. Compaction copies old entries to
+// the end of the log, so entries can arrive out of order or twice. They are therefore kept in sorted runs of
+// consecutive indexes: the entry extends a run or begins a new one.
 func (r *replayedReplica) addIfAbsent(index katakv.Index, e *rawEntry, at location) {
 	// after is the first run that ends at or above index: the only one that can hold it or be extended by it.
 	after := sort.Search(len(r.runs), func(i int) bool { return r.runs[i].end() >= index })
@@ -138,6 +145,7 @@ func (r *replayedReplica) addIfAbsent(index katakv.Index, e *rawEntry, at locati
 	next := after // where a new run that begins at index belongs
 	if after < len(r.runs) && r.runs[after].end() == index {
 		next = after + 1
+		// Adjacent runs are not merged yet, so the next run may begin with this index and hold the entry already.
 		if next == len(r.runs) || r.runs[next].first > index {
 			r.runs[after].entries = append(r.runs[after].entries, replayedEntry{e.build(index), at})
 		}
@@ -148,7 +156,8 @@ func (r *replayedReplica) addIfAbsent(index katakv.Index, e *rawEntry, at locati
 	r.runs[next] = run{first: index, entries: []replayedEntry{{e.build(index), at}}}
 }
 
-// build copies an entry out of the segment's bytes.
+// build returns the decoded entry as a Raft entry with the given index. It copies the data, because recovery reuses the
+// buffer for the next segment.
 func (e *rawEntry) build(index katakv.Index) *raftpb.Entry {
 	// One allocation holds the message and the values that it points to.
 	box := &struct {
@@ -162,7 +171,8 @@ func (e *rawEntry) build(index katakv.Index) *raftpb.Entry {
 	return &box.entry
 }
 
-// lastRun merges adjacent runs and returns the one that ends at the last index, without entries up to the mark.
+// lastRun returns the entries that recovery hands to Raft: the longest sequence without a gap that ends at the last
+// index, less the entries that the snapshot mark covers.
 func (r *replayedReplica) lastRun() run {
 	n := len(r.runs)
 	if n == 0 {
@@ -185,7 +195,8 @@ func (r *replayedReplica) lastRun() run {
 	return merged
 }
 
-// recovered returns the result for the caller of Open.
+// recovered returns a replayed replica as [Open] reports it: its HardState, its snapshot mark and the given entries,
+// which are those of lastRun.
 func (r *replayedReplica) recovered(key ReplicaKey, entries run) RecoveredReplica {
 	out := RecoveredReplica{Shard: key.Shard, Replica: key.Replica, Snapshot: r.mark}
 	last := r.mark.Index
@@ -205,7 +216,8 @@ func (r *replayedReplica) recovered(key ReplicaKey, entries run) RecoveredReplic
 	return out
 }
 
-// finish builds the index of l, whose segments are set, and returns the result for the caller of Open.
+// finish ends recovery. It builds l's in-memory index of live records from the replayed replicas, and returns their
+// Raft state for the caller of Open. l.segments must be set, because the live bytes are counted for each segment.
 func (p *replay) finish(l *Log) Recovered {
 	var out Recovered
 	for _, key := range sortedKeys(p.replicas) {
@@ -216,6 +228,8 @@ func (p *replay) finish(l *Log) Recovered {
 		r.hardState, r.snapshot, r.mark = from.hardStateAt, from.markAt, from.mark
 		l.addLive(r.hardState)
 		l.addLive(r.snapshot)
+		// The log continues after the snapshot mark, or at the first recovered entry if that is later. pushEntry then
+		// advances r.next.
 		if from.mark.Index != 0 {
 			r.first, r.next = from.mark.Index+1, from.mark.Index+1
 		}

@@ -63,7 +63,8 @@ func (l *Log) active() *segment { return &l.segments[len(l.segments)-1] }
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016x%s", id, segmentSuffix) }
 
-// parseSegmentName is the inverse of segmentName.
+// parseSegmentName returns the id in the name of a segment file. It accepts only the exact spelling of segmentName, so
+// that no two files can have the same id.
 func parseSegmentName(name string) (uint64, bool) {
 	hex, ok := strings.CutSuffix(name, segmentSuffix)
 	if !ok || len(hex) != 16 {
@@ -117,8 +118,9 @@ func (l *Log) createSegment(id uint64, need int64, oldest uint64) (vfs.File, seg
 	return f, segment{id: id, size: size, end: segmentHeaderBytes}, nil
 }
 
-// prepareFile returns a file of size bytes whose blocks are all allocated: a spare if there is one, else a zeroed file.
-// If a large batch of need bytes comes next, its range is not zeroed, as the batch allocates those blocks itself.
+// prepareFile returns the file for a new segment, of size bytes: a recycled spare if there is one, else a zeroed file.
+// Its disk blocks are allocated in advance, so that the sync of an append need not write file system metadata. If a
+// large batch of need bytes comes next, its range is not zeroed, as the batch allocates those blocks itself.
 func (l *Log) prepareFile(path string, size, need int64) (vfs.File, error) {
 	fs := l.opts.FS
 	if n := len(l.spares); n > 0 && size == l.opts.SegmentBytes {
@@ -201,8 +203,9 @@ func (l *Log) oldestNeeded() uint64 {
 	return l.segments[last].id
 }
 
-// removeUnneeded removes the segments before durableOldest, the oldest first. It syncs the directory after each, so
-// that no crash can leave a gap.
+// removeUnneeded removes the segments that a synced batch has declared unneeded (those before durableOldest), and
+// forgets the tombstones in them. It removes the oldest first and syncs the directory after each, so that no crash can
+// leave a gap.
 func (l *Log) removeUnneeded() error {
 	for l.segments[0].id < l.durableOldest {
 		s := l.segments[0]
@@ -221,7 +224,8 @@ func (l *Log) removeUnneeded() error {
 	return nil
 }
 
-// removeSegment removes a segment's file, or keeps it as a spare.
+// removeSegment deletes the file of a segment without live records, and syncs the directory. If the file has the
+// standard size and the log lacks spares, it is renamed to a spare instead: reusing it saves zeroing a new file.
 func (l *Log) removeSegment(s segment) error {
 	path, spare := l.path(segmentName(s.id)), spareName(s.id)
 	// After a crash between the rename and the directory sync, a segment may exist under both names.
@@ -240,6 +244,7 @@ func (l *Log) removeSegment(s segment) error {
 	return l.syncDir(l.dir)
 }
 
+// syncDir syncs a directory, so that the creation, renaming or removal of its files survives a power failure.
 func (l *Log) syncDir(dir string) error {
 	d, err := l.opts.FS.OpenDir(dir)
 	if err != nil {

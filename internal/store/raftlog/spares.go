@@ -30,7 +30,9 @@ type newSpare struct {
 
 func spareName(id uint64) string { return fmt.Sprintf("%016x%s", id, spareSuffix) }
 
-// adoptSpares keeps the spares that can be reused and removes the others.
+// adoptSpares is called by Open with the spare files (future segments) of an earlier run. It keeps up to busySpares of
+// them and deletes the others. A file of the wrong size is deleted too: its zeroing was interrupted, or the segment
+// size has changed.
 func (l *Log) adoptSpares(names []string) error {
 	for _, name := range names {
 		info, err := l.opts.FS.Stat(l.path(name))
@@ -46,10 +48,12 @@ func (l *Log) adoptSpares(names []string) error {
 	return nil
 }
 
-// zeroAhead makes a spare if there is none. It zeroes a part of it in each call, while appends fill the active segment
-// from a quarter to three quarters.
+// zeroAhead prepares a zeroed spare file for the next segment, if the log has no spare. Append calls it each time,
+// and it zeroes only a part, because zeroing a whole segment at the rollover would stall that append.
 func (l *Log) zeroAhead() error {
 	s, a, size := &l.newSpare, l.active(), l.opts.SegmentBytes
+	// due is how many bytes should be zeroed by now. It grows from none to all while appends fill the active segment
+	// from a quarter to three quarters. Nothing is written until a whole step is due.
 	due := min(2*a.end-size/2, size)
 	if s.file == nil && len(l.spares) > 0 || a.size != size || due < min(s.bytes+size/zeroingSteps, size) {
 		return nil
@@ -92,8 +96,9 @@ func (l *Log) maxSpares() int {
 	return busySpares
 }
 
-// trimSpares is called by Tidy, and removes the spares that are too many, or one if the log is idle. If a crash brings
-// a file back, it is a spare again.
+// trimSpares deletes spare files (future segments) to return their disk space. Tidy calls it. It deletes all beyond
+// maxSpares. Once the log has gone idleTidies calls without a new segment, it deletes one in each call, down to
+// idleSpares. The directory is not synced: if a crash brings a file back, it is a spare again.
 func (l *Log) trimSpares() error {
 	keep := l.maxSpares()
 	if l.tidies++; l.tidies > idleTidies {

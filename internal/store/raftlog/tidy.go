@@ -22,10 +22,10 @@ const (
 	movedBatchBytes = 1 << 20
 )
 
-// Tidy reclaims space. The log writer calls it when there is nothing to append. It empties the oldest segment if that
-// is worthwhile, only one in each call, so that the next Append waits little. It removes segments without live records
-// and spares that an idle log does not need, and writes an empty batch if the last batch is not known to be synced.
-// When nothing is left to do, a call costs nothing. Any error is final.
+// Tidy reclaims space. The log writer calls it when there is nothing to append, and now and then under load. It empties
+// the oldest segment if that is worthwhile, only one in each call, so that the next Append waits little. It removes
+// segments without live records and spares that an idle log does not need, and writes an empty batch if the last batch
+// is not known to be synced. When nothing is left to do, a call costs nothing. Any error is final.
 func (l *Log) Tidy() error {
 	if l.err != nil {
 		return l.err
@@ -37,6 +37,8 @@ func (l *Log) Tidy() error {
 	return l.tidy()
 }
 
+// tidy does one step of log compaction. If that is worthwhile, it copies the live records of the oldest needed segment
+// to the end of the log. It then removes the segments that are no longer needed.
 func (l *Log) tidy() error {
 	if l.worthMoving() {
 		if err := l.moveOldest(); err != nil {
@@ -59,7 +61,9 @@ func (l *Log) tidy() error {
 // firstLive returns the first segment with live records. Those before it can be removed without moving anything.
 func (l *Log) firstLive() *segment { return l.segmentOf(location{segment: uint32(l.oldestNeeded())}) }
 
-// worthMoving reports whether moveOldest should run.
+// worthMoving reports whether compaction should copy the live records out of the oldest needed segment: if few are left
+// in it, or if the whole log has grown too large. Segments are removed only oldest first, so a few live records there
+// keep all later segments on the disk.
 func (l *Log) worthMoving() bool {
 	s := l.firstLive()
 	if s.id == l.active().id {
@@ -68,7 +72,8 @@ func (l *Log) worthMoving() bool {
 	return s.live <= s.end/liveDivisor || l.oversized()
 }
 
-// oversized reports whether the log is much larger than its live records.
+// oversized reports whether the segment files are much larger than the records that are still needed. Compaction then
+// empties the oldest segment however full it is, which bounds the disk usage.
 func (l *Log) oversized() bool {
 	var live, size int64
 	for i := range l.segments {
@@ -78,9 +83,10 @@ func (l *Log) oversized() bool {
 	return size > oversizedFactor*live+oversizedSlack*l.opts.SegmentBytes
 }
 
-// moveOldest appends the live records of the first live segment again, in order. Then nothing in that segment is live,
-// and removeUnneeded can remove it after the next sync.
+// moveOldest compacts the log: it appends the live (still needed) records of the oldest needed segment again, in order.
+// Then nothing in that segment is live, and removeUnneeded can remove it after the next sync.
 func (l *Log) moveOldest() error {
+	// A copy: moving lowers the segment's live bytes, and a rollover may reallocate l.segments.
 	source := *l.firstLive()
 	l.appending.Add(source.live) // until Append or Tidy returns
 	name := segmentName(source.id)
@@ -113,7 +119,8 @@ func (l *Log) moveOldest() error {
 	return nil
 }
 
-// liveBlocks reports for each block of a segment whether it has live records.
+// liveBlocks reports for each block of a segment (a range of whole batches) whether it has a record that a replica
+// still needs. Compaction reads only those blocks from the disk.
 func (l *Log) liveBlocks(s *segment) []bool {
 	live := make([]bool, len(s.blockStarts))
 	mark := func(p location) {
@@ -142,7 +149,9 @@ type mover struct {
 	capacity int
 }
 
-// moveBatches moves the live records of the batches in data, which begins at offset of the source.
+// moveBatches copies the live (still needed) records of the batches in data to the end of the log. data was read from
+// offset of the segment that is being compacted. These batches were synced, so an invalid one is damage and never a
+// torn write.
 func (m *mover) moveBatches(data []byte, offset int) error {
 	for len(data) > 0 {
 		b, err := parseFirstBatch(data, offset, m.source)
@@ -157,8 +166,10 @@ func (m *mover) moveBatches(data []byte, offset int) error {
 	return nil
 }
 
-// moveBatch moves the live records of one batch of the source.
+// moveBatch decodes one batch of the segment that is being compacted, and copies its live (still needed) records to the
+// end of the log.
 func (m *mover) moveBatch(b batch) error {
+	// moveRun copies encoded entries directly from these bytes.
 	m.records = b.records
 	d := decoder{in: b.records}
 	base := b.offset + batchHeaderBytes
@@ -173,8 +184,9 @@ func (m *mover) moveBatch(b batch) error {
 	}
 }
 
-// moveRecord moves the live parts of m.rec. A record is live if the index has exactly its location. base is the offset
-// of the batch's records in the source.
+// moveRecord copies the live parts of the current record, m.rec, from the segment that is being compacted to the end of
+// the log, and points the in-memory index at the copy. A record is live only if the index has exactly its location:
+// otherwise a later record has replaced it. base is the offset of the batch's records in the source.
 func (m *mover) moveRecord(base int) error {
 	l, rec := m.log, &m.rec
 	r := l.replicas[rec.key]
@@ -196,6 +208,7 @@ func (m *mover) moveRecord(base int) error {
 		}
 		start := len(l.buf)
 		l.buf = appendSnapshot(l.buf, kindMoved, rec.key, rec.mark)
+		// Only the location changes. setSnapshot would also drop the replica's entries.
 		l.dropLive(r.snapshot)
 		r.snapshot = l.locationOf(start, len(l.buf))
 		l.addLive(r.snapshot)
@@ -205,7 +218,8 @@ func (m *mover) moveRecord(base int) error {
 	return nil
 }
 
-// moveEntries moves each contiguous run of live entries in m.rec.
+// moveEntries copies the live Raft entries of the current record, m.rec, to the end of the log, for compaction. A
+// record holds consecutive indexes, so each contiguous run of live entries becomes a record of its own.
 func (m *mover) moveEntries(r *replicaState, base int) error {
 	rec := &m.rec
 	live := func(i int) bool {
@@ -213,6 +227,7 @@ func (m *mover) moveEntries(r *replicaState, base int) error {
 		if index < r.first || index >= r.first+katakv.Index(len(r.entries)) {
 			return false
 		}
+		// The index alone is not enough: Raft may have overwritten this entry with another one at the same index.
 		p := r.entries[index-r.first]
 		return uint64(p.segment) == m.source && p.offset == uint32(base+rec.entries[i].start)
 	}
@@ -232,7 +247,8 @@ func (m *mover) moveEntries(r *replicaState, base int) error {
 	return nil
 }
 
-// moveRun moves the entries [i, end) of m.rec as one record. Their encoded bytes are contiguous.
+// moveRun appends the entries [i, end) of the current record, m.rec, to the log as one moved record, and points the
+// in-memory index at the copies. Their encoded bytes are contiguous, so they are copied without being encoded again.
 func (m *mover) moveRun(r *replicaState, base, i, end int) error {
 	l, rec := m.log, &m.rec
 	raw := m.records[rec.entries[i].start:rec.entries[end-1].end]
@@ -241,6 +257,7 @@ func (m *mover) moveRun(r *replicaState, base, i, end int) error {
 	}
 	first := rec.first + katakv.Index(i)
 	l.buf = appendEntriesHead(l.buf, kindMoved, rec.key, first, end-i)
+	// shift converts an offset in the source's batch to one in the new batch.
 	shift := len(l.buf) - rec.entries[i].start
 	l.buf = append(l.buf, raw...)
 	for j, e := range rec.entries[i:end] {
@@ -252,7 +269,9 @@ func (m *mover) moveRun(r *replicaState, base, i, end int) error {
 	return nil
 }
 
-// reserve reserves space for a record with size bytes besides its head, in a new batch if necessary.
+// reserve makes sure that the batch of moved records has space for one more record, with size bytes besides its header.
+// It writes a full batch and starts a new one if necessary. It must precede the encoding, because starting a batch may
+// roll over to a new segment, which changes the record's location.
 func (m *mover) reserve(size int) error {
 	size += maxRecordHeadBytes
 	if m.started && size > m.capacity {

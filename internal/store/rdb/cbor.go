@@ -24,9 +24,12 @@ const (
 	cborSimple
 )
 
-// head takes the beginning of an item. width is the number of bytes in which the argument follows the first one.
+// head reads the header of a CBOR item: its major type, and its argument, which is a value, a length or a tag. width is
+// the number of bytes in which the argument follows the first byte, or 0 if that byte holds it.
 func (d *cborDecoder) head() (major byte, argument, width uint64) {
 	first := d.byte()
+	// The low five bits are the argument up to 23. 24 to 27 announce 1, 2, 4 or 8 bytes. Higher values are reserved or
+	// mean an indefinite length, which RedisJSON does not write.
 	switch major, argument = first>>5, uint64(first&31); {
 	case argument >= 28:
 		d.failed = true
@@ -37,7 +40,7 @@ func (d *cborDecoder) head() (major byte, argument, width uint64) {
 	return major, argument, width
 }
 
-// content takes an item that must be cborBytes or cborText, as given.
+// content reads an item that must be of the major type want, cborBytes or cborText, and returns its bytes.
 func (d *cborDecoder) content(want byte) []byte {
 	major, n, _ := d.head()
 	d.failed = d.failed || major != want
@@ -46,6 +49,9 @@ func (d *cborDecoder) content(want byte) []byte {
 
 var cborLiterals = map[uint64]string{20: "false", 21: "true", 22: "null"}
 
+// appendItem reads one CBOR item with all that it contains, and appends it to out as JSON text. Redis 8.8 saves JSON
+// documents as CBOR in RDB files and DUMP payloads. depth is the current nesting. An item that JSON cannot express
+// makes the decoder fail.
 func (d *cborDecoder) appendItem(out []byte, depth int) []byte {
 	switch major, n, width := d.head(); {
 	case major == cborUnsigned:
@@ -81,6 +87,8 @@ var typedWidths = map[uint64]uint64{
 
 var precisions = [...]value.Precision{2: value.Float16, 4: value.Float32, 8: value.Float64}
 
+// appendTypedArray reads a CBOR typed array (RFC 8746), in which RedisJSON packs numbers of one type, and appends it to
+// out as a JSON array. tag gives the type and the width of the elements.
 func (d *cborDecoder) appendTypedArray(out []byte, tag uint64, depth int) []byte {
 	numbers, width := decoder{data: d.content(cborBytes)}, typedWidths[tag]
 	size := uint64(len(numbers.data))
@@ -90,8 +98,10 @@ func (d *cborDecoder) appendTypedArray(out []byte, tag uint64, depth int) []byte
 		case tag < tagInt8:
 			return strconv.AppendUint(out, n, 10)
 		case tag < tagFloat16:
+			// The two shifts extend the sign.
 			return strconv.AppendInt(out, int64(n)<<(64-8*width)>>(64-8*width), 10)
 		case tag == tagBFloat16:
+			// A bfloat16 is the upper half of a float32.
 			return d.appendFloat(out, floatOf(n<<16, 4), value.BFloat16)
 		default:
 			return d.appendFloat(out, floatOf(n, width), precisions[width])
@@ -107,6 +117,7 @@ func floatOf(bits, width uint64) float64 {
 	case 4:
 		return float64(math.Float32frombits(uint32(bits)))
 	}
-	// Move the sign, exponent and fraction to their places in a double, then correct the exponent's bias.
+	// Go has no half-precision type. Move the sign, exponent and fraction to their places in a double, then correct the
+	// exponent's bias from 15 to 1023.
 	return math.Ldexp(math.Float64frombits(bits&0x8000<<48|bits&0x7fff<<42), 1023-15)
 }

@@ -59,7 +59,9 @@ func (d *decoder) beginItems(elements uint64) {
 	}
 }
 
-// nextItem reports whether another item belongs to the current chunk.
+// nextItem reports whether the caller should read another item of a collection, and counts it as read. It returns false
+// at the end of the collection, after an error, and when the current chunk is full. The next record then continues with
+// the remaining items.
 func (d *decoder) nextItem() bool {
 	if d.failed || d.items.left == 0 || d.chunkIsFull() && !d.tooLong { // a value that is skipped is skipped to its end
 		return false
@@ -110,7 +112,8 @@ type LongStream struct {
 
 var errStreamChanged = errors.New("the entries of a stream could not be read a second time")
 
-// Each calls visit for the entries in order, until it returns false. It may be called repeatedly.
+// Each reads the stream's entries from the RDB file again, one listpack at a time, and calls visit for each in order,
+// until it returns false. So a large stream is never in memory as a whole. Each may be called repeatedly.
 func (l *LongStream) Each(visit func(Entry) bool) error {
 	in := &source{in: io.NewSectionReader(l.nodes, 0, l.nodes.Size())}
 	d := decoder{source: in, maxBytes: math.MaxInt32, maxUnpacked: maxUnpackedBytes}

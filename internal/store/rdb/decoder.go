@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// decoder takes values from the front of data. After an error, failed is set and all results are empty. A string that
-// is too long is skipped and empty, and sets tooLong.
+// decoder reads RDB data from the front of data. After an error, failed is set and all results are empty, so callers
+// check it only at the end. A string that is too long is skipped and empty, and sets tooLong.
 type decoder struct {
 	modules bool // decode the values of all modules, not only documents
 	data    []byte
@@ -29,6 +29,8 @@ type decoder struct {
 	items items
 }
 
+// take consumes the next n bytes and returns them without copying. It reads more of the file if there is one. If the
+// input ends earlier, it sets d.failed and returns nil.
 func (d *decoder) take(n uint64) []byte {
 	if n > uint64(len(d.data)) && (d.source == nil || !d.fill(n)) {
 		d.failed, d.data = true, nil
@@ -39,7 +41,7 @@ func (d *decoder) take(n uint64) []byte {
 	return taken
 }
 
-// skip takes n bytes without keeping them in memory.
+// skip consumes n bytes, one block at a time, so that they are never all in memory.
 func (d *decoder) skip(n uint64) {
 	for n > 0 && !d.failed {
 		chunk := min(n, blockBytes)
@@ -48,7 +50,8 @@ func (d *decoder) skip(n uint64) {
 	}
 }
 
-// number reads an integer of up to 8 bytes.
+// number reads an unsigned integer of a fixed width, up to 8 bytes, in the given byte order. It returns 0 if the input
+// ends.
 func (d *decoder) number(bytes uint64, order binary.ByteOrder) uint64 {
 	var buffer [8]byte
 	if order == binary.ByteOrder(binary.BigEndian) {
@@ -61,7 +64,9 @@ func (d *decoder) number(bytes uint64, order binary.ByteOrder) uint64 {
 
 func (d *decoder) byte() byte { return byte(d.number(1, binary.LittleEndian)) }
 
-// length reads a length. If there is a special encoding instead, such as a number, it returns that.
+// length reads a length in RDB's variable-length encoding: the top two bits of the first byte select 6 bits, 14 bits or
+// a longer form. If that byte instead announces a string that is stored as an integer or compressed, length returns the
+// byte as special.
 func (d *decoder) length() (n uint64, special byte) {
 	first := d.byte()
 	switch {
@@ -87,7 +92,8 @@ func (d *decoder) integer() uint64 {
 	return n
 }
 
-// count reads a number of elements, each of which takes at least one byte.
+// count reads the number of elements that follow. Each takes at least one byte, so for a DUMP payload it rejects a
+// count above the remaining bytes, before a caller loops over it. The remaining size of a file is unknown.
 func (d *decoder) count() uint64 {
 	n := d.integer()
 	if d.source == nil && n > uint64(len(d.data)) {
@@ -97,7 +103,8 @@ func (d *decoder) count() uint64 {
 	return n
 }
 
-// countOf reads how often the value repeats some elements. If there are too many in all, it fails before they are read.
+// countOf reads the number of items in a collection. Each item has the given number of elements, such as two for a
+// field and its value. If the total would exceed d.maxElements, it fails before any is read.
 func (d *decoder) countOf(elements uint64) uint64 {
 	n := d.count()
 	if d.maxElements > 0 && n > uint64(d.maxElements-d.elements)/elements {
@@ -107,7 +114,8 @@ func (d *decoder) countOf(elements uint64) uint64 {
 	return n
 }
 
-// countElements adds elements of the value. If there are too many, it fails.
+// countElements counts n more decoded elements toward d.maxElements, and fails the decoder beyond that limit. The limit
+// keeps a small RESTORE payload from taking much memory. Zero means no limit.
 func (d *decoder) countElements(n uint64) {
 	if d.maxElements == 0 {
 		return
@@ -127,6 +135,9 @@ func (d *decoder) text() []byte {
 	return d.textUpTo(d.maxBytes)
 }
 
+// textUpTo reads an RDB string, which is stored as plain bytes, as an integer or compressed. A string longer than
+// maxBytes is skipped, and sets d.tooLong instead of d.failed, so that the reader of a file can continue with the next
+// key.
 func (d *decoder) textUpTo(maxBytes int) []byte {
 	n, special := d.length()
 	switch special {
@@ -147,6 +158,9 @@ func (d *decoder) textUpTo(maxBytes int) []byte {
 	return d.take(n)
 }
 
+// compressed reads an LZF-compressed string: its compressed length, its original length and its data. It skips the
+// string and sets d.tooLong if the result would exceed maxBytes, or all strings of the value together d.maxUnpacked.
+// Both are checked before decompressing, since a few bytes can expand to very many.
 func (d *decoder) compressed(maxBytes int) []byte {
 	packed, special := d.length()
 	size, also := d.length()
@@ -154,6 +168,7 @@ func (d *decoder) compressed(maxBytes int) []byte {
 	if d.failed {
 		return nil
 	}
+	// size is untrusted: the minimum keeps the sum from overflowing.
 	d.unpacked += min(size, d.maxUnpacked+1)
 	if size > uint64(maxBytes) || d.unpacked > d.maxUnpacked {
 		d.skip(packed)

@@ -27,7 +27,7 @@ const maxDocumentDepth = 1024
 // NewDocument returns the complete Encoder of a JSON text.
 func NewDocument(text []byte) *Encoder { return NewModule(DocumentModule, documentText, text) }
 
-// HoldsDocument reports whether a payload announces a JSON document.
+// HoldsDocument reports whether the first bytes of a DUMP payload announce a JSON document.
 func HoldsDocument(payload []byte) bool {
 	if len(payload) == 0 || payload[0] != formModule {
 		return false
@@ -45,7 +45,9 @@ func HoldsBinaryDocument(payload []byte) bool {
 	return version > documentText
 }
 
-// document takes what follows the id of the module, through the end mark.
+// document reads a JSON document that RedisJSON or valkey-json has saved, from after the module id through the end
+// mark. It converts every known encoding version to JSON text. An unknown encoding is skipped and returns an error, so
+// that the rest of a file stays readable.
 func (d *decoder) document(version int) (Value, *katakv.Error) {
 	var text []byte
 	known := true
@@ -61,6 +63,7 @@ func (d *decoder) document(version int) (Value, *katakv.Error) {
 	default:
 		known = false
 	}
+	// Saved here and restored below, because skipModuleValue clears d.tooLong.
 	tooLong := d.tooLong || d.isLong(text)
 	if version == documentText {
 		d.expect(moduleEnd)
@@ -74,7 +77,8 @@ func (d *decoder) document(version int) (Value, *katakv.Error) {
 	return Value{Type: ModuleType, Module: DocumentModule, ModuleVersion: documentText, Elements: [][]byte{text}}, nil
 }
 
-// expect takes the number that announces a module's next value, and fails if that is of another kind.
+// expect reads the tag that precedes each value of a module, and fails the decoder unless it is kind. It returns d, so
+// that the call that reads the value can be chained.
 func (d *decoder) expect(kind uint64) *decoder {
 	if d.integer() != kind {
 		d.failed = true
@@ -94,7 +98,9 @@ const (
 	nodeMember
 )
 
-// appendNode converts a node of a documentTree to JSON.
+// appendNode reads one node of a document that RedisJSON 1 has saved as a tree, with all its children, and appends it
+// to out as JSON text. depth is the current nesting. Redis writes a type tag before each value of a module, which the
+// calls of expect consume.
 func (d *decoder) appendNode(out []byte, depth int) []byte {
 	switch kind := d.expect(moduleUnsigned).integer(); kind {
 	case nodeNull:
@@ -120,7 +126,9 @@ func (d *decoder) appendNode(out []byte, depth int) []byte {
 	return out
 }
 
-// appendContainer appends n items between two brackets. It stops early if the text is too long.
+// appendContainer appends a JSON array or object: n comma-separated items, each decoded by item, between the two
+// characters of brackets. It fails the decoder at maxDocumentDepth, which bounds the recursion. It stops early once the
+// text exceeds d.maxBytes, since the document is rejected then.
 func (d *decoder) appendContainer(
 	out []byte, brackets string, n uint64, depth int, item func(out []byte, depth int) []byte,
 ) []byte {
@@ -137,7 +145,8 @@ func (d *decoder) appendContainer(
 
 func appendQuoted(out, text []byte) []byte { return append(out, value.Quote(text)...) }
 
-// appendFloat appends a number with the digits that its precision needs, as JSON.GET does.
+// appendFloat appends f as a JSON number, with the digits that its stored precision p needs, as JSON.GET does. It fails
+// the decoder for NaN and infinities, which JSON lacks.
 func (d *decoder) appendFloat(out []byte, f float64, p value.Precision) []byte {
 	switch {
 	case math.IsNaN(f) || math.IsInf(f, 0):

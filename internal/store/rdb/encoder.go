@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Encoder writes a value in the form that the oldest versions of Redis read. The caller adds as many elements as it has
-// announced.
+// Encoder builds a DUMP payload, in the encoding that the oldest versions of Redis read. The caller adds exactly as
+// many elements as it has announced to the constructor.
 type Encoder struct {
 	data []byte
 	// firstExpiry is the earliest expiry of a field.
@@ -50,7 +50,8 @@ func (e *Encoder) Score(score float64) {
 	e.data = binary.LittleEndian.AppendUint64(e.data, math.Float64bits(score))
 }
 
-// Expiry adds when the next field expires; 0 means never.
+// Expiry adds the expiry time of the next hash field, in milliseconds since 1970; 0 means never. Redis stores it as the
+// distance from the hash's first expiry plus one, which keeps 0 free for never.
 func (e *Encoder) Expiry(at int64) {
 	after := uint64(0)
 	if at != 0 {
@@ -59,7 +60,8 @@ func (e *Encoder) Expiry(at int64) {
 	e.data = appendLength(e.data, after)
 }
 
-// Payload returns what DUMP answers. Nothing may be added afterwards.
+// Payload returns the reply of DUMP: the value, an RDB version and a checksum. The version is the lowest that has the
+// value's encoding, because Redis rejects versions above its own. Nothing may be added afterwards.
 func (e *Encoder) Payload() []byte {
 	version, later := laterVersions[e.data[0]]
 	if !later {
@@ -76,6 +78,8 @@ const (
 	maxNumberText                  int = 11 // of the longest number that is written as one
 )
 
+// appendText appends an RDB string. Like Redis, it stores the text of an integer of up to 32 bits as that integer,
+// which is shorter. It never compresses.
 func appendText(dst, text []byte) []byte {
 	n, ok := int64(0), false
 	if len(text) <= maxNumberText {
@@ -92,6 +96,8 @@ func appendText(dst, text []byte) []byte {
 	return append(appendLength(dst, uint64(len(text))), text...)
 }
 
+// appendLength appends n in RDB's variable-length encoding, in the shortest form: 6 or 14 bits after a prefix of two
+// bits, or a marker byte and 32 or 64 bits.
 func appendLength(dst []byte, n uint64) []byte {
 	switch {
 	case n < 1<<6:
@@ -108,7 +114,8 @@ func appendLength(dst []byte, n uint64) []byte {
 // maxIntBytes is the length of the longest int64, with its sign.
 const maxIntBytes = 20
 
-// parseInt parses an integer that is written as Redis would write it, so that it can be stored as a number.
+// parseInt parses a decimal integer in canonical form. It rejects texts such as "007" and "+7": a string may be stored
+// as a number only if formatting that number gives the same bytes back.
 func parseInt(text []byte) (int64, bool) {
 	if len(text) == 0 || len(text) > maxIntBytes || text[0] != '-' && (text[0] < '0' || text[0] > '9') {
 		return 0, false

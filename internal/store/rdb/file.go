@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// A file has a head, records and an end. Records begin with a byte that says what follows:
+// A file has a header, records and an end. Records begin with a byte that says what follows:
 //
 //	+----------------------------+         +------+-----+---------------+       +------+----------------+
 //	| "REDIS", version, 4 digits |   then  | form | key | value         |  ...  | 0xff | CRC-64 of all  |
 //	| "VALKEY", version, 3 digits|         | 1 B  |     |               |       |      | before, or 0   |
 //	+----------------------------+         +------+-----+---------------+       +------+----------------+
 //
-// Between them, and before the key that they are about, stand the records below. Sources: rdb.h and rdb.c of Valkey;
+// The records below come between the keys, each before any key that it describes. Sources: rdb.h and rdb.c of Valkey;
 // for what Redis has added since 8.0, other programs that read its files.
 const (
 	// Valkey has other records with the first three numbers.
@@ -82,14 +82,16 @@ type Reader struct {
 	version  uint16
 	database int
 	info     map[string]string
-	// lost says what of the latest value is not kept, until it is returned as a record of its own.
+	// lost describes what was dropped from the latest value. Next returns it as a record of its own.
 	lost string
 	err  error
 	// chunks is nil unless the reader divides large values.
 	chunks *chunkReader
 }
 
-// NewReader reads the head of a file from in. Values with a string of more than maxBytes are skipped.
+// NewReader reads the header of an RDB file of Redis or Valkey from in, and returns a reader of its keys. Values with a
+// string of more than maxBytes are skipped. It returns [ErrAOF] if the input looks like part of an append-only file
+// instead.
 func NewReader(in io.Reader, maxBytes int) (*Reader, error) {
 	r := &Reader{info: map[string]string{}}
 	r.d = decoder{source: &source{in: in}, maxBytes: maxBytes, maxUnpacked: maxUnpackedBytes}
@@ -130,12 +132,17 @@ func (r *Reader) Next() (*Record, error) {
 	return record, nil
 }
 
+// next decodes the next record of an RDB file for [Reader.Next]: a key, a function library or a module's data. Metadata
+// on the way, such as the database number or the key's expiry, is applied and not returned. It returns io.EOF at the
+// end of the file.
 func (r *Reader) next() (*Record, error) {
 	d, record := &r.d, &Record{Skipped: r.lost}
+	// A part of the previous value was dropped. A record without a key reports that.
 	if r.lost != "" {
 		r.lost = ""
 		return record, nil
 	}
+	// The previous record was one chunk of a large collection, and the file continues with its next item.
 	if d.items.left > 0 {
 		d.tooLong, d.unpacked = false, 0
 		*record = r.chunks.key
@@ -174,8 +181,9 @@ func (r *Reader) next() (*Record, error) {
 	}
 }
 
-// about reads a record that holds no key, but says something of the file, the database or the next key, such as when
-// that expires.
+// about reads a metadata record of an RDB file, which describes the file, the database or the next key. It keeps
+// the database number, the next key's expiry (in record), hash templates and the file's properties. It skips the
+// others, such as size hints and LRU data. An unknown kind is an error, because its length is unknown.
 func (r *Reader) about(kind byte, record *Record) error {
 	d := &r.d
 	switch {
@@ -222,7 +230,7 @@ func (r *Reader) unknown(kind byte) error {
 	return fmt.Errorf("byte %d of the RDB file: %s", r.d.position(), r.d.unsupported(what).Message)
 }
 
-// key takes a key and its value, of the form with this number.
+// key reads a key and its value into record. form is the RDB type byte that preceded the key.
 func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	d := &r.d
 	record.Database, record.Key = r.database, d.textUpTo(math.MaxInt32)
@@ -232,7 +240,9 @@ func (r *Reader) key(form byte, record *Record) (*Record, error) {
 	return r.value(form, record)
 }
 
-// value takes the value of a key, or its next chunk.
+// value reads the value of a key from an RDB file into record, or the value's next chunk. form is its RDB type byte. A
+// value that is too long, empty or unsupported only sets [Record.Skipped], if the decoder could read past it. Otherwise
+// the position of the next key is unknown, and value returns an error.
 func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	d := &r.d
 	r.beginChunk(form, record)
@@ -261,7 +271,8 @@ func (r *Reader) value(form byte, record *Record) (*Record, error) {
 	return record, nil
 }
 
-// damage returns an error if the decoder has failed at what.
+// damage returns nil unless the decoder has failed. Its error then distinguishes a truncated file, a read error
+// and malformed data. what names the part of the RDB file that was being read.
 func (r *Reader) damage(what string) error {
 	s := r.d.source
 	switch {
@@ -275,10 +286,12 @@ func (r *Reader) damage(what string) error {
 	return fmt.Errorf("the RDB file is damaged: %s before byte %d is malformed", what, r.d.position())
 }
 
-// end takes the checksum. Redis writes zero if it is switched off.
+// end verifies the checksum at the end of an RDB file, and returns io.EOF if all is well. A stored checksum of zero
+// means that Redis had checksums switched off.
 func (r *Reader) end() error {
 	d := &r.d
 	if r.version >= firstSummed {
+		// Computed first, because the checksum does not cover its own bytes.
 		want := d.sum()
 		got := d.number(8, binary.LittleEndian)
 		if err := r.damage("its checksum"); err != nil {
@@ -288,6 +301,7 @@ func (r *Reader) end() error {
 			return fmt.Errorf("the RDB file is damaged: checksum mismatch: stored %x, computed %x", got, want)
 		}
 	}
+	// More data may be the commands of an AOF, which would be lost silently. A chunk reader leaves them to its caller.
 	if r.chunks == nil && d.fill(1) {
 		return fmt.Errorf("the RDB file goes on after its end, at byte %d: if it is an AOF, "+
 			"give it a name that ends in .aof", d.position())

@@ -13,8 +13,8 @@ import (
 // form is one RDB encoding of a collection type.
 type form struct {
 	of Type
-	// read takes all elements: those of a list or a set, each field of a hash and its value, each member of a sorted
-	// set and its score.
+	// read decodes all elements: those of a list or a set, each field of a hash and its value, each member
+	// of a sorted set and its score.
 	read func(d *decoder) [][]byte
 	// expires means that read returns a third element after each field and value of a hash: the field's expiry time as
 	// decimal text, in milliseconds since 1970; 0 means never.
@@ -83,7 +83,9 @@ var unreadForms = map[byte]string{
 	6: "value of a module", formArray: "value of the array type",
 }
 
-// formOf returns the form of a collection, by its number and an RDB version.
+// formOf returns the collection type and the read function for an RDB type byte, or an error if the type is unsupported
+// or invalid. It needs the RDB version, because Redis and Valkey assign the numbers from firstDivergentForm on
+// differently, and only the version shows which of them wrote the data.
 func (d *decoder) formOf(number byte, version uint16) (form, *katakv.Error) {
 	divergent := number >= firstDivergentForm && version >= valkeyVersion
 	known, ok := forms[number]
@@ -110,7 +112,9 @@ func (d *decoder) unsupported(what string) *katakv.Error {
 
 func (d *decoder) isLong(text []byte) bool { return len(text) > d.maxBytes }
 
-// value takes a value of the form with this number, as an RDB version writes it.
+// value decodes one value of any type, from a DUMP payload or an RDB file. number is its RDB type byte, and version the
+// RDB version, which distinguishes Redis's type numbers from Valkey's. It returns an error if the value is unsupported,
+// malformed, an empty collection, or over the decoder's limits.
 func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error) {
 	wrong, streamVersion := false, streamVersions[number]
 	switch {
@@ -129,11 +133,13 @@ func (d *decoder) value(number byte, version uint16) (v Value, err *katakv.Error
 			return v, err
 		}
 		v.Type, v.Elements = form.of, form.read(d)
+		// Elements that come from a packed string, such as a listpack, have not been checked against maxBytes yet.
 		d.tooLong = d.tooLong || slices.ContainsFunc(v.Elements, d.isLong)
 		wrong = len(v.Elements) == 0 || form.expires && !v.extractFieldExpiries() ||
 			len(v.Elements)%elementsTogether[v.Type] != 0
 	}
 	switch {
+	// The limits come first: exceeding one can also make the value look malformed.
 	case d.tooMany:
 		return v, katakv.Errorf(katakv.CodeTooLarge, "the payload holds more than %d elements: write them with "+
 			"several commands, as katakv import does", d.maxElements)
@@ -157,6 +163,8 @@ func texts(n uint64) func(d *decoder) [][]byte {
 	}
 }
 
+// scored returns the reader for a sorted set that is stored as a count followed by members, each with its score. score
+// decodes one score to text: old encodings store it as text, newer ones as a binary double.
 func scored(score func(d *decoder) []byte) func(d *decoder) [][]byte {
 	return func(d *decoder) (elements [][]byte) {
 		for d.beginItems(2); d.nextItem(); {
@@ -168,7 +176,8 @@ func scored(score func(d *decoder) []byte) func(d *decoder) [][]byte {
 	}
 }
 
-// scoreText takes a score as old versions of Redis wrote it.
+// scoreText reads the score of a sorted set's member as old versions of Redis wrote it: a length byte and decimal text.
+// The lengths 253 to 255 stand for NaN and the infinities.
 func (d *decoder) scoreText() []byte {
 	switch n := d.number(1, binary.BigEndian); n {
 	case 253:
@@ -186,13 +195,16 @@ func (d *decoder) score() []byte {
 	return strconv.AppendFloat(nil, math.Float64frombits(d.number(8, binary.LittleEndian)), 'g', -1, 64)
 }
 
-// packed reads one string that holds all elements.
+// packed returns the reader for a collection that Redis stores as one RDB string with all elements in it, such as a
+// listpack, ziplist or intset. read decodes the contents of that string.
 func packed(read func(d *packedDecoder) [][]byte) func(d *decoder) [][]byte {
 	return func(d *decoder) [][]byte {
+		// maxBytes limits each element, not the string that holds them all.
 		text := d.textUpTo(math.MaxInt32)
 		if d.tooLong {
 			return nil
 		}
+		// The inner decoder continues the count of elements, so that the limit applies to the whole value.
 		p := packedDecoder{decoder{data: text, elements: d.elements, maxElements: d.maxElements}}
 		elements := read(&p)
 		d.failed, d.tooMany, d.elements = d.failed || p.failed, d.tooMany || p.tooMany, p.elements

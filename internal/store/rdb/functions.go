@@ -19,7 +19,8 @@ func SealFunctions(sources []string) []byte {
 	return Seal(data, functionsVersion)
 }
 
-// ParseFunctions returns the sources of the libraries in a result of FUNCTION DUMP. None may be longer than maxBytes.
+// ParseFunctions returns the sources of the function libraries in a payload of FUNCTION DUMP, for FUNCTION RESTORE. It
+// fails if the checksum is wrong, a record is no library, or a source is longer than maxBytes.
 func ParseFunctions(payload []byte, maxBytes int) (sources []string, err *katakv.Error) {
 	data, _, err := unseal(payload)
 	if err != nil {

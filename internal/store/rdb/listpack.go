@@ -8,7 +8,8 @@ import (
 // EmptyListpackBytes is the size of a listpack without elements.
 const EmptyListpackBytes = listpackHeadBytes + 1
 
-// ListpackBytes returns the size of an element in a listpack.
+// ListpackBytes returns how many bytes an element would take in a listpack, Redis's compact encoding of small
+// collections. That includes its trailing length, and the text of an integer is stored as a number.
 func ListpackBytes(element []byte) int {
 	size := 0
 	if n, ok := parseInt(element); ok {
@@ -19,7 +20,8 @@ func ListpackBytes(element []byte) int {
 	return size + backLengthBytes(size)
 }
 
-// integerBytes returns the size of a number in a listpack, without the back-length.
+// integerBytes returns the size of an integer in a Redis listpack, with its encoding byte but without the trailing
+// length. The two shortest encodings keep 7 and 13 bits of the value, beginning in the encoding byte.
 func integerBytes(n int64) int {
 	switch {
 	case n >= 0 && n < 1<<7:
@@ -36,7 +38,8 @@ func integerBytes(n int64) int {
 	return 9
 }
 
-// listpackTextHead returns how many bytes stand before a text of this length in a listpack.
+// listpackTextHead returns the size of the header that precedes a string of this length in a Redis listpack. The header
+// holds a length of 6, 12 or 32 bits.
 func listpackTextHead(length int) int {
 	switch {
 	case length < 1<<6:
@@ -55,7 +58,8 @@ type listpackWriter struct {
 
 func newListpack() *listpackWriter { return &listpackWriter{data: make([]byte, listpackHeadBytes)} }
 
-// text adds an element. Like Redis it writes one that is a number as such.
+// text appends a string element to the listpack: a header with a length of 6, 12 or 32 bits, the bytes, and the
+// trailing length. Like Redis, it stores the text of an integer as a number.
 func (w *listpackWriter) text(text []byte) {
 	if n, ok := parseInt(text); ok {
 		w.integer(n)
@@ -74,6 +78,8 @@ func (w *listpackWriter) text(text []byte) {
 	w.end(listpackTextHead(n) + n)
 }
 
+// integer appends an integer element to the listpack, in the shortest of Redis's encodings: 7 or 13 bits that begin in
+// the encoding byte, or an encoding byte followed by 16, 24, 32 or 64 bits.
 func (w *listpackWriter) integer(n int64) {
 	size := integerBytes(n)
 	switch size {
@@ -84,12 +90,13 @@ func (w *listpackWriter) integer(n int64) {
 	default:
 		kind := map[int]byte{3: 0xf1, 4: 0xf2, 5: 0xf3, 9: 0xf4}[size]
 		w.data = binary.LittleEndian.AppendUint64(append(w.data, kind), uint64(n))
+		// Nine bytes were appended. The number is little endian, so cutting the end leaves the narrower integer.
 		w.data = w.data[:len(w.data)-9+size]
 	}
 	w.end(size)
 }
 
-// end ends an element of this size.
+// end completes an element of size bytes with its back-length, by which Redis walks a listpack backward.
 func (w *listpackWriter) end(size int) {
 	w.data = appendBackLength(w.data, size, backLengthBytes(size))
 	w.elements++
@@ -103,8 +110,9 @@ func (w *listpackWriter) bytes() []byte {
 	return w.data
 }
 
-// backLengthBytes returns how long the back-length of an element of so many bytes is. From two bytes on, Redis takes
-// another one already for the largest number that would fit.
+// backLengthBytes returns the size of the back-length of a listpack element of size bytes. The back-length follows the
+// element and repeats its size, 7 bits in each byte, so that Redis can walk backward. From two bytes on, Redis adds a
+// byte already for the largest size that would still fit, hence the -1.
 func backLengthBytes(size int) int {
 	if size < 1<<7 {
 		return 1
@@ -116,8 +124,9 @@ func backLengthBytes(size int) int {
 	return n
 }
 
-// appendBackLength appends a back-length of so many bytes. All but the first are marked, since it is read from its end
-// on.
+// appendBackLength appends the size of a listpack element in the given number of bytes, 7 bits in each, the highest
+// first. Redis reads this back-length from its last byte backward, so the top bit means that another byte precedes, and
+// is set in all but the first.
 func appendBackLength(dst []byte, size, bytes int) []byte {
 	last := bytes - 1
 	for n := last; n >= 0; n-- {

@@ -32,6 +32,7 @@ func decompressLZF(data []byte, size int) ([]byte, bool) {
 		if n += 2; from < 0 || len(value)+n > size {
 			return nil, false
 		}
+		// Byte by byte, because the source may overlap the bytes that this reference produces.
 		for i := range n {
 			value = append(value, value[from+i])
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// What modules store is a sequence of values, each after a number that says of which kind it is.
+// A Redis module stores a sequence of values, each after a tag that gives its kind.
 const (
 	moduleEnd = iota
 	moduleSigned
@@ -18,7 +18,8 @@ const (
 	moduleText
 )
 
-// skipModuleValue takes all values up to the end mark.
+// skipModuleValue reads past the data of a Redis module, through its end mark. Each value in it has a type tag, so this
+// needs no knowledge of the module.
 func (d *decoder) skipModuleValue() {
 	for !d.failed {
 		kind := d.integer()
@@ -29,7 +30,7 @@ func (d *decoder) skipModuleValue() {
 	}
 }
 
-// skipModuleField takes one value whose kind was taken.
+// skipModuleField reads past one value in the data of a Redis module. The caller has read its type tag, kind.
 func (d *decoder) skipModuleField(kind uint64) {
 	switch kind {
 	case moduleEnd:
@@ -40,6 +41,7 @@ func (d *decoder) skipModuleField(kind uint64) {
 	case moduleDouble:
 		d.take(8)
 	case moduleText:
+		// A limit of 0 skips the string without keeping it. That sets tooLong, which is no error here.
 		d.textUpTo(0)
 		d.tooLong = false
 	default:
@@ -50,7 +52,8 @@ func (d *decoder) skipModuleField(kind uint64) {
 // moduleLetters are those of the names of modules' types, of six bits each.
 const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
-// moduleID takes the name of a module's type, nine letters, and the version of its format, ten bits.
+// moduleID reads the 64-bit id of a Redis module's data type. It returns the type's name, which is nine letters of six
+// bits each, and the encoding version, which is the low ten bits.
 func (d *decoder) moduleID() (string, int) {
 	id := d.integer()
 	name := make([]byte, 9)
@@ -60,7 +63,8 @@ func (d *decoder) moduleID() (string, int) {
 	return string(name), int(id & (1<<10 - 1))
 }
 
-// NewModule returns the complete Encoder of a module's value that consists of strings. name has nine letters.
+// NewModule returns an Encoder with the whole value of a Redis module's data type, for DUMP. The value consists of the
+// strings texts. name has nine letters, which form the type's 64-bit id together with version, at six bits each.
 func NewModule(name string, version int, texts ...[]byte) *Encoder {
 	id := uint64(version)
 	for i := range 9 {
@@ -80,7 +84,9 @@ func ParseModule(payload []byte, maxBytes, maxElements int) (Value, *katakv.Erro
 	})
 }
 
-// moduleValue takes the value of a module. If that is unsupported, it is skipped.
+// moduleValue reads a value of a Redis module's data type. JSON documents are always decoded. Other types are decoded
+// only if d.modules is set, and must consist of strings. Without d.modules they are skipped and return an error, so
+// that the reader of a file can continue with the next key.
 func (d *decoder) moduleValue() (Value, *katakv.Error) {
 	v := Value{Type: ModuleType}
 	switch v.Module, v.ModuleVersion = d.moduleID(); {
@@ -97,7 +103,8 @@ func (d *decoder) moduleValue() (Value, *katakv.Error) {
 	return v, nil
 }
 
-// libraryName returns the name in the first line of a library of functions, such as "#!lua name=mylib".
+// libraryName returns the name in the first line of a function library, such as "#!lua name=mylib", for use in a
+// message: quoted, cut to 100 characters and after a space. It returns "" if there is no name.
 func libraryName(code []byte) string {
 	line, _, _ := bytes.Cut(code, []byte("\n"))
 	_, name, found := bytes.Cut(line, []byte("name="))

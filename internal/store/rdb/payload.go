@@ -75,7 +75,8 @@ func ParseUpTo(payload []byte, maxBytes, maxElements int) (Value, *katakv.Error)
 	return parse(payload, decoder{maxBytes: maxBytes, maxUnpacked: katakv.MaxValueBytes, maxElements: maxElements})
 }
 
-// parse decodes a payload within the limits of d.
+// parse verifies the checksum of a DUMP payload and decodes its value, within the limits that are set in d. Unlike the
+// reader of a file, it rejects a stream that it could decode only in part.
 func parse(payload []byte, d decoder) (v Value, err *katakv.Error) {
 	data, version, err := unseal(payload)
 	if err != nil {
@@ -87,7 +88,7 @@ func parse(payload []byte, d decoder) (v Value, err *katakv.Error) {
 	d.data = data[1:]
 	v, err = d.value(data[0], version)
 	if err == nil && len(d.data) > 0 {
-		return v, errFormat // Redis ignores what follows, but a wrong number of elements may have left it out
+		return v, errFormat // Redis ignores trailing bytes, but they may be elements that a wrong count left out
 	}
 	if err == nil && v.Lost != "" {
 		return v, d.unsupported("stream with " + v.Lost)
@@ -113,8 +114,9 @@ func HoldsNothing(payload []byte) bool {
 	return err == nil && len(form.read(&d)) == 0 && !d.failed && !d.tooLong && len(d.data) == 0
 }
 
-// TypeOf returns the type that the first bytes of a payload announce, and the name of a module's type. It checks
-// nothing else. An unknown form counts as that of a module without a name.
+// TypeOf returns the type that the first bytes of a DUMP payload announce, and the name of a module's type. It neither
+// decodes nor verifies the payload, so that callers can cheaply choose how to handle it. An unknown type byte counts as
+// a module's type without a name.
 func TypeOf(payload []byte) (t Type, module string) {
 	switch {
 	case len(payload) == 0:

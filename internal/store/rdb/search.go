@@ -69,19 +69,23 @@ type SearchIndex struct {
 	Unreadable string
 }
 
-// searchDecoder takes the typed values of a module. After a value of another kind than expected, it takes no more.
+// searchDecoder reads the tagged values of RediSearch's module data. After a value of an unexpected kind, it reads no
+// more and returns zero values.
 type searchDecoder struct {
 	d        *decoder
 	version  int
-	capacity int // bytes
-	// broken is set for an unknown layout, and ended once the end mark is taken.
+	capacity int // the bytes of memory that the definitions may still take
+	// broken is set for an unknown layout, and ended once the end mark is read.
 	broken, ended bool
 }
 
-// searchIndexes takes the auxiliary data of a search module. Data that it cannot decode does not damage the file.
+// searchIndexes reads the index definitions that a search module has saved in an RDB file, so that an import can create
+// them. If their encoding is unknown, it skips to the module's end mark and returns one entry that says so. The keys of
+// the file are then still readable.
 func (d *decoder) searchIndexes(module string, version int) (all []SearchIndex) {
 	s := searchDecoder{d: d, version: version, capacity: maxSearchBytes}
 	s.broken = module != searchModule || version < searchOldest || version > searchNewest
+	// The first value says when Redis loads this data: before or after the keys.
 	s.number()
 	s.list(func() { all = append(all, s.index()) })
 	if s.next(moduleEnd) {
@@ -94,6 +98,9 @@ func (d *decoder) searchIndexes(module string, version int) (all []SearchIndex) 
 		"import from the running server, or run FT.CREATE", module, version)}}
 }
 
+// index reads the definition of one RediSearch index from an RDB file, and converts it to arguments of FT.CREATE.
+// Features that cannot be carried over are named in [SearchIndex.Lost]. The fields come early in the file, but last in
+// the arguments.
 func (s *searchDecoder) index() SearchIndex {
 	ix := SearchIndex{Name: s.text()}
 	flags := s.number()
@@ -118,18 +125,24 @@ func (s *searchDecoder) index() SearchIndex {
 		s.list(func() { _, _ = s.text(), s.texts() }) // a term and its groups
 		ix.Lost = append(ix.Lost, "synonyms")
 	}
+	// The timeout is stored for every index, temporary or not.
 	if s.number(); flags&indexTemporary != 0 {
 		ix.Lost = append(ix.Lost, "TEMPORARY")
 	}
+	// Redis stores options such as NOOFFSETS as a cleared bit, so those bits are flipped first.
 	ix.Args, ix.Aliases = slices.Concat(ix.Args, wordsOf(indexOptions, flags^indexInverted), fields), s.texts()
 	return ix
 }
 
+// field reads one field of a RediSearch index from an RDB file, and returns its arguments for the SCHEMA of FT.CREATE.
+// Values that FT.CREATE does not need are read and dropped.
 func (s *searchDecoder) field() []string {
 	args := []string{s.text()}
+	// If a path follows, the name was its alias.
 	if s.number() != 0 {
 		args = []string{s.text(), "AS", args[0]}
 	}
+	// The type is stored as a bit mask.
 	kind, options := wordOf(fieldTypes, uint64(bits.TrailingZeros64(s.number()))), s.number()
 	s.number() // the sort column
 	switch args = append(args, kind); kind {
@@ -152,9 +165,13 @@ func (s *searchDecoder) field() []string {
 	return args
 }
 
+// vector reads the parameters of a RediSearch VECTOR field from an RDB file, and returns them as arguments of
+// FT.CREATE: the algorithm, a count and the attributes. Which values are stored depends on the encoding version. Those
+// that KataKV does not use must still be read, to reach the next field.
 func (s *searchDecoder) vector() []string {
 	s.number() // the size of a vector
 	algorithm := wordOf(algorithms, s.number())
+	// A tiered index is a wrapper, and the real algorithm follows.
 	if algorithm == "tiered" {
 		algorithm, _ = wordOf(algorithms, s.number()), s.number() // and a threshold for background work
 	}
@@ -181,7 +198,9 @@ func (s *searchDecoder) vector() []string {
 	return Counted(algorithm, args)
 }
 
-// next takes the kind of the next value, and reports whether it is the wanted one. Otherwise it skips the value.
+// next reads the type tag of the module's next value, and reports whether it is want. Otherwise it marks the decoder as
+// broken and skips the value, so that the caller can still skip to the end mark. Each value is charged to s.capacity,
+// which bounds the memory that a damaged file can take.
 func (s *searchDecoder) next(want uint64) bool {
 	const overhead = 16 // of a string in memory
 	if s.capacity -= overhead; s.broken || s.d.failed || s.capacity < 0 {
@@ -195,7 +214,7 @@ func (s *searchDecoder) next(want uint64) bool {
 	return !s.broken
 }
 
-// number also takes signed integers, which Redis saves as unsigned ones.
+// number reads an integer. Redis tags signed ones as unsigned too.
 func (s *searchDecoder) number() uint64 {
 	if !s.next(moduleUnsigned) {
 		return 0
@@ -218,7 +237,7 @@ func (s *searchDecoder) double() string {
 	return strconv.FormatFloat(math.Float64frombits(s.d.number(8, binary.LittleEndian)), 'g', -1, 64)
 }
 
-// text removes the terminator, which most strings are saved with.
+// text reads a string, and removes the NUL terminator with which most are saved.
 func (s *searchDecoder) text() string {
 	if !s.next(moduleText) {
 		return ""
@@ -239,7 +258,8 @@ func (s *searchDecoder) list(take func()) {
 	}
 }
 
-// wordOf returns an unknown number in decimal, so that FT.CREATE names it in its error.
+// wordOf returns the word for the number n. It returns an unknown number in decimal, so that FT.CREATE names it in its
+// error.
 func wordOf(words []string, n uint64) string {
 	if n < uint64(len(words)) {
 		return words[n]

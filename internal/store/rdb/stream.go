@@ -36,8 +36,9 @@ type Group struct {
 	Released []Pending
 }
 
-// Owners returns the consumers, with the released entries given to the consumer with the empty name. XPENDING shows
-// them that way, and a server without XNACK can store them that way.
+// Owners returns the consumers of a stream's group, in a new slice. Pending entries that XNACK has released have no
+// consumer, and are assigned to a consumer with the empty name. XPENDING shows them that way, and a server without
+// XNACK can store them that way.
 func (g *Group) Owners() []Consumer {
 	owners := slices.Clone(g.Consumers)
 	if len(g.Released) == 0 {
@@ -52,7 +53,7 @@ func (g *Group) Owners() []Consumer {
 	return owners
 }
 
-// NeverActive is the ActiveAt of a consumer that has got nothing.
+// NeverActive is the ActiveAt of a consumer that has never received an entry.
 const NeverActive = -1
 
 // UnknownRead is the value of a group's Read that Redis shows as nil.
@@ -66,7 +67,7 @@ type Consumer struct {
 	Pending          []Pending
 }
 
-// Pending is an entry that a consumer has got and not acknowledged. The stream may have it no longer.
+// Pending is an entry that a consumer has received and not acknowledged. It may be deleted from the stream.
 type Pending struct {
 	ID          ID
 	DeliveredAt int64
@@ -104,7 +105,7 @@ const (
 // HoldsStream reports whether what DUMP returned is a stream.
 func HoldsStream(payload []byte) bool { return len(payload) > 0 && streamVersions[payload[0]] > 0 }
 
-// streamVersions are the marks above by the forms of streams.
+// streamVersions maps the RDB type of a stream to its format version: the numbers in brackets above.
 var streamVersions = map[byte]int{formStream: 1, formStream2: 2, formStream3: 3, formStream4: 4, formStream5: 5}
 
 func (d *decoder) id() ID { return ID{d.integer(), d.integer()} }
@@ -115,13 +116,16 @@ func (d *decoder) rawID() ID {
 
 func (d *decoder) time() int64 { return int64(d.number(8, binary.LittleEndian)) }
 
-// stream takes a stream. lost names what it holds that a Stream does not.
+// stream decodes a Redis stream: its entries, its ids and counters, and its consumer groups. version is the stream's
+// format version, from 1 (Redis 5.0) to 5 (Redis 8.8). What an older version lacks is derived. lost describes any
+// content that a Stream cannot hold.
 func (d *decoder) stream(version int) (s *Stream, lost string) {
 	s = &Stream{}
 	for range d.count() {
 		if d.streamNode(s); d.failed {
 			break
 		}
+		// A chunk reader drops the entries of a long stream to bound its memory. [LongStream] reads them again later.
 		if n := len(s.Entries); n > 2 && d.chunkIsFull() { // the checks below need only the first and the last
 			d.items.dropped += uint64(n - 2)
 			s.Entries = []Entry{s.Entries[0], s.Entries[n-1]}
@@ -151,6 +155,7 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 	if version >= 4 {
 		s.Idempotency = d.idempotency()
 	}
+	// The stored length and last id must agree with the entries, unless some were skipped as too long.
 	if n := len(s.Entries); !d.tooLong {
 		d.failed = d.failed || entries != uint64(n)+d.items.dropped ||
 			n > 0 && s.Entries[n-1].ID.Compare(s.LastID) > 0
@@ -159,7 +164,8 @@ func (d *decoder) stream(version int) (s *Stream, lost string) {
 	return s, strings.Join(slices.Compact(losses), " and ")
 }
 
-// streamNode takes an id and a listpack, and appends its entries to s.
+// streamNode reads one node of a Redis stream, and appends its entries to s. A node is a master id and a listpack,
+// whose entries store their ids as differences from that id.
 func (d *decoder) streamNode(s *Stream) {
 	master := decoder{data: d.textUpTo(idBytes)}
 	counted, known := d.elements, len(s.Entries)
@@ -171,13 +177,15 @@ func (d *decoder) streamNode(s *Stream) {
 	if d.failed {
 		return
 	}
-	d.elements = counted // without the numbers around the fields, which are in memory no longer
+	d.elements = counted // only fields count toward the limit: the listpack's flags and counts are not kept
 	for _, e := range s.Entries[known:] {
 		d.countElements(uint64(len(e.Fields)))
 	}
 }
 
-// takeEntries takes the entries of a listpack with an id. It reports false if they are not those of a stream.
+// takeEntries parses the elements of one listpack of a Redis stream, and appends the entries that are not marked as
+// deleted to s. id is the master id, to which the entries' ids are relative. It reports false if the elements are
+// malformed or the ids do not ascend.
 func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
 	ok := true
 	next := func() (element []byte) {
@@ -193,6 +201,7 @@ func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
 		ok = ok && isNumber
 		return uint64(n)
 	}
+	// The header: the numbers of live and of deleted entries, the field names that entries may share, and a zero.
 	_, _ = number(), number()
 	names := number()
 	if !ok || names > uint64(len(elements)) {
@@ -214,6 +223,7 @@ func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
 				e.Fields = append(e.Fields, next(), next())
 			}
 		}
+		// Each entry ends with the number of its elements, by which Redis walks backward.
 		size := before - len(elements)
 		ok = ok && number() == uint64(size) && len(e.Fields) > 0 &&
 			(len(s.Entries) == 0 || s.Entries[len(s.Entries)-1].ID.Compare(e.ID) < 0)
@@ -224,10 +234,12 @@ func (s *Stream) takeEntries(id ID, elements [][]byte) bool {
 	return ok
 }
 
-// lostPending cannot be stored, since no entry of a stream has this id.
+// lostPending describes pending entries that cannot be stored, since no entry of a stream has this id.
 const lostPending = "pending entries whose id is 0-0"
 
-// group takes a group. losses names what it holds that a Group does not.
+// group decodes a consumer group of a Redis stream. The group's pending entries come first, with their delivery data,
+// and each consumer then lists the ids of its own. The decoder fails unless each pending entry belongs to exactly one
+// consumer or is released. losses describes any content that a Group cannot hold.
 func (d *decoder) group(version int) (g Group, losses []string) {
 	g.Name, g.LastID = d.text(), d.id()
 	if version >= 2 {
@@ -267,7 +279,9 @@ func (d *decoder) group(version int) (g Group, losses []string) {
 	return g, losses
 }
 
-// takePending reads a list of ids, and moves their entries out of the group's pending entries.
+// takePending reads the ids of one consumer's pending entries, or of the released ones, and moves those entries out of
+// pending, the group's unassigned entries. An id that is unknown or already assigned fails the decoder. An entry with
+// the id 0-0 cannot be stored and is dropped: see lostPending.
 func (d *decoder) takePending(pending map[ID]Pending) (taken []Pending) {
 	for range d.count() {
 		p, ok := pending[d.rawID()]
@@ -281,8 +295,9 @@ func (d *decoder) takePending(pending map[ID]Pending) (taken []Pending) {
 	return taken
 }
 
-// read returns how many entries a group has read whose last one has this id, as Redis works it out where that was not
-// written: of a stream from which nothing was ever deleted.
+// read infers a consumer group's entries-read counter from id, its last delivered id. entries is the length
+// of the stream. The format before Redis 7.0 does not store the counter, and Redis then infers it like this, assuming
+// that nothing was ever deleted. For an id in the middle of the stream, the result is [UnknownRead].
 func (s *Stream) read(id ID, entries uint64) int64 {
 	switch {
 	case len(s.Entries) == 0 || id.Compare(s.Entries[0].ID) < 0:

@@ -12,8 +12,9 @@ const (
 	maxStreamListpackEntries = 100
 )
 
-// NewStream returns the Encoder of a stream, which is complete. It has the oldest form that keeps everything: that of
-// Redis 5.0 if what later forms add is what Redis works out itself.
+// NewStream returns an Encoder with the whole stream s, for DUMP. It uses the oldest RDB encoding that loses nothing,
+// so that as many versions of Redis as possible can restore it. That is the encoding of Redis 5.0 if Redis would infer
+// all that later ones add.
 func NewStream(s *Stream) *Encoder {
 	form := s.form()
 	version := streamVersions[form]
@@ -40,7 +41,9 @@ func NewStream(s *Stream) *Encoder {
 	return e
 }
 
-// form returns the oldest form that keeps all of the stream. Later forms have higher numbers.
+// form returns the RDB type of the oldest stream encoding that loses nothing of s, so that as many versions of Redis as
+// possible can read it. A later encoding is needed only for a value that differs from what Redis infers without it.
+// Later encodings have higher numbers.
 func (s *Stream) form() byte {
 	form := byte(formStream)
 	need := func(later byte, needed bool) {
@@ -67,7 +70,9 @@ func (e *Encoder) id(id ID) {
 
 func (e *Encoder) time(at int64) { e.data = binary.LittleEndian.AppendUint64(e.data, uint64(at)) }
 
-// entries adds the number of listpacks, and these.
+// entries appends the entries of a stream as Redis stores them: the number of nodes, and for each node the id of its
+// first entry and a listpack. Nodes follow Redis's default size limits, because Redis keeps them as they are loaded,
+// and trims approximately by whole nodes.
 func (e *Encoder) entries(entries []Entry) {
 	listpacks, number := []byte(nil), uint64(0)
 	for len(entries) > 0 {
@@ -87,9 +92,12 @@ func (e *Encoder) entries(entries []Entry) {
 	e.data = append(e.data, listpacks...)
 }
 
-// streamListpack returns the listpack of some entries. They share the names of the first one's fields.
+// streamListpack encodes consecutive stream entries as one Redis listpack. Ids are stored as differences from the first
+// entry's id. The header has the field names of the first entry, and entries with the same names store only their
+// values.
 func streamListpack(entries []Entry) []byte {
 	first, w := &entries[0], newListpack()
+	// The header: the numbers of live and of deleted entries, the shared field names, and a zero.
 	w.integer(int64(len(entries)))
 	w.integer(0)
 	w.integer(int64(len(first.Fields) / 2))
@@ -115,11 +123,14 @@ func streamListpack(entries []Entry) []byte {
 				w.text(text)
 			}
 		}
+		// Each entry ends with the number of its elements, by which Redis walks backward.
 		w.integer(int64(w.elements - before))
 	}
 	return w.bytes()
 }
 
+// sameNames reports whether two stream entries, given as names and values in turn, have the same field names in the
+// same order. A listpack then stores the names only once.
 func sameNames(fields, others [][]byte) bool {
 	if len(fields) != len(others) {
 		return false
@@ -132,6 +143,9 @@ func sameNames(fields, others [][]byte) bool {
 	return true
 }
 
+// group appends a consumer group of a stream, in the given format version. Redis's format has all pending entries of
+// the group first, sorted by id and with their delivery data. The consumers, and the list of entries that XNACK has
+// released, then refer to them by id.
 func (e *Encoder) group(g *Group, version int) {
 	e.Text(g.Name)
 	e.id(g.LastID)

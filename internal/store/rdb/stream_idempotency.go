@@ -44,6 +44,9 @@ func (i *Idempotency) OrNil() *Idempotency {
 	return nil
 }
 
+// idempotency decodes the state by which a stream deduplicates XADD IDMP: its limits, each producer's recent
+// idempotency ids, and two counters. It returns nil after an error, and for a stream that has never used the feature,
+// for which Redis stores the defaults.
 func (d *decoder) idempotency() *Idempotency {
 	i := &Idempotency{Duration: d.integer(), MaxSize: d.integer()}
 	d.failed = d.failed || i.Duration < 1 || i.Duration > MaxIdempotencyDuration ||
@@ -64,6 +67,8 @@ func (d *decoder) idempotency() *Idempotency {
 	return i.OrNil()
 }
 
+// idempotency appends the state by which a stream deduplicates XADD IDMP. The encodings from Redis 8.6 on always have
+// this section, so a nil i is written as Redis's defaults.
 func (e *Encoder) idempotency(i *Idempotency) {
 	if i == nil {
 		i = &unusedIdempotency

@@ -25,7 +25,9 @@ const (
 	maxTemplateBytes = 64 << 20
 )
 
-// template takes a template.
+// template reads a hash template from an RDB file, and keeps it by its number. A template is a list of field names that
+// Redis 8.10 stores once for many hashes, which then have only its number and their values. All templates stay in
+// memory, so their total size is limited.
 func (d *decoder) template() {
 	number := d.integer()
 	var names [][]byte
@@ -35,7 +37,7 @@ func (d *decoder) template() {
 		if d.failed = d.failed || d.tooLong || d.templateBytes > maxTemplateBytes; d.failed {
 			return
 		}
-		names = append(names, append([]byte(nil), name...)) // the file's memory need not stay
+		names = append(names, append([]byte(nil), name...)) // a copy, so that the file's block can be freed
 	}
 	if d.templates == nil {
 		d.templates = make(map[uint64][][]byte)
@@ -43,6 +45,8 @@ func (d *decoder) template() {
 	d.templates[number] = names
 }
 
+// templatedListpack reads a hash whose field names are in a template (a shared list) earlier in the RDB file. Its
+// listpack has the template's number and then the values. It returns fields and values in turn.
 func templatedListpack(d *decoder) [][]byte {
 	values := packed((*packedDecoder).listpack)(d)
 	if d.failed || d.tooLong || len(values) == 0 {
@@ -58,6 +62,9 @@ func HoldsTemplateHash(payload []byte) bool {
 	return len(payload) > 0 && (payload[0] == formInlineTemplateListpack || payload[0] == formInlineTemplateValues)
 }
 
+// inlineTemplateListpack reads a hash of Redis 8.10 that is stored as its field names (the template) and a listpack of
+// values, as in a DUMP payload. It returns fields and values in turn. The listpack begins with a template number, which
+// means nothing here.
 func inlineTemplateListpack(d *decoder) [][]byte {
 	names := d.inlineTemplate()
 	values := packed((*packedDecoder).listpack)(d)
@@ -69,7 +76,8 @@ func inlineTemplateListpack(d *decoder) [][]byte {
 
 func inlineTemplateValues(d *decoder) [][]byte { return d.fieldValues(d.inlineTemplate()) }
 
-// inlineTemplate reads the field names of a DUMP payload.
+// inlineTemplate reads the field names that precede the values of a template hash (Redis 8.10) in a DUMP payload. A tag
+// says whether they are one listpack or separate strings.
 func (d *decoder) inlineTemplate() [][]byte {
 	switch d.integer() {
 	case inlineNamesPacked:
@@ -81,7 +89,8 @@ func (d *decoder) inlineTemplate() [][]byte {
 	return nil
 }
 
-// pairFields interleaves field names and their values.
+// pairFields interleaves the field names of a hash template with one hash's values. It fails the decoder if their
+// numbers differ, as they do for an unknown template.
 func (d *decoder) pairFields(names, values [][]byte) [][]byte {
 	if len(values) != len(names) {
 		d.failed = true
@@ -100,7 +109,7 @@ func templatedValues(d *decoder) [][]byte {
 	return d.fieldValues(names)
 }
 
-// fieldValues reads one value for each name, and interleaves them.
+// fieldValues reads a hash's value for each field name of its template, and returns fields and values in turn.
 func (d *decoder) fieldValues(names [][]byte) (elements [][]byte) {
 	for _, name := range names {
 		if d.failed {

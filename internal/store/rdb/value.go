@@ -34,7 +34,7 @@ type Value struct {
 	// that the module has saved.
 	Module        string
 	ModuleVersion int
-	// Lost names what was written and is not in the Value; empty if that is nothing.
+	// Lost describes any content of the input that the Value cannot hold. It is usually empty.
 	Lost string
 }
 
@@ -62,7 +62,8 @@ func (v *Value) extractFieldExpiries() bool {
 	return true
 }
 
-// Expire drops the fields of a hash that have expired by now, and reports whether none is left.
+// Expire drops the fields of a decoded hash that have expired by now, in milliseconds since 1970. It reports whether no
+// field is left, in which case the key must not be created. Values without expiring fields are unchanged.
 func (v *Value) Expire(now int64) bool {
 	if v.Times == nil {
 		return false

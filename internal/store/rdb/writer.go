@@ -25,12 +25,13 @@ func NewWriter(out io.Writer) (*Writer, error) {
 	return w, w.write([]byte(fileHead))
 }
 
-// Add writes a key with what DUMP returned, and with its expiry in milliseconds since 1970; 0 means never. Redis reads
-// no file in which a key comes twice.
+// Add writes a key to the RDB file. payload is its value as DUMP returns it, and expireAt its expiry in milliseconds
+// since 1970; 0 means never. The caller must add each key only once, or Redis rejects the file.
 func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 	if len(payload) <= trailerBytes {
 		return errors.New("the DUMP payload is too short")
 	}
+	// Redis 7.2's stream encoding adds only the consumers' active times. Without them, Redis 7.0 can load the file too.
 	if payload[0] == formStream3 {
 		v, err := Parse(payload, math.MaxInt32)
 		if err != nil {
@@ -46,6 +47,7 @@ func (w *Writer) Add(database int, key, payload []byte, expireAt int64) error {
 	if expireAt != 0 {
 		head = binary.LittleEndian.AppendUint64(append(head, recordMilliseconds), uint64(expireAt))
 	}
+	// In a file, the key comes between the payload's type byte and its value, and the payload's trailer is left out.
 	head = appendText(append(head, payload[0]), key)
 	return errors.Join(w.write(head), w.write(payload[1:len(payload)-trailerBytes]))
 }
@@ -59,8 +61,8 @@ func (w *Writer) AddFunctions(payload []byte) error {
 	return w.write(records)
 }
 
-// Older returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which consumers
-// last got an entry, and with the consumers of [Group.Owners].
+// Older returns the stream as Redis 7.0 can store it: without idempotency ids, without the times at which
+// consumers last got an entry, and with the consumers of [Group.Owners].
 func (s *Stream) Older() *Stream {
 	older := *s
 	older.Groups, older.Idempotency = nil, nil

@@ -39,7 +39,8 @@ func toBits(s *lua.State, arguments []lua.Value, n int, function string) uint32 
 
 func fromBits(s *lua.State, x uint32) []lua.Value { return s.Return(lua.Number(float64(int32(x)))) }
 
-// fold returns a function that combines all its arguments with f, which must not depend on their order.
+// fold returns a Lua function, such as bit.band, that combines all its arguments as 32-bit integers with f. It visits
+// the arguments after the first one backward, like Lua BitOp, so f must not depend on their order.
 func fold(name string, f func(a, b uint32) uint32) lua.Native {
 	return func(s *lua.State, arguments []lua.Value) []lua.Value {
 		x := toBits(s, arguments, 1, name)
@@ -57,6 +58,8 @@ func shift(name string, f func(x uint32, n int) uint32) lua.Native {
 	}
 }
 
+// toHex is Lua's bit.tohex(x, n). It returns the lowest n hexadecimal digits of the 32-bit integer x, 8 by default and
+// at most. A negative n selects upper case.
 func toHex(s *lua.State, arguments []lua.Value) []lua.Value {
 	x, digits, format := toBits(s, arguments, 1, "tohex"), 8, "%08x"
 	if len(arguments) > 1 {

@@ -18,6 +18,8 @@ type cached[T any] struct {
 // maxCacheBytes is enough for some hundred scripts of the usual size.
 const maxCacheBytes = 64 << 20
 
+// get returns the compiled script or library for a source, if it is cached. A hit in the older generation is copied to
+// the newer one, so that entries in use survive when the older generation is dropped.
 func (c *cache[T]) get(source []byte) (value T, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,7 +23,8 @@ func UnknownFunction(name string) []byte {
 	return (&Library{}).Call(name)
 }
 
-// WithoutLibrary returns the source of a call without the library, and any other text as it is.
+// WithoutLibrary shortens the source of an FCALL, to which a node has attached the function's library, to its first
+// line, which names the function. It returns any other text as it is.
 func WithoutLibrary(source []byte) []byte {
 	if !bytes.HasPrefix(source, []byte(callPrefix)) {
 		return source
@@ -32,7 +33,8 @@ func WithoutLibrary(source []byte) []byte {
 	return name
 }
 
-// SplitCall undoes [Library.Call]. ok is false for any other script.
+// SplitCall undoes [Library.Call]: it returns the function's name and the library's source, which a node has put into
+// an FCALL for the shard. ok is false for any other script.
 func SplitCall(source []byte) (function, library string, ok bool) {
 	rest, ok := bytes.CutPrefix(source, []byte(callPrefix))
 	if !ok {

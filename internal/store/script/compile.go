@@ -39,7 +39,8 @@ const ChunkName = "user_script"
 // scripts has recently used scripts, by source.
 var scripts cache[*Script]
 
-// Compile returns the compiled script, from the cache if it is there. Clients get the error as it is.
+// Compile returns the compiled form of a Lua script, as sent with EVAL. It caches results by source, since clients run
+// the same scripts again and again. Errors are worded for clients, and are not cached.
 func Compile(source []byte) (*Script, error) {
 	if s, ok := scripts.get(source); ok {
 		return s, nil
@@ -52,6 +53,8 @@ func Compile(source []byte) (*Script, error) {
 	return s, nil
 }
 
+// compile compiles the source of a Lua script, without the cache. An optional first line such as "#!lua
+// flags=no-writes" sets the script's flags. The size is limited because compiling blocks the shard's core.
 func compile(source string) (*Script, error) {
 	if len(source) > MaxSourceBytes {
 		return nil, fmt.Errorf("script of %d bytes is over the limit of %d bytes: pass data as arguments",
@@ -66,6 +69,7 @@ func compile(source string) (*Script, error) {
 		if err := s.parseShebang(line); err != nil {
 			return nil, err
 		}
+		// The line break stays, so that line numbers in errors match the original source.
 		source = source[len(line):]
 	}
 	chunk, err := lua.Compile(ChunkName, source)
@@ -76,7 +80,9 @@ func compile(source string) (*Script, error) {
 	return s, nil
 }
 
-// parseShebang reads the first line of a script if it is "#!lua" with options. The flags are those of Redis.
+// parseShebang parses the first line of a script, such as "#!lua flags=no-writes,allow-oom", and sets the script's
+// flags. It accepts all flags of Redis, though only those two have an effect. Only a script with such a line gets
+// MayWrite: one without it has declared nothing.
 func (s *Script) parseShebang(line string) error {
 	words := strings.Fields(line)
 	if words[0] != "#!lua" {

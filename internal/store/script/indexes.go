@@ -15,7 +15,8 @@ func AttachIndexes(source, indexes []byte) []byte {
 	return slices.Concat(binary.BigEndian.AppendUint32([]byte(indexesPrefix), uint32(len(indexes))), indexes, source)
 }
 
-// DetachIndexes undoes [AttachIndexes]. It returns any other text unchanged, with nil indexes.
+// DetachIndexes undoes [AttachIndexes]: it splits a text into the script's source and the search index definitions that
+// the client's node has attached for FT.INFO. It returns any other text unchanged, with nil indexes.
 func DetachIndexes(text []byte) (source, indexes []byte) {
 	rest, found := bytes.CutPrefix(text, []byte(indexesPrefix))
 	if !found || len(rest) < indexesLengthBytes {

@@ -21,6 +21,8 @@ var jsonSettings = map[string]float64{
 	"encode_invalid_numbers": 0, "decode_invalid_numbers": 1, "sparse_convert": 0, "sparse_ratio": 2, "sparse_safe": 10,
 }
 
+// functions returns the functions of one cjson table for Lua scripts, by name: encode, decode, new, and one for each
+// setting. As in Lua CJSON, those change a setting if they get an argument, and return its current value.
 func (m jsonModule) functions() map[string]lua.Native {
 	return map[string]lua.Native{
 		"encode": m.encode, "decode": m.decode, "new": newJSONModule,
@@ -42,7 +44,8 @@ func (m jsonModule) functions() map[string]lua.Native {
 	}
 }
 
-// newJSONModule is cjson.new.
+// newJSONModule is Lua's cjson.new. It returns another cjson table with settings of its own. All settings are kept in
+// one map of the interpreter state, so each table gets a serial number as the prefix of its setting names.
 func newJSONModule(s *lua.State, _ []lua.Value) []lua.Value {
 	n := s.Settings["modules"] + 1
 	saveSetting(s, "modules", n)
@@ -94,7 +97,9 @@ func (m jsonModule) numberSetting(name string, most int) lua.Native {
 	}
 }
 
-// setNumber sets a number from least to most, if the n-th argument is one, and returns the current value.
+// setNumber implements a numeric setting of Lua's cjson. If the n-th argument is present, it must be an integer from
+// least to most, and becomes the setting called name. The result is the setting's current value. function is the name
+// for error messages.
 func (m jsonModule) setNumber(
 	s *lua.State, arguments []lua.Value, n int, function, name string, least, most int,
 ) lua.Value {
@@ -117,7 +122,9 @@ func (m jsonModule) wordSetting(name string, words ...string) lua.Native {
 	}
 }
 
-// setWord sets a setting to the position of v in words, unless v is nil, and returns the current word.
+// setWord implements a setting of Lua's cjson whose value is one of words, such as "off", "on" and "null". Unless v is
+// nil, it stores the position of v in words; false and true mean the first two. It returns the current value as cjson
+// does: a boolean for the first two words, else the word.
 func (m jsonModule) setWord(s *lua.State, v lua.Value, function, name string, words ...string) lua.Value {
 	if chosen, ok := v.AsBool(); ok {
 		saveSetting(s, string(m)+name, map[bool]float64{true: 1}[chosen])

@@ -47,6 +47,8 @@ var jsonWords = []struct {
 	{"null", "T_NULL", lua.MarkValue(Null)},
 }
 
+// decode is Lua's cjson.decode. It parses one JSON text into Lua values, under this table's settings, and raises Lua
+// CJSON's errors.
 func (m jsonModule) decode(s *lua.State, arguments []lua.Value) []lua.Value {
 	if len(arguments) != 1 {
 		s.ArgumentError(1, "decode", "expected 1 argument")
@@ -56,6 +58,7 @@ func (m jsonModule) decode(s *lua.State, arguments []lua.Value) []lua.Value {
 		maxDepth:            int(m.setting(s, "decode_max_depth")),
 		allowInvalidNumbers: m.setting(s, "decode_invalid_numbers") != 0,
 	}
+	// JSON begins with an ASCII character, so these encodings have a zero among the first two bytes.
 	if len(d.text) >= 2 && (d.text[0] == 0 || d.text[1] == 0) {
 		s.Errorf("JSON parser does not support UTF-16 or UTF-32")
 	}
@@ -66,7 +69,7 @@ func (m jsonModule) decode(s *lua.State, arguments []lua.Value) []lua.Value {
 	return s.Return(v)
 }
 
-// peek returns the byte that is ahead bytes after the current one, or 0 behind the end. So a zero byte ends the text.
+// peek returns the byte that is ahead bytes after the current one, or 0 past the end. So a zero byte ends the text.
 func (d *jsonDecoder) peek(ahead int) byte {
 	if d.at+ahead < len(d.text) {
 		return d.text[d.at+ahead]
@@ -78,7 +81,8 @@ func (d *jsonDecoder) fail(expected string, t jsonToken) {
 	d.state.Errorf("Expected %s but found %s at character %d", expected, t.kind, t.at+1)
 }
 
-// next reads the next token.
+// next skips white space and reads the next JSON token for cjson.decode. Each token costs the script one step. Invalid
+// input gives a token whose kind describes the problem, so that the caller can raise cjson's "Expected X but found Y".
 func (d *jsonDecoder) next() jsonToken {
 	d.state.Spend(1)
 	for strings.IndexByte(" \t\r\n", d.peek(0)) >= 0 {
@@ -116,7 +120,8 @@ func (d *jsonDecoder) next() jsonToken {
 	return jsonToken{jsonNumber, lua.Number(n), t.at}
 }
 
-// beginsInvalidNumber reports whether a number begins here that only lax decoding accepts.
+// beginsInvalidNumber reports whether the text continues with a number that JSON forbids but cjson accepts with
+// decode_invalid_numbers: hexadecimal, with a leading zero or plus sign, inf or nan.
 func (d *jsonDecoder) beginsInvalidNumber() bool {
 	rest := strings.TrimPrefix(d.text[d.at:], "-")
 	if strings.HasPrefix(rest, "0") && len(rest) > 1 {
@@ -126,7 +131,8 @@ func (d *jsonDecoder) beginsInvalidNumber() bool {
 	return d.peek(0) == '+' || prefix == "inf" || prefix == "nan"
 }
 
-// value reads the value that begins with token t. depth is the number of objects and arrays around it.
+// value converts the JSON value that begins with token t to a Lua value, or raises a Lua error. depth is the number of
+// objects and arrays around it, and its limit bounds the recursion.
 func (d *jsonDecoder) value(t jsonToken, depth int) lua.Value {
 	switch t.kind {
 	case jsonObject, jsonArray:
@@ -138,12 +144,15 @@ func (d *jsonDecoder) value(t jsonToken, depth int) lua.Value {
 		}
 		return d.array(depth)
 	}
+	// Only punctuation, the end and invalid tokens have no value. JSON's null is the marker Null, not Lua's nil.
 	if t.value.IsNil() {
 		d.fail("value", t)
 	}
 	return t.value
 }
 
+// object reads a JSON object after its opening brace, and returns it as a Lua table, for cjson.decode. A syntax error
+// raises a Lua error, so d.fail does not return.
 func (d *jsonDecoder) object(depth int) lua.Value {
 	object := d.state.NewTable(0, 0)
 	t := d.next()
@@ -169,6 +178,8 @@ func (d *jsonDecoder) object(depth int) lua.Value {
 	}
 }
 
+// array reads a JSON array after its opening bracket, and returns it as a Lua table with indexes from 1, for
+// cjson.decode. A syntax error raises a Lua error, so d.fail does not return.
 func (d *jsonDecoder) array(depth int) lua.Value {
 	array := d.state.NewTable(0, 0)
 	t := d.next()
@@ -187,7 +198,8 @@ func (d *jsonDecoder) array(depth int) lua.Value {
 	}
 }
 
-// string reads a quoted string.
+// string reads a quoted JSON string and resolves its escapes, for cjson.decode. A string without escapes needs no
+// buffer. For an invalid string, the token's kind describes the problem.
 func (d *jsonDecoder) string() jsonToken {
 	begin := d.at
 	d.at++
@@ -204,6 +216,7 @@ func (d *jsonDecoder) string() jsonToken {
 			return jsonToken{jsonString, d.state.String(string(append(text, d.text[from:d.at-1]...))), begin}
 		case '\\':
 			if text == nil {
+				// The rest of the input bounds the string's length. The buffer counts toward the script's memory.
 				d.state.Alloc(len(d.text) - begin)
 				text = make([]byte, 0, len(d.text)-begin)
 			}
@@ -219,7 +232,8 @@ func (d *jsonDecoder) string() jsonToken {
 	}
 }
 
-// escape reads an escape sequence and appends the character for which it stands.
+// escape reads the JSON escape sequence at the current backslash, and appends the character for which it stands to
+// text. For an invalid sequence, it returns cjson's description as problem.
 func (d *jsonDecoder) escape(text []byte) (longer []byte, problem string) {
 	c := d.peek(1)
 	if c == 'u' {

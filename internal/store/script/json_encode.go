@@ -6,6 +6,7 @@ import (
 	"github.com/katakv/katakv/internal/store/lua"
 )
 
+// encode is Lua's cjson.encode. It returns its one argument as JSON text, under this table's settings.
 func (m jsonModule) encode(s *lua.State, arguments []lua.Value) []lua.Value {
 	if len(arguments) != 1 {
 		s.ArgumentError(1, "encode", "expected 1 argument")
@@ -33,6 +34,9 @@ func (e *jsonEncoder) write(text string) {
 	e.text = append(e.text, text...)
 }
 
+// value writes a Lua value as JSON, for cjson.encode. depth is the number of tables around it. Both nil and cjson.null
+// become null, and a value such as a function raises a Lua error. Each value costs the script one step, so that
+// encoding counts toward its limit.
 func (e *jsonEncoder) value(v lua.Value, depth int) {
 	e.state.Spend(1)
 	if b, ok := v.AsBool(); ok {
@@ -54,6 +58,8 @@ func (e *jsonEncoder) fail(v lua.Value, why string) {
 	e.state.Errorf("Cannot serialise %s: %s", v.Type(), why)
 }
 
+// number writes a number as JSON, with the configured precision. JSON has no NaN or infinity. For those, cjson's
+// setting encode_invalid_numbers selects an error (0, "off"), the words nan and inf (1, "on"), or null (2).
 func (e *jsonEncoder) number(n float64) {
 	if math.IsInf(n, 0) || math.IsNaN(n) {
 		word := lua.FormatNumber(n)
@@ -78,8 +84,11 @@ var jsonEscapes = map[byte]string{
 	'"': `\"`, '\\': `\\`, '/': `\/`, '\b': `\b`, '\f': `\f`, '\n': `\n`, '\r': `\r`, '\t': `\t`,
 }
 
-// writeString writes a text with the escapes that lua-cjson uses. Bytes above 127 stay as they are.
+// writeString writes text as a quoted JSON string, with the same escapes as Redis's lua-cjson, which include the slash
+// and DEL. Bytes above 127 stay as they are.
 func (e *jsonEncoder) writeString(text string) {
+	// Output counts twice toward the script's memory limit, because the buffer grows by doubling. An escape adds up to
+	// five bytes.
 	e.state.Alloc(2 * len(text))
 	e.text = append(e.text, '"')
 	for i := range len(text) {
@@ -98,8 +107,9 @@ func (e *jsonEncoder) writeString(text string) {
 	e.text = append(e.text, '"')
 }
 
-// arrayLength returns the length of the JSON array for a table, or -1 if the table has to become an object: it has keys
-// other than 1, 2, ..., or too many of those are missing.
+// arrayLength decides whether cjson.encode writes a Lua table as an array. It returns the highest index, or -1 for an
+// object if some key is not a positive integer. Missing indexes would be filled with null, so a table with too many of
+// them raises an error, or becomes an object if the script has enabled that.
 func (e *jsonEncoder) arrayLength(t *lua.Table) int {
 	longest, items := 0.0, 0.0
 	for key, _, _ := t.Next(lua.Nil); !key.IsNil(); key, _, _ = t.Next(key) {
@@ -121,7 +131,8 @@ func (e *jsonEncoder) arrayLength(t *lua.Table) int {
 	return int(longest)
 }
 
-// table writes a table as an array or an object; see arrayLength.
+// table writes a Lua table as a JSON array if arrayLength allows that, and otherwise as an object. An empty table
+// becomes {}, and numeric keys are quoted. The limit on depth also ends the recursion for a table that contains itself.
 func (e *jsonEncoder) table(t *lua.Table, depth int) {
 	if depth > e.maxDepth {
 		e.state.Errorf("Cannot serialise, excessive nesting (%d)", depth)

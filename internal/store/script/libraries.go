@@ -50,8 +50,11 @@ func (ls Libraries) Without(name string) Libraries {
 	return slices.Delete(slices.Clone(ls), i, i+1)
 }
 
-// Join adds libraries. Those of the same names are replaced, or an error if replace is false.
+// Join returns the function libraries with added among them, and leaves ls unchanged. A library with the name of an
+// existing one replaces it, or is an error if replace is false. A function name that another library has is always an
+// error.
 func (ls Libraries) Join(added Libraries, replace bool) (Libraries, error) {
+	// All replaced libraries are removed first, so that their functions do not conflict with any added library.
 	joined := ls
 	for _, l := range added {
 		if !replace && joined.Named(l.Name) != nil {

@@ -52,7 +52,8 @@ var loadLimits = lua.Limits{Steps: 1_000_000, Bytes: 16 << 20}
 // libraries has recently used libraries, by source.
 var libraries cache[*Library]
 
-// Load compiles a library and executes it once, so that it registers its functions. Clients get the error as it is.
+// Load compiles a function library, as sent with FUNCTION LOAD, and executes it once, so that it registers its
+// functions. It caches results by source. Errors are worded for clients.
 func Load(source string) (*Library, error) {
 	if l, ok := libraries.get([]byte(source)); ok {
 		return l, nil
@@ -65,6 +66,9 @@ func Load(source string) (*Library, error) {
 	return l, nil
 }
 
+// load compiles a function library without the cache, and runs it in a temporary interpreter under loadLimits, to learn
+// the names and flags of the functions that it registers. Errors have Redis's wording.
+//
 //nolint:staticcheck // Redis's words
 func load(source string) (*Library, error) {
 	name, code, err := splitLibrary(source)
@@ -88,6 +92,8 @@ func load(source string) (*Library, error) {
 	case len(l.Functions) == 0:
 		return nil, errors.New("No functions registered")
 	}
+	// The callbacks belong to the temporary interpreter, and the Library is cached and shared. Each FCALL runs the
+	// library again to get its own.
 	for i := range l.Functions {
 		l.Functions[i].callback = lua.Nil
 	}
@@ -95,7 +101,9 @@ func load(source string) (*Library, error) {
 	return l, nil
 }
 
-// messageOf returns the message of a failed library, which Redis prefixes with ERR.
+// messageOf returns the text for an error that a function library has raised while loading. An error table, such as
+// redis.register_function raises, has the whole text in its field err. Other Lua errors get the prefix ERR, as in
+// Redis.
 func messageOf(err error) string {
 	var raised *lua.Error
 	if !errors.As(err, &raised) {
@@ -114,7 +122,9 @@ func LibraryName(source string) (string, error) {
 	return name, err
 }
 
-// splitLibrary reads the first line of a library.
+// splitLibrary parses the first line of a function library, such as "#!lua name=mylib", and returns the name and the
+// Lua code. The code keeps the line break, so that line numbers in errors match the source. Errors have Redis's
+// wording.
 //
 //nolint:staticcheck // Redis's words
 func splitLibrary(source string) (name, code string, err error) {
@@ -167,6 +177,7 @@ func unquote(text string) string {
 	return text
 }
 
+// validName reports whether name may name a function or a library: one or more ASCII letters, digits or underscores.
 func validName(name string) bool {
 	for _, c := range []byte(name) {
 		if c != '_' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {

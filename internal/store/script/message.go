@@ -34,9 +34,13 @@ var messageFunctions = map[string]lua.Native{
 // maxPackDepth is the nesting depth at which tables are packed as nil, as in Redis.
 const maxPackDepth = 16
 
-// packMessage appends the shortest MessagePack encoding of a value.
+// packMessage appends the shortest MessagePack encoding of a Lua value, for cmsgpack.pack. A table with the keys 1 to n
+// becomes an array, and any other a map. As in Redis, a table at maxPackDepth becomes nil, which also ends cycles, and
+// so does a value such as a function.
 func packMessage(s *lua.State, data []byte, v lua.Value, depth int) []byte {
 	s.Spend(1)
+	// The script's memory is charged twice the output, as the buffer grows by doubling. A header or number has up to
+	// nine bytes.
 	s.Alloc(18)
 	if text, ok := v.AsString(); ok {
 		s.Alloc(2 * len(text))
@@ -62,6 +66,7 @@ func packMessage(s *lua.State, data []byte, v lua.Value, depth int) []byte {
 		}
 		return data
 	}
+	// A map's header has the number of its pairs, which takes a pass of its own.
 	n := 0
 	for key, _, _ := t.Next(lua.Nil); !key.IsNil(); key, _, _ = t.Next(key) {
 		n++
@@ -73,7 +78,7 @@ func packMessage(s *lua.State, data []byte, v lua.Value, depth int) []byte {
 	return data
 }
 
-// packSize appends the header of a string, array or map with n bytes or elements. If n is below short, the header is
+// packSize appends the MessagePack header of a string, array or map of length n. If n is below short, the header is
 // one byte with shortCode and n. Otherwise it is a code for a length of one, two or four bytes, and the length. These
 // codes are longCode, longCode+1 and longCode+2. Arrays and maps have no code for one byte.
 func packSize(data []byte, n int, shortCode byte, short int, longCode byte) []byte {
@@ -88,8 +93,9 @@ func packSize(data []byte, n int, shortCode byte, short int, longCode byte) []by
 	return binary.BigEndian.AppendUint32(append(data, longCode+2), uint32(n))
 }
 
-// packNumber appends a number: an integer in the shortest form, or a float of 32 bits if that is exact, else of 64
-// bits.
+// packNumber appends a Lua number in MessagePack: an integer in the shortest form, else a float of 32 bits if that is
+// exact, else one of 64 bits. Lua has only floats, so a number counts as an integer if it is whole and fits into an
+// int64.
 func packNumber(data []byte, n float64) []byte {
 	whole := int64(n)
 	if n >= 1<<63 || n < -1<<63 || float64(whole) != n {
@@ -119,7 +125,8 @@ func packNumber(data []byte, n float64) []byte {
 	return binary.BigEndian.AppendUint64(append(data, 0xd3), uint64(whole))
 }
 
-// isArray reports whether the keys of a table are 1, 2, ... without a gap, and returns how many there are.
+// isArray reports whether cmsgpack packs a Lua table as an array, and returns its length. Its keys must be 1 to n
+// without a gap. Keys are distinct, so that holds if all are positive integers and the highest equals their count.
 func isArray(s *lua.State, t *lua.Table) (int, bool) {
 	count, highest := 0, 0.0
 	for key, _, _ := t.Next(lua.Nil); !key.IsNil(); key, _, _ = t.Next(key) {
@@ -133,9 +140,9 @@ func isArray(s *lua.State, t *lua.Table) (int, bool) {
 	return count, highest == float64(count)
 }
 
-// unpackFrom implements unpack_one and unpack_limit. It returns the offset at which the next call should begin, or -1
-// at the end of the text, and then up to limit values. If limit and from are both 0, it returns all values without an
-// offset, as Redis does.
+// unpackFrom implements Lua's cmsgpack.unpack_one and unpack_limit, which decode MessagePack from the byte offset from.
+// It returns the offset at which the next call should begin, or -1 at the end of the text, and then up to limit values.
+// If limit and from are both 0, it returns all values without an offset, as Redis does.
 func unpackFrom(s *lua.State, arguments []lua.Value, limit, from int, function string) []lua.Value {
 	text := s.TextArgument(arguments, 1, function)
 	if limit < 0 || from < 0 {
@@ -156,8 +163,8 @@ func unpackFrom(s *lua.State, arguments []lua.Value, limit, from int, function s
 	return append([]lua.Value{lua.Int(next)}, values...)
 }
 
-// unpackMessages reads values from an offset to the end, or until there are limit of them. rest is how many bytes
-// follow.
+// unpackMessages decodes MessagePack values into Lua values, from the byte offset from to the end of text, or until
+// there are limit of them. rest is how many bytes follow. Each result is charged to the script's memory limit.
 func unpackMessages(s *lua.State, text string, from, limit int) (values []lua.Value, rest int) {
 	m := messageReader{state: s, rest: text[from:]}
 	for len(m.rest) > 0 && len(values) < limit {
@@ -173,6 +180,7 @@ type messageReader struct {
 	rest  string
 }
 
+// take consumes the next n bytes of MessagePack input. It raises a Lua error if there are fewer.
 func (m *messageReader) take(n int) string {
 	if n > len(m.rest) {
 		m.state.Errorf("Missing bytes in input.")
@@ -192,6 +200,9 @@ func (m *messageReader) number(bytes int) (n uint64) {
 // maxUnpackDepth bounds the nesting of values, since messageReader.value is recursive.
 const maxUnpackDepth = 1000
 
+// value decodes one MessagePack value into a Lua value, for cmsgpack.unpack. depth is the current nesting. The first
+// byte gives the type, and holds a small integer or a short length itself. Consecutive codes of one type double the
+// width of the number or length that follows, hence the shifts. Extension types raise a Lua error.
 func (m *messageReader) value(depth int) lua.Value {
 	m.state.Spend(2)
 	if depth > maxUnpackDepth {
@@ -235,7 +246,8 @@ func (m *messageReader) value(depth int) lua.Value {
 	return lua.Nil
 }
 
-// table reads n elements of an array, or n pairs of key and value if named is set.
+// table decodes a MessagePack array of n elements into a Lua table, or a map of n pairs if named is set. n is
+// untrusted, so the table is not allocated in advance. Lua allows neither nil nor NaN as a key.
 func (m *messageReader) table(n int, named bool, depth int) lua.Value {
 	t := m.state.NewTable(0, 0)
 	for i := range n {

@@ -10,7 +10,8 @@ import (
 // registration is the host of a run in which a library registers its functions.
 type registration struct{ functions []Function }
 
-// Register executes the library in s, where [Function.Call] can then call the functions that it returns.
+// Register runs the library's top-level code in s, and returns the functions that it registers. [Function.Call] can
+// then call them in the same state.
 func (l *Library) Register(s *lua.State) ([]Function, error) {
 	r := &registration{}
 	s.Host = r
@@ -32,6 +33,9 @@ func (f *Function) Call(
 // libraryGlobals is all that a library sees before its functions are called.
 var libraryGlobals = newLibraryGlobals()
 
+// newLibraryGlobals builds the globals that a function library sees while it loads: only the table redis, with
+// register_function, constants and a log that does nothing. Any other name raises an error, so loading cannot access
+// data. The table is frozen because all interpreters share it.
 func newLibraryGlobals() *lua.Table {
 	globals := lua.NewLibraryTable()
 	redis := lua.Library(globals, "redis", map[string]lua.Native{
@@ -55,7 +59,8 @@ func AddConstants(redis *lua.Table) {
 	redis.SetField("REDIS_VERSION", lua.String(RedisVersion))
 }
 
-// UnknownNames returns the metatable of a table that raises an error for a name that it does not have.
+// UnknownNames returns a metatable that makes reading an undefined name raise Redis's error about a nonexistent global
+// variable, where Lua would return nil.
 func UnknownNames() *lua.Table {
 	meta := lua.NewLibraryTable()
 	meta.SetField("__index", lua.NewFunction("__index", func(s *lua.State, arguments []lua.Value) []lua.Value {
@@ -78,8 +83,11 @@ func ErrorTable(s *lua.State, text string) lua.Value {
 
 var nameErr = lua.Constant("err")
 
-// registerFunction is redis.register_function(name, callback), or redis.register_function{function_name=..., ...}.
+// registerFunction is redis.register_function(name, callback), or redis.register_function{function_name=..., ...}. A
+// function library calls it while it loads, to declare a function for FCALL. It raises a Lua error for invalid
+// arguments or a duplicate name.
 func registerFunction(s *lua.State, arguments []lua.Value) []lua.Value {
+	// The host is a registration only while the library's top-level code runs, not during a call of its functions.
 	r, loading := s.Host.(*registration)
 	if !loading {
 		Raise(s, "ERR redis.register_function can only be called on FUNCTION LOAD command")
@@ -108,6 +116,8 @@ func registerFunction(s *lua.State, arguments []lua.Value) []lua.Value {
 	return nil
 }
 
+// positionalArguments parses the two arguments of redis.register_function(name, callback). If one has the wrong type,
+// problem is Redis's error text.
 func positionalArguments(arguments []lua.Value) (f Function, problem string) {
 	var ok bool
 	if f.Name, ok = arguments[0].AsString(); !ok {
@@ -119,6 +129,9 @@ func positionalArguments(arguments []lua.Value) (f Function, problem string) {
 	return f, ""
 }
 
+// namedArguments parses the table form of redis.register_function, with which a Lua library declares a function.
+// function_name and callback are required, and description and flags optional. If the table is invalid, problem is
+// Redis's error text.
 func namedArguments(table lua.Value) (f Function, problem string) {
 	t, named := table.AsTable(), false
 	if t == nil {
@@ -165,6 +178,8 @@ func namedArguments(table lua.Value) (f Function, problem string) {
 	return f, ""
 }
 
+// readFlags parses the Lua list of flags that a library passes to redis.register_function, such as no-writes. It
+// returns them without duplicates, in the fixed order in which Redis lists them. ok is false for an unknown flag.
 func readFlags(t *lua.Table) (flags []string, ok bool) {
 	given := make(map[string]bool)
 	for i := 1; !t.Index(i).IsNil(); i++ {

@@ -34,7 +34,8 @@ func newLayout(s *lua.State, arguments []lua.Value, function string) *layout {
 	return &layout{state: s, function: function, format: format, alignment: 1}
 }
 
-// number reads a decimal number from the format, or returns otherwise if there is none.
+// number consumes the decimal number that may follow an option in a format of Lua's struct library, as in "i4". It
+// returns otherwise if there is none.
 func (l *layout) number(otherwise int) int {
 	if l.format == "" || l.format[0] < '0' || l.format[0] > '9' {
 		return otherwise
@@ -50,7 +51,9 @@ func (l *layout) number(otherwise int) int {
 	return n
 }
 
-// next returns the next option that stands for a value or for padding, with its size in bytes; option 0 is the end.
+// next returns the next option of a struct.pack format that stands for a value or for padding, with its size in bytes.
+// Option 0 is the end. Options that set the byte order or the alignment are applied on the way. A size of 0 for s or c
+// means that the data determines the length.
 func (l *layout) next() (option byte, size int) {
 	for l.format != "" {
 		l.state.Spend(1)
@@ -99,6 +102,9 @@ func (l *layout) padding(at int, option byte, size int) int {
 	return (size - at&(size-1)) & (size - 1)
 }
 
+// structPack is Lua's struct.pack(format, ...). It returns the arguments as one binary string, laid out like a C
+// structure with the format's sizes, byte order and alignment. Output counts twice toward the script's memory limit,
+// because the buffer grows by doubling.
 func structPack(s *lua.State, arguments []lua.Value) []lua.Value {
 	l := newLayout(s, arguments, "pack")
 	var data []byte
@@ -118,6 +124,7 @@ func structPack(s *lua.State, arguments []lua.Value) []lua.Value {
 		switch option {
 		case 'c', 's':
 			text := s.TextArgument(arguments, n, "pack")
+			// The options s and c0 take the whole string, and s adds a NUL terminator.
 			if size == 0 {
 				size = len(text)
 			}
@@ -139,7 +146,8 @@ func structPack(s *lua.State, arguments []lua.Value) []lua.Value {
 	}
 }
 
-// append appends the lowest size bytes of x, in the byte order of the format. Bytes beyond the eighth are zero.
+// append appends the lowest size bytes of the integer x, in the byte order that the struct.pack format has selected.
+// Bytes beyond the eighth are zero.
 func (l *layout) append(data []byte, x uint64, size int) []byte {
 	bytes := make([]byte, max(size, 8))
 	binary.LittleEndian.PutUint64(bytes, x)
@@ -150,7 +158,7 @@ func (l *layout) append(data []byte, x uint64, size int) []byte {
 	return append(data, bytes...)
 }
 
-// read returns the integer that text holds, in the byte order of the format.
+// read decodes text as an unsigned integer, in the byte order that the struct.unpack format has selected.
 func (l *layout) read(text string) (x uint64) {
 	bytes := []byte(text)
 	if !l.big {
@@ -162,6 +170,8 @@ func (l *layout) read(text string) (x uint64) {
 	return x
 }
 
+// structUnpack is Lua's struct.unpack(format, data, position). It decodes the values that the format describes from a
+// binary string, and returns them followed by the position of the first unread byte. Positions count from 1.
 func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 	l, data := newLayout(s, arguments, "unpack"), s.TextArgument(arguments, 2, "unpack")
 	at := s.OptionalInt(arguments, 3, "unpack", 1) - 1
@@ -179,6 +189,7 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 		}
 		s.Alloc(48)
 		at += l.padding(at, option, size)
+		// c0 is a length-prefixed string: the previous value is its length, and is not returned.
 		if option == 'c' && size == 0 {
 			size = previous(s, values)
 			values = values[:len(values)-1]
@@ -202,13 +213,16 @@ func structUnpack(s *lua.State, arguments []lua.Value) []lua.Value {
 		case 'd':
 			values = append(values, lua.Number(math.Float64frombits(l.read(data[at:at+size]))))
 		default:
+			// An integer. Options in lower case are signed.
 			values = append(values, lua.Number(whole(l.read(data[at:at+size]), size, option >= 'a')))
 		}
 		at += size
 	}
 }
 
-// previous returns the last value that was read, as the size of the string that follows (option "c0").
+// previous returns the last value that struct.unpack has decoded, as the length of the string that follows
+// (option "c0"). It raises a Lua error if that value is no number. A number that is out of range gives a length that no
+// data has, so that the caller reports the data as too short.
 func previous(s *lua.State, values []lua.Value) int {
 	if len(values) > 0 {
 		if n, ok := values[len(values)-1].AsNumber(); ok && n >= 0 && n <= math.MaxInt32 {
@@ -230,6 +244,8 @@ func whole(x uint64, size int, signed bool) float64 {
 	return float64(int64(x<<unused) >> unused)
 }
 
+// structSize is Lua's struct.size(format). It returns how many bytes struct.pack would produce, with padding. It raises
+// a Lua error for strings whose length depends on the data.
 func structSize(s *lua.State, arguments []lua.Value) []lua.Value {
 	l, at := newLayout(s, arguments, "size"), 0
 	for {

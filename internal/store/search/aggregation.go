@@ -24,6 +24,8 @@ type aggregation struct {
 const currentPlanOption = "_plan13"
 
 // ForFeatureLevel returns the arguments of FT.AGGREGATE for the latest plan that all nodes of a cluster can execute.
+// Each shard derives its plan from the arguments, and partial results of different plans cannot be merged. So the
+// hidden option that selects the current plan is added, after the query, only once the feature level allows it.
 func ForFeatureLevel(args [][]byte, level katakv.FeatureLevel) [][]byte {
 	const optionsAt = 3
 	if level < feature.AggregationColumns || len(args) < optionsAt {
@@ -32,6 +34,9 @@ func ForFeatureLevel(args [][]byte, level katakv.FeatureLevel) [][]byte {
 	return slices.Concat(args[:optionsAt], [][]byte{[]byte(currentPlanOption)}, args[optionsAt:])
 }
 
+// parseAggregation parses the options and steps of FT.AGGREGATE, and compiles them into a plan. With WITHCURSOR it
+// returns a task that computes rows in batches, if no row depends on other documents. Otherwise the task computes the
+// whole result at once.
 func parseAggregation(r *Request) (task, error) {
 	p, sortKeys := newParser(r), false
 	steps := aggregate.Steps{Level12: !p.accept(currentPlanOption)}
@@ -77,7 +82,9 @@ func parseAggregation(r *Request) (task, error) {
 
 func (*aggregation) ask(*encoder) {}
 
-// documents returns a function that converts the matches of a view. It reuses its result.
+// documents returns a function that adapts a match of the query to the input of an aggregation. The key's value is read
+// from the shard's view only if a step needs it. To avoid allocations, every call returns the same Document, which is
+// valid until the next call.
 func documents(view View) func(*match.Row) *aggregate.Document {
 	var row *match.Row
 	doc := aggregate.Document{
@@ -90,6 +97,8 @@ func documents(view View) func(*match.Row) *aggregate.Document {
 	}
 }
 
+// answer runs FT.AGGREGATE on one shard. It passes each match of the query through the plan's first stage, and returns
+// the encoded partial result (groups or top rows) for the client's node to merge.
 func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
 	shard, documentOf := a.plan.NewShard(a.goOn), documents(view)
 	err := match.Each(view.Segments, a.query, a.match, a.goOn, func(row *match.Row) error {
@@ -101,12 +110,14 @@ func (a *aggregation) answer(_ *decoder, view View) ([]byte, error) {
 	return shard.Finish(), nil
 }
 
+// receive merges the partial results of all shards into the result of FT.AGGREGATE, on the client's node. One round of
+// answers always suffices. It fails if they exceed the request's memory limit.
 func (a *aggregation) receive(answers [][]byte) (done bool, err error) {
 	size := 0
 	for _, answer := range answers {
 		size += len(answer)
 	}
-	if size > a.memory.Bytes { // before merging doubles it
+	if size > a.memory.Bytes { // checked first, because merging needs as much memory again
 		return false, errLargeResult(a.memory.Bytes)
 	}
 	a.result, err = a.plan.Merge(answers, a.goOn)
@@ -115,7 +126,8 @@ func (a *aggregation) receive(answers [][]byte) (done bool, err error) {
 
 func (a *aggregation) reply(protocol int) command.Reply { return RowsReply(a.result, protocol) }
 
-// RowsReply returns rows of FT.AGGREGATE in version 2 or 3 of RESP.
+// RowsReply returns rows of FT.AGGREGATE as the reply for a client, in version 2 or 3 of RESP. A row is a map of its
+// properties. With WITHSORTKEYS it is an array of its sort key and that map.
 func RowsReply(result aggregate.Result, protocol int) command.Reply {
 	results := newResults(protocol, result.Total)
 	for _, row := range result.Rows {

@@ -42,6 +42,9 @@ func (e *encoder) list(all [][]byte) {
 	}
 }
 
+// hit appends a match of a search to a message between nodes: its key, score, optional sort key and vector distances.
+// These suffice to order the hits of different shards. The number of distances is not written, since both sides know it
+// from the query.
 func (e *encoder) hit(h *match.Hit) {
 	e.bytes(h.Key)
 	e.float(h.Score)
@@ -80,7 +83,8 @@ func (d *decoder) list() [][]byte {
 	return all
 }
 
-// encodedList returns a list without decoding it.
+// encodedList consumes a list of byte strings and returns it still encoded. A shard uses the encoded arguments of a
+// search as the key of its cache of parsed queries.
 func (d *decoder) encodedList() []byte {
 	start := d.Data
 	for n := d.count(); n > 0 && !d.Failed; n-- {
@@ -89,6 +93,8 @@ func (d *decoder) encodedList() []byte {
 	return start[:len(start)-len(d.Data)]
 }
 
+// hit reads a match of a search that [encoder.hit] has written. distances is the number of vector distances in the
+// query, which the message does not repeat.
 func (d *decoder) hit(distances int) match.Hit {
 	h := match.Hit{Key: d.Bytes(), Score: d.float()}
 	if h.SortKey.Valid = d.flag(); h.SortKey.Valid {

@@ -18,7 +18,8 @@ type highlighting struct {
 	highlighter *highlight.Highlighter // made at first use
 }
 
-// parse reads the current option, which is HIGHLIGHT or SUMMARIZE.
+// parse parses one HIGHLIGHT or SUMMARIZE option of FT.SEARCH. With FIELDS it applies to those fields, and otherwise to
+// all TEXT fields. It is merged with earlier options, so that a field can be both highlighted and summarized.
 func (h *highlighting) parse(p *parser) {
 	var fields [][]byte
 	if p.accept("fields") {
@@ -44,6 +45,8 @@ func (h *highlighting) parse(p *parser) {
 	}
 }
 
+// parseSummary parses the FRAGS, LEN and SEPARATOR arguments of FT.SEARCH's SUMMARIZE, in any order. It stops before
+// the first other argument, and keeps the defaults for those that are absent.
 func parseSummary(p *parser) *highlight.Summary {
 	for s := highlight.DefaultSummary; ; {
 		switch {
@@ -63,7 +66,9 @@ func override(base, by highlight.Format) highlight.Format {
 	return highlight.Format{Tags: cmp.Or(by.Tags, base.Tags), Summary: cmp.Or(by.Summary, base.Summary)}
 }
 
-// apply returns a value as the reply shows it. source is the name or the path of its field.
+// apply returns a field's value with FT.SEARCH's HIGHLIGHT and SUMMARIZE applied. source is the name or the path of the
+// field. content is the whole document, which determines the language for stemming. The value is unchanged if h is nil,
+// or if it is not of a TEXT field with such an option.
 func (h *highlighting) apply(source string, value []byte, content schema.Content) ([]byte, error) {
 	if h == nil {
 		return value, nil

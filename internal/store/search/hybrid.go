@@ -43,7 +43,9 @@ var scaledScorers = map[string]func(score, best float64) float64{
 	"BM25STD.TANH": func(score, _ float64) float64 { return math.Tanh(score / tanhFactor) },
 }
 
-// subquery returns a search for the first count matches. It may use half of the memory.
+// subquery returns the text or the vector half of FT.HYBRID, as an ordinary search for the first count matches of q.
+// The two run together, so each gets a copy of the request with half of its memory. Instead of reply fields, shards
+// load the properties that the later steps need.
 func (h *hybrid) subquery(q *query.Query, o match.Options, count int) *search {
 	r := *h.Request
 	r.query, r.match, r.memory.Bytes = q, o, h.memory.Bytes/2
@@ -71,10 +73,13 @@ func (h *hybrid) ask(e *encoder) {
 	}
 }
 
-// answer returns
+// answer runs both subqueries of FT.HYBRID on one shard, in the same snapshot, and returns
 //
 //	bytes(answer of the text search) bytes(answer of the vector search)
+//
+// An answer for another node must fit into one message.
 func (h *hybrid) answer(d *decoder, view View) ([]byte, error) {
+	// The term statistics of all shards were decoded into the request after the subquery had copied its options.
 	h.text.match.Statistics = h.match.Statistics
 	var e encoder
 	for _, s := range h.subqueries() {
@@ -97,6 +102,9 @@ func errLargeCandidates(limit int, scope string) error {
 		"the candidates of FT.HYBRID exceed %d MiB%s: lower WINDOW, or load fewer fields", limit>>20, scope)
 }
 
+// receive processes one round of the shards' answers to FT.HYBRID, on the client's node. If the round completes the
+// best matches of both the text and the vector search, it fuses their scores, runs the remaining steps and reports
+// done. Otherwise both searches run again, so that both lists come from the same snapshot of each shard.
 func (h *hybrid) receive(answers [][]byte) (done bool, err error) {
 	var texts, vectors [][]byte
 	for _, answer := range answers {
@@ -118,7 +126,8 @@ func (h *hybrid) receive(answers [][]byte) (done bool, err error) {
 	return done, err
 }
 
-// receivePage passes answers to a subquery. It replaces the errors that would advise on options of FT.SEARCH.
+// receivePage passes the shards' answers to one subquery of FT.HYBRID, and reports whether its list of best matches is
+// complete. It rewords errors about size, whose advice would name options of FT.SEARCH.
 func (h *hybrid) receivePage(s *search, answers [][]byte) (done bool, err error) {
 	s.shards = h.shards
 	done, err = s.receive(answers)
@@ -131,7 +140,9 @@ func (h *hybrid) receivePage(s *search, answers [][]byte) (done bool, err error)
 	return done, err
 }
 
-// combine returns the union of two ranked lists, with all scores.
+// combine fuses the best text matches and the nearest vectors of FT.HYBRID, each sorted best first, into one candidate
+// for each key. A candidate's combined score is a sum over the lists that have it: of 1/(constant+rank) for reciprocal
+// rank fusion, or of the weighted score for LINEAR. It also keeps its score from each list.
 func (f *fusion) combine(texts, vectors []*document) []aggregate.Candidate {
 	candidates := make([]aggregate.Candidate, 0, len(texts)+len(vectors))
 	positions := make(map[string]int, len(texts))
@@ -161,8 +172,9 @@ func (f *fusion) combine(texts, vectors []*document) []aggregate.Candidate {
 	return candidates
 }
 
-// similarity converts a distance to a score, which is 1 for a distance of 0 and falls as the distance grows. It stays
-// between 0 and 1, except for the inner product of vectors that are not normalized.
+// similarity converts a vector distance to the score that FT.HYBRID combines with the text score. It is 1 for a
+// distance of 0 and falls as the distance grows. It stays between 0 and 1, except for the inner product of vectors that
+// are not normalized.
 func similarity(metric vector.Metric, distance float64) float64 {
 	switch {
 	case math.IsInf(distance, 1): // undefined
@@ -170,6 +182,7 @@ func similarity(metric vector.Metric, distance float64) float64 {
 	case metric == vector.L2:
 		return 1 / (1 + distance)
 	}
+	// A cosine distance ranges from 0 to 2.
 	return 1 - distance/2
 }
 

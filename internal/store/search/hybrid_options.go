@@ -39,13 +39,17 @@ type hybridParser struct {
 	radius       *float64 // nil for KNN
 }
 
+// parseHybrid parses FT.HYBRID, which combines a text search (SEARCH) with a vector search (VSIM), and returns its
+// task. The queries and the vector are resolved only after all options, because they may refer to PARAMS, which follows
+// them.
 func parseHybrid(r *Request) (task, error) {
 	p := &hybridParser{
 		parser: newParser(r), filter: "*", knn: query.KNN{K: defaultK, As: vectorDistance},
 		fusion: fusion{window: defaultWindow, constant: defaultConstant, alpha: defaultAlpha, beta: defaultBeta},
 	}
+	// Unlike FT.SEARCH, the command has no query after the index name.
 	p.rest = r.args[2:]
-	if p.acceptOption("dialect") { // the cluster's default
+	if p.acceptOption("dialect") { // the cluster's default, which the server inserts
 		p.commonOption()
 	}
 	p.searchClause()
@@ -64,7 +68,7 @@ func parseHybrid(r *Request) (task, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The request stands for the text subquery when it collects statistics.
+	// Term statistics are collected from the shards for the request as a whole, so it gets the text subquery's options.
 	r.match.Limit, r.match.WithScores = p.fusion.window, p.fusion.linear || p.steps.Aliases[aggregate.TextScore] != ""
 	h := &hybrid{Request: r, fusion: p.fusion, plan: plan}
 	h.text, h.vectors = h.subquery(r.query, r.match, p.fusion.window), h.subquery(nearest, order, count)
@@ -80,7 +84,8 @@ func (p *hybridParser) acceptOption(keyword string) bool {
 	return true
 }
 
-// acceptCount consumes the next argument if it is a number of arguments.
+// acceptCount consumes the next argument if it is an integer, and returns it. Clauses of FT.HYBRID may begin with the
+// number of their arguments. ok is false if there is no such count.
 func (p *hybridParser) acceptCount() (count int, ok bool) {
 	if p.more() {
 		_, ok = syntax.ParseInt(p.rest[0])
@@ -91,12 +96,14 @@ func (p *hybridParser) acceptCount() (count int, ok bool) {
 	return count, ok
 }
 
-// counted reads a count and as many arguments. accept consumes one option with its value, or returns false. Clients
-// omit a count of zero.
+// counted parses a clause of FT.HYBRID that is a count followed by that many arguments, such as KNN 2 K 10. accept
+// consumes one option with its value, or returns false if it is unknown. A missing count means zero, because clients
+// omit it then.
 func (p *hybridParser) counted(accept func() bool) {
 	clause := p.option
 	count, _ := p.acceptCount()
 	list := p.take(count)
+	// The parser temporarily sees only the counted arguments, so that accept cannot read past the clause.
 	after := p.rest
 	for p.rest = list; p.more(); {
 		if !accept() {
@@ -128,6 +135,9 @@ func (p *hybridParser) magnitude() float64 {
 	return n
 }
 
+// acceptAlias consumes FT.HYBRID's YIELD_SCORE_AS and its name if they come next, and reports whether they did. The
+// name becomes a property of the rows, so it must not be that of a field in the schema. score selects the text, vector
+// or combined score.
 func (p *hybridParser) acceptAlias(score int) bool {
 	if !p.acceptOption("yield_score_as") {
 		return false
@@ -143,6 +153,9 @@ func (p *hybridParser) acceptAlias(score int) bool {
 	return true
 }
 
+// searchClause parses the text half of FT.HYBRID, up to VSIM: SEARCH, the query, and the options SCORER and
+// YIELD_SCORE_AS. The number of subqueries may precede it. The query is only kept as text, since it may refer to PARAMS
+// that follow.
 func (p *hybridParser) searchClause() {
 	if count, ok := p.acceptCount(); ok && count != 2 {
 		p.check(syntax.Invalidf("FT.HYBRID supports only two subqueries: SEARCH, then VSIM"))
@@ -161,6 +174,8 @@ func (p *hybridParser) searchClause() {
 	}
 }
 
+// scorer selects the scoring function of FT.HYBRID's text search. For BM25STD.NORM and BM25STD.TANH the shards score
+// with plain BM25STD, and the client's node scales the result, since NORM needs the best score of all shards.
 func (p *hybridParser) scorer(name string) {
 	if p.fusion.scaleText = scaledScorers[strings.ToUpper(name)]; p.fusion.scaleText != nil {
 		name = "BM25STD"
@@ -170,6 +185,8 @@ func (p *hybridParser) scorer(name string) {
 	p.check(err)
 }
 
+// vsimClause parses the vector half of FT.HYBRID: VSIM, the field and the vector, then optionally KNN or RANGE, a
+// FILTER query and a name for the score. SHARD_K_RATIO is validated and ignored.
 func (p *hybridParser) vsimClause() {
 	if !p.acceptOption("vsim") {
 		p.check(syntax.Invalidf("VSIM argument is required"))
@@ -196,6 +213,8 @@ func (p *hybridParser) vsimClause() {
 	p.acceptAlias(aggregate.VectorScore)
 }
 
+// acceptKNNOption consumes one option of FT.HYBRID's KNN clause with its value, or returns false if the next argument
+// is none. SHARD_K_RATIO is validated and ignored.
 func (p *hybridParser) acceptKNNOption() bool {
 	switch {
 	case p.acceptOption("k"):
@@ -210,6 +229,8 @@ func (p *hybridParser) acceptKNNOption() bool {
 	return true
 }
 
+// acceptRangeOption consumes one option of FT.HYBRID's RANGE clause with its value, or returns false if the next
+// argument is none. EPSILON is validated and ignored.
 func (p *hybridParser) acceptRangeOption() bool {
 	switch {
 	case p.acceptOption("radius"):
@@ -222,7 +243,9 @@ func (p *hybridParser) acceptRangeOption() bool {
 	return true
 }
 
-// filterClause reads the query and its options, which may follow a count of them all.
+// filterClause parses the FILTER of FT.HYBRID's VSIM clause: a query that restricts the vector search, and its options.
+// POLICY ADHOC selects an exact search, and BATCH_SIZE is validated and ignored. A count of all these arguments may
+// come first, and must then be right.
 func (p *hybridParser) filterClause() {
 	count, counted := p.acceptCount()
 	end := len(p.rest) - count
@@ -242,7 +265,8 @@ func (p *hybridParser) filterClause() {
 	}
 }
 
-// tailOption reads a step or an option that follows the subqueries.
+// tailOption parses one clause of FT.HYBRID after SEARCH and VSIM: an aggregation step such as LOAD or SORTBY, COMBINE,
+// NOSORT, or one of the options that it shares with FT.SEARCH.
 func (p *hybridParser) tailOption() {
 	if rest, isStep, err := p.steps.Take(p.rest); isStep || err != nil {
 		p.rest, p.err = rest, err
@@ -262,6 +286,9 @@ func (p *hybridParser) tailOption() {
 	}
 }
 
+// combineClause parses FT.HYBRID's COMBINE, which says how the text and vector results are fused: by reciprocal rank
+// (RRF) with a CONSTANT, or as a LINEAR sum of the scores with the weights ALPHA and BETA. WINDOW is how many matches
+// of each search take part. YIELD_SCORE_AS may be among the counted arguments or follow them.
 func (p *hybridParser) combineClause() {
 	f := &p.fusion
 	if p.combines {
@@ -292,6 +319,9 @@ func (p *hybridParser) combineClause() {
 	p.acceptAlias(aggregate.CombinedScore)
 }
 
+// parseSubquery parses the query text of FT.HYBRID's SEARCH or FILTER clause. clause names it in errors. The query may
+// have no KNN or named distance of its own, because VSIM defines the command's only vector distance. Errors are
+// recorded in the parser.
 func (p *hybridParser) parseSubquery(source, clause string) *query.Query {
 	if p.err != nil {
 		return nil
@@ -303,7 +333,9 @@ func (p *hybridParser) parseSubquery(source, clause string) *query.Query {
 	return q
 }
 
-// vectorQuery returns the query of VSIM, the order that puts the nearest first, and how many of those are candidates.
+// vectorQuery builds the vector search of FT.HYBRID from the parsed VSIM clause and its FILTER. It returns the query,
+// the options that put the nearest first, and how many matches become candidates for fusion, which is at most WINDOW. A
+// RANGE query needs an explicit sort by distance, whereas KNN has that order anyway.
 func (p *hybridParser) vectorQuery() (q *query.Query, o match.Options, count int) {
 	ix := p.request.index
 	field, vector, err := query.ParseVector(ix, p.field, p.vector, p.query.Params)

@@ -10,8 +10,9 @@ import (
 
 // Info is FT.INFO. The caller sets the exported fields.
 type Info struct {
-	// Building means that some shard is still building the index. Once it is set, such a shard counts its keys
-	// instead, because a low num_docs would make LangChain overwrite documents. Progress is from 0 to 1.
+	// Building means that some shard is still building the index. Once it is set, such a shard reports its number of
+	// matching keys as its documents, because a low num_docs would make LangChain overwrite documents. Progress is from
+	// 0 to 1.
 	Building bool
 	Progress float64
 	// Cursors are those of this node, and IndexCursors those of them that belong to the index.
@@ -29,6 +30,8 @@ func (in *Info) counters() []*int {
 
 func (*Info) ask(*encoder) {}
 
+// answer returns one shard's share of FT.INFO: the sums of its index segments' documents, bytes and indexing failures,
+// one failed key as an example, and whether merges are pending. The client's node adds up the answers.
 func (in *Info) answer(_ *decoder, view View) ([]byte, error) {
 	if in.segments = len(view.Segments); view.MergesPending != nil && view.MergesPending() {
 		in.pendingMerges = 1
@@ -52,6 +55,8 @@ func AcceptsKeyCount(message []byte) bool {
 // KeyCount returns the answer of a shard that has so many keys of the index's type and prefixes.
 func KeyCount(keys int) []byte { return (&Info{documents: keys}).encode() }
 
+// encode returns a shard's answer to FT.INFO: its counters, in the order in which receive reads them, then a key that
+// could not be indexed and the reason. Both are empty if there is none.
 func (in *Info) encode() []byte {
 	var e encoder
 	for _, counter := range in.counters() {
@@ -62,6 +67,8 @@ func (in *Info) encode() []byte {
 	return e
 }
 
+// receive adds up the shards' answers to FT.INFO, on the client's node. Of their indexing failures, it keeps the last
+// one as the example. One round always suffices.
 func (in *Info) receive(answers [][]byte) (done bool, err error) {
 	for _, answer := range answers {
 		d := newDecoder(answer)
@@ -76,8 +83,9 @@ func (in *Info) receive(answers [][]byte) (done bool, err error) {
 	return true, err
 }
 
-// reply has the order of RediSearch 2.4 up to stopwords_list, because node-redis 4 reads the elements by position.
-// Statistics of Redis's own data structures are zero.
+// reply builds the reply of FT.INFO from the index definition and the sums of all shards. Up to stopwords_list it has
+// the order of RediSearch 2.4, because node-redis 4 reads the elements by position. Statistics of Redis's own data
+// structures are zero.
 func (in *Info) reply(int) command.Reply {
 	definition, size := in.index.Info(), command.DoubleReply(float64(in.bytes)/(1<<20))
 	r := record{}.text("index_name", in.index.Name).

@@ -25,8 +25,9 @@ type listing struct {
 
 func (l *listing) excludes(e entry) bool { return l.last != nil && compareEntries(e, *l.last) > 0 }
 
-// offer copies an entry. A full listing drops about its later half. Unlike a heap, that takes constant time per entry
-// even if they arrive in reverse order.
+// offer adds a copy of e to the entries that a shard lists for a cursor, unless e sorts after the cutoff, l.last. When
+// the entries exceed their memory, the median of a sample becomes the new cutoff, which drops about the later half.
+// Unlike a heap, that takes amortized constant time per entry even if they arrive in reverse order.
 func (l *listing) offer(e entry) {
 	const entryBytes, samples = 48, 32
 	if l.excludes(e) {
@@ -50,7 +51,9 @@ func (l *listing) offer(e entry) {
 	}
 }
 
-// list returns a shard's first entries after a position, in any order:
+// list runs on one shard, and lists the keys that a cursor of FT.AGGREGATE returns next. A position is a byte string
+// that sorts like the document's row and ends with its key. list scans all matches, and returns the lowest positions
+// after the one in the message, as many as fit into capacity bytes, in any order:
 //
 //	count(matches) flag [bytes(last position, if more follow)] {bytes(position) count(key bytes)}*
 func (b *batch) list(d *decoder, view View, capacity int) ([]byte, error) {
@@ -79,11 +82,14 @@ func (b *batch) list(d *decoder, view View, capacity int) ([]byte, error) {
 	return e, cmp.Or(d.err(), err)
 }
 
-// receiveKeys merges the listings of all shards, as far as no entry can be missing between them.
+// receiveKeys merges the shards' lists of a cursor's next keys, and stores them in s in the cursor's order. A shard may
+// have cut its list short. Entries after the earliest such cutoff are dropped, because unlisted keys of that shard
+// could precede them. The next listing resumes at that cutoff.
 func (b *batch) receiveKeys(s *Scan, answers [][]byte) error {
 	var l listing
 	for _, answer := range answers {
 		d := newDecoder(answer)
+		// Every listing counts all matches, so only the first one sets the total.
 		if total := d.count(); s.after == nil {
 			s.Total += int64(total)
 		}
@@ -104,6 +110,7 @@ func (b *batch) receiveKeys(s *Scan, answers [][]byte) error {
 	slices.SortFunc(l.entries, compareEntries)
 	var keys encoder
 	for _, e := range l.entries {
+		// Without a FILTER each key is a row, so LIMIT's offset can be applied to the keys.
 		if s.counted < b.stream.Offset && !b.stream.Filters {
 			s.counted++ // skipped without being loaded
 		} else {

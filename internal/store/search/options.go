@@ -77,7 +77,8 @@ func (p *parser) number(least int) int {
 // list reads a count, and as many arguments.
 func (p *parser) list() [][]byte { return p.take(p.number(0)) }
 
-// commonOption reads the current option if FT.SEARCH and FT.AGGREGATE share it, and otherwise refuses it.
+// commonOption parses the current option, p.option, if FT.SEARCH and FT.AGGREGATE share it. It records an error for an
+// unsupported or unknown option. Options that cannot change the result here are accepted and ignored.
 func (p *parser) commonOption() {
 	var err error
 	switch r := p.request; p.option {
@@ -135,6 +136,8 @@ func unsupported(option string) error {
 	return katakv.Errorf(katakv.CodeUnsupported, "%s is not supported: omit it", option)
 }
 
+// parameters parses PARAMS: a count, then the names and values that a query refers to as $name. It rejects a second
+// PARAMS, an odd count and a duplicate name.
 func (p *parser) parameters() {
 	pairs := p.list()
 	if len(pairs)%2 != 0 || p.query.Params != nil {
@@ -150,10 +153,12 @@ func (p *parser) parameters() {
 	}
 }
 
-// finish parses the query, whose meaning depends on the options.
+// finish parses the query text of a search command, and returns the first error of the whole command. It runs after the
+// options, because DIALECT, PARAMS and others change the query's meaning. The conditions of FILTER and GEOFILTER
+// options are added to the query.
 func (p *parser) finish() error {
 	r := p.request
-	if r.query != nil { // see [View.parse]
+	if r.query != nil { // parsed before, with its filters, and shared: see [View.parse]
 		return p.err
 	}
 	if p.err == nil {

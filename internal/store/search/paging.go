@@ -47,7 +47,8 @@ func (s *search) ranking() func(a, b *match.Hit) int {
 	return match.Order(s.query, s.match)
 }
 
-// reorders reports whether the nearest neighbors are sorted by something other than their distance.
+// reorders reports whether a KNN query returns its K nearest neighbors in another order than by ascending distance: by
+// SORTBY, or by score. The client's node must then select all K first, and sort them again.
 func (s *search) reorders() bool {
 	knn, by := s.query.KNN, s.match.SortBy
 	if by == nil {
@@ -56,7 +57,8 @@ func (s *search) reorders() bool {
 	return knn != nil && (by.Distance != knn.As || by.Descending)
 }
 
-// ranks returns the part of the merged list that holds the page, if there are total matches.
+// ranks returns the range [from, to) of the merged hits of all shards that the requested page (LIMIT) needs, if
+// there are total matches. If KNN results are sorted again by something other than distance, it needs all of them.
 func (s *search) ranks(total int) (from, to int) {
 	switch {
 	case s.count == 0 || s.offset >= total:
@@ -82,7 +84,9 @@ func (s *search) limitHits(n int) {
 	}
 }
 
-// guessWindow sets the window of the first round.
+// guessWindow chooses how many of its best hits each shard lists in the first round of FT.SEARCH, and for which of them
+// it also loads the document. Keys are spread by hash, so a shard rarely holds much more than its even share of the top
+// hits. A wrong guess only costs another round.
 func (s *search) guessWindow() {
 	from, to := s.ranks(s.capped(math.MaxInt))
 	to = min(to, s.memory.maxHits())
@@ -91,6 +95,8 @@ func (s *search) guessWindow() {
 	s.maxDepth = to
 	s.limitHits(to)
 	s.window = window{depth: min(to, share+share/4+defaultCount), shardBytes: s.memory.Bytes / s.shards}
+	// A single shard knows exactly which hits are on the page. Several shards load their shares only if the page is
+	// near the top. For a deeper page most of those loads would be wasted, so the first round only lists hits.
 	switch {
 	case !s.loads():
 	case s.shards == 1 && !s.reorders():
@@ -100,6 +106,8 @@ func (s *search) guessWindow() {
 	}
 }
 
+// ask appends the parameters of the next round of FT.SEARCH to the message for all shards: how many hits each
+// shard lists, for which of them it loads the document, and its memory limits. decodeWindow reads them.
 func (s *search) ask(e *encoder) {
 	w := &s.window
 	for _, n := range []int{w.depth, w.from, w.to, w.shardBytes, w.documentBytes} {
@@ -112,6 +120,8 @@ func (s *search) ask(e *encoder) {
 	}
 }
 
+// decodeWindow reads, on a shard, the parameters of one round of FT.SEARCH: how many hits to list, and the ranks,
+// memory limits and optional first and last hit that bound the documents to load.
 func (s *search) decodeWindow(d *decoder) window {
 	bound := func() *match.Hit {
 		if d.flag() {
@@ -125,7 +135,9 @@ func (s *search) decodeWindow(d *decoder) window {
 	}
 }
 
-// answer returns
+// answer runs one round of FT.SEARCH on one shard. It lists the shard's best hits, but loads the fields only of those
+// in the message's window, which the client's node expects to be on the page. It stops loading at the memory limit, or
+// at the size limit of a message to another node, and says so at the end of the answer:
 //
 //	count(matches) count(hits) {hit flag [bytes(fields)]}* flag(some documents did not fit) [flag(into a message)]
 func (s *search) answer(d *decoder, view View) ([]byte, error) {
@@ -180,8 +192,9 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 	return e, nil
 }
 
-// merge returns the best hits of all shards, as far as none can be missing between them. It sets the total.
-// overflow names the limit that has kept a shard from loading documents, if any.
+// merge decodes the shards' answers to one round of FT.SEARCH, sets s.total, and returns their hits in ranking order.
+// overflow is the error for a size limit that has kept a shard from loading documents, if any. The caller decides
+// whether that matters.
 func (s *search) merge(answers [][]byte) (ranked []*document, overflow, err error) {
 	s.total = 0
 	for _, answer := range answers {
@@ -206,6 +219,7 @@ func (s *search) merge(answers [][]byte) (ranked []*document, overflow, err erro
 		}
 	}
 	sortDocuments(ranked, s.ranking())
+	// After the last listed hit of a shard that has more, its unlisted hits could be missing from the order.
 	if end := slices.IndexFunc(ranked, func(d *document) bool { return d.endsList }); end >= 0 {
 		ranked = ranked[:end+1]
 	}
@@ -216,6 +230,9 @@ func sortDocuments(documents []*document, order func(a, b *match.Hit) int) {
 	slices.SortFunc(documents, func(a, b *document) int { return order(&a.Hit, &b.Hit) })
 }
 
+// receive merges one round of the shards' answers to FT.SEARCH, on the client's node. It reports done if the merged
+// hits cover the requested page and all documents on it are loaded. Otherwise it sets the window for another round:
+// longer lists of hits, or the loading of the hits around the page.
 func (s *search) receive(answers [][]byte) (done bool, err error) {
 	ranked, overflow, err := s.merge(answers)
 	from, to := s.ranks(s.total)
@@ -230,6 +247,7 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 		return false, nil
 	}
 	page := ranked[from:to]
+	// The K nearest of all shards are known now, and can be put into the requested order.
 	if s.reorders() && to > 0 {
 		page = slices.Clone(page)
 		sortDocuments(page, match.Order(s.query, s.match))
@@ -239,6 +257,8 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	case !s.loads() || !slices.ContainsFunc(page, func(d *document) bool { return !d.loaded }):
 		s.page = page
 		return true, nil
+	// A size limit is final if the shards were asked for just the page, or if the caller can retry with more memory.
+	// Otherwise it may be due to the first round's guess.
 	case overflow != nil && (s.margin > 0 || s.shards == 1 && !s.reorders() || s.memory.Provisional):
 		return false, overflow
 	}
@@ -246,7 +266,9 @@ func (s *search) receive(answers [][]byte) (done bool, err error) {
 	return false, nil
 }
 
-// surround sets the next window to a part of the merged list, with a margin.
+// surround makes the next round of FT.SEARCH load the documents of the page, ranked[from:to], and of a margin around
+// it. Shards do not know the merged ranks, so the window is bounded by the hits at its two ends. Concurrent writes can
+// shift the page between rounds. The margin therefore grows with each call, so that the search ends.
 func (s *search) surround(ranked []*document, from, to int) {
 	w := &s.window
 	s.margin = min(8*s.margin+1, s.memory.maxHits())

@@ -9,8 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// IgnoresAddedFields reports whether a command uses none of the fields that FT.ALTER has added to a previous definition
-// of its index. If in doubt, it returns false.
+// IgnoresAddedFields reports whether a search command uses none of the fields that FT.ALTER has added to previous to
+// make ix. If so, the previous index can answer it while ix is still being built. If in doubt, it returns false.
 func IgnoresAddedFields(args [][]byte, previous, ix *schema.Index) bool {
 	before, err := Parse(args, previous, 1, nil)
 	if err != nil {
@@ -20,6 +20,7 @@ func IgnoresAddedFields(args [][]byte, previous, ix *schema.Index) bool {
 	if now, err := Parse(args, ix, 1, nil); err != nil || !reflect.DeepEqual(before.queries(), now.queries()) {
 		return false
 	}
+	// Options and expressions, such as RETURN and APPLY, are not part of the queries, so their text is searched.
 	return !slices.ContainsFunc(ix.Fields[len(previous.Fields):], func(f schema.Field) bool {
 		_, pathIsOldName := previous.Field(f.Path)
 		return slices.ContainsFunc(args[2:], func(arg []byte) bool {

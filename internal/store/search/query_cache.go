@@ -24,8 +24,9 @@ type cachedQuery struct {
 	query   *query.Query
 }
 
-// parse returns the request of one shard for an encoded list of arguments. Parsed queries are immutable, so shards can
-// share them.
+// parse returns the request of one shard for a search command, given as an encoded list of arguments. It avoids parsing
+// the query text again for each shard and round: it takes the parsed query from the original request if that is on this
+// node, or else from a small cache. Parsed queries are immutable, so shards can share them.
 func (v *View) parse(m Memory, command []byte, ix *schema.Index, goOn func() bool) (*Request, error) {
 	parse := func(args [][]byte, known *query.Query) (*Request, error) {
 		if len(args) == 0 {

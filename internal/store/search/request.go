@@ -61,9 +61,11 @@ type CursorOptions struct {
 
 // task is the part of a request that differs between commands.
 type task interface {
-	// ask appends the parameters of the next round, which answer reads on each shard.
+	// ask appends the parameters of the next round to the message for all shards. It runs on the client's node.
 	ask(*encoder)
+	// answer reads those parameters on one shard, and returns that shard's encoded result.
 	answer(*decoder, View) ([]byte, error)
+	// receive merges the results of all shards on the client's node. Unless it is done, another round follows.
 	receive(answers [][]byte) (done bool, err error)
 	reply(protocol int) command.Reply
 }
@@ -84,7 +86,8 @@ func newRequest(m Memory, args [][]byte, ix *schema.Index, shards int, goOn func
 	return &Request{Timeout: DefaultTimeout, args: args, index: ix, shards: max(shards, 1), memory: m, goOn: goOn}
 }
 
-// parse reads the arguments. It skips the query if that is set already.
+// parse parses r.args and sets r.task, the part of the request that is specific to its FT.* command. It runs on the
+// client's node and again on each shard. It skips the query text if r.query is set already.
 func (r *Request) parse() (err error) {
 	args, ix := r.args, r.index
 	switch name := strings.ToLower(string(args[0])); {
@@ -112,14 +115,15 @@ func (r *Request) Highlights() bool {
 	return isSearch && s.highlight != nil
 }
 
-// lacksStatistics reports whether scores depend on other shards, whose statistics must be collected first.
-// A scan collects them even from a single shard, to keep them.
+// lacksStatistics reports whether the next round must first collect term statistics from all shards, so that their
+// scores are comparable. A cursor's scan collects them even from a single shard, to score all its batches alike.
 func (r *Request) lacksStatistics() bool {
 	return (r.shards > 1 || r.Scan != nil) && r.query != nil && r.match.Statistics == nil &&
 		match.NeedsStatistics(r.index, r.query, r.match)
 }
 
-// Next returns the message for all shards, or false once the reply is ready. A message is
+// Next returns the message that the client's node sends to all shards for the next round of a search command, or false
+// once the reply is ready. Shards keep no state between rounds, so each message repeats the whole command:
 //
 //	flag(accepts a key count) list(arguments) count(memory) flag(asks for statistics) flag [bytes(statistics)]
 //	parameters of the task
@@ -131,7 +135,7 @@ func (r *Request) Next() (message []byte, more bool) {
 	e.flag(r.Info() != nil && r.Info().Building)
 	e.list(r.args)
 	if r.Scan != nil {
-		e.count(r.memory.Bytes) // for a single row
+		e.count(r.memory.Bytes) // not divided: a cursor's shards process one row at a time
 	} else {
 		e.count(r.memory.share(r.shards))
 	}
@@ -143,7 +147,10 @@ func (r *Request) Next() (message []byte, more bool) {
 	return e, true
 }
 
-// Answer executes a message on one shard. The answer does not alias the view.
+// Answer executes one round of a search command on one shard, given the message from [Request.Next]. It returns the
+// shard's term statistics if the message asks for those, which scoring needs from all shards first. Otherwise it
+// returns the command's partial result. It stops with [ErrTimeout] once goOn returns false. The answer does not alias
+// the view.
 func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answer []byte, err error) {
 	defer func() { err = asTimeout(err) }()
 	d := newDecoder(message)
@@ -172,11 +179,13 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 	return answer, err
 }
 
-// Receive takes the answers to the last message, which must cover each slot once. It keeps their memory.
+// Receive merges the shards' answers to the last message of [Request.Next], on the client's node. The answers must
+// cover each slot once, and the request keeps their memory. Next then says whether another round is needed.
 func (r *Request) Receive(answers [][]byte) (err error) {
 	if r.lacksStatistics() {
 		return r.addStatistics(answers)
 	}
+	// If one shard was expected, no statistics were collected. Several answers must then be discarded.
 	if r.shards = len(answers); r.lacksStatistics() {
 		return nil // the only shard has split, and its halves have scored by different statistics
 	}
@@ -184,6 +193,8 @@ func (r *Request) Receive(answers [][]byte) (err error) {
 	return asTimeout(err)
 }
 
+// addStatistics sums the term statistics that the shards have returned. Later rounds send the sum to every shard, so
+// that a document's score does not depend on the shard that holds it.
 func (r *Request) addStatistics(answers [][]byte) error {
 	for i, answer := range answers {
 		switch statistics, err := match.DecodeStatistics(answer); {

@@ -52,7 +52,9 @@ type batch struct {
 
 func (b *batch) targetBytes() int { return min(batchBytes, b.Scan.CapacityBytes) }
 
-// ask appends
+// ask appends the parameters of a cursor's next round to the message for all shards. If no listed keys are
+// left, the shards are to list the keys after the last position. Otherwise they are to compute the rows of the next
+// keys. Every shard gets all those keys, and skips the ones that it does not own.
 //
 //	flag(lists) count(bytes for each shard) (flag [bytes(position to list after)] | list(keys))
 func (b *batch) ask(e *encoder) {
@@ -73,7 +75,9 @@ func (b *batch) ask(e *encoder) {
 	e.list(keys)
 }
 
-// answer returns a listing, or else the rows of as many keys as fit. Keys are numbered from zero.
+// answer runs one round of an FT.AGGREGATE cursor on one shard. It either lists the next keys (see list), or computes
+// the rows of the keys in the message, in their order, until the rows exceed the given size. Keys of other shards and
+// keys that no longer match have no row. The answer says how many keys it has covered, and numbers them from zero:
 //
 //	count(keys covered) {count(key) bytes(row)}*
 func (b *batch) answer(d *decoder, view View) ([]byte, error) {
@@ -105,9 +109,11 @@ func (b *batch) answer(d *decoder, view View) ([]byte, error) {
 	return append(e, rows...), nil
 }
 
-// lookUp returns the match of each key, or nil if the shard has none.
+// lookUp runs a cursor's query on one shard, restricted to the keys of a batch. It returns the match of each key, in
+// the order of keys, or nil if the key is in another shard or no longer matches.
 func (b *batch) lookUp(keys [][]byte, view View) ([]*match.Row, error) {
 	matches, numbers := make([]*match.Row, len(keys)), map[string]int{}
+	// Empty but not nil: nil would mean no restriction.
 	b.match.InKeys = [][]byte{}
 	for i, key := range keys {
 		if view.Slots == nil || view.Slots.Contains(slot.In(uint8(b.index.Database), key)) {
@@ -115,6 +121,7 @@ func (b *batch) lookUp(keys [][]byte, view View) ([]*match.Row, error) {
 		}
 	}
 	return matches, match.Each(view.Segments, b.query, b.match, b.goOn, func(row *match.Row) error {
+		// match.Each reuses the row.
 		kept := *row
 		kept.Distances = slices.Clone(row.Distances)
 		matches[numbers[string(row.Key)]] = &kept
@@ -122,6 +129,9 @@ func (b *batch) lookUp(keys [][]byte, view View) ([]*match.Row, error) {
 	})
 }
 
+// receive merges one round of the shards' answers into the progress of an FT.AGGREGATE cursor, on the client's node.
+// The answers are either lists of the next keys or the rows of a batch. The request is done after the rows. After lists
+// that yield keys, another round follows to compute their rows.
 func (b *batch) receive(answers [][]byte) (done bool, err error) {
 	s, lists := *b.Scan, b.Scan.NeedsList() // a copy, so that an error changes nothing
 	s.Rows, s.statistics = nil, b.match.Statistics
@@ -138,7 +148,9 @@ func (b *batch) receive(answers [][]byte) (done bool, err error) {
 	return s.Done || !lists || s.NeedsList(), nil
 }
 
-// receiveRows takes the rows of the keys that all shards have covered.
+// receiveRows stores the next rows of an FT.AGGREGATE cursor in s, in the order of their keys, and applies LIMIT. A
+// shard may have stopped early at its size limit. So only the keys that all shards have covered are consumed, and the
+// rest stay for the next batch.
 func (b *batch) receiveRows(s *Scan, answers [][]byte) error {
 	rows, covered := make([][]byte, b.asked), b.asked
 	for _, answer := range answers {
@@ -158,6 +170,7 @@ func (b *batch) receiveRows(s *Scan, answers [][]byte) error {
 			continue
 		}
 		s.counted, size = s.counted+1, size+len(row)
+		// A nil reply is a row that a step after LIMIT has dropped. An error counts only for a row within the LIMIT.
 		switch kind, n := command.ReplyKind(row[0]), s.counted-b.stream.Offset; {
 		case n <= 0 || n > b.stream.Count || kind == command.ReplyNil:
 		case kind == command.ReplyError:
@@ -167,6 +180,7 @@ func (b *batch) receiveRows(s *Scan, answers [][]byte) error {
 			s.Rows = append(s.Rows, slices.Clone(row)) // an unread row must not keep the whole answer
 		}
 	}
+	// The next batch gets as many keys as should fill the target size, judging by these rows.
 	s.keys, s.batchKeys = keys.Data, min(covered*b.targetBytes()/size+1, batchGrowth*covered, maxBatchKeys)
 	return nil
 }

@@ -46,6 +46,9 @@ type column struct {
 	distance int
 }
 
+// parseSearch parses the options and the query of FT.SEARCH or FT.EXPLAIN, and returns the task, ready for its first
+// round. SORTBY and the returned fields are resolved last, because they may name a vector distance that the query
+// defines.
 func parseSearch(r *Request) (task, error) {
 	s, p, sortName := &search{Request: r, count: defaultCount}, newParser(r), ""
 	for p.more() {
@@ -103,6 +106,8 @@ func parseSearch(r *Request) (task, error) {
 	return s, nil
 }
 
+// parseReturn parses FT.SEARCH's RETURN: a count, then the fields to return, each optionally with AS and a name. The
+// count includes those words. RETURN 0 is the same as NOCONTENT.
 func (s *search) parseReturn(p *parser) {
 	fields := parser{rest: p.list(), option: p.option}
 	s.noContent = s.noContent || !fields.more()
@@ -125,6 +130,8 @@ func (s *search) addColumn(source, name string) {
 	}
 }
 
+// resolveSort binds the name in FT.SEARCH's SORTBY to a vector distance that the query defines, or else to a field of
+// the schema. It does nothing without SORTBY.
 func (s *search) resolveSort(name string) error {
 	switch field, found := s.index.Field(name); {
 	case s.match.SortBy == nil:
@@ -140,7 +147,9 @@ func (s *search) resolveSort(name string) error {
 	return nil
 }
 
-// resolveColumns prepares the columns. Without RETURN they are the distances, the sort field and the whole document.
+// resolveColumns decides which values FT.SEARCH returns for each document, and where each comes from: a vector distance
+// of the hit, the key itself for __key, or a loader that reads the document. Without RETURN they are the distances, the
+// sort field and the whole document.
 func (s *search) resolveColumns(dialect int) {
 	if s.columns == nil && !s.noContent {
 		for _, name := range s.query.Distances {
@@ -162,7 +171,7 @@ func (s *search) resolveColumns(dialect int) {
 	}
 }
 
-// loads reports whether the reply shows anything that is not part of a hit.
+// loads reports whether shards must read the documents, because the reply shows more than keys, scores and distances.
 func (s *search) loads() bool {
 	if s.load != nil {
 		return true
@@ -170,6 +179,8 @@ func (s *search) loads() bool {
 	return s.wholeHash || !s.noContent && slices.ContainsFunc(s.columns, func(c column) bool { return c.loader != nil })
 }
 
+// valueOf returns one value that FT.SEARCH shows for a hit: its key, one of its vector distances, or a field of
+// content, the document. found is false if the document lacks the field, or the distance is NaN.
 func (s *search) valueOf(c *column, h *match.Hit, content schema.Content) (value []byte, found bool, err error) {
 	switch {
 	case c.loader == nil && c.distance < 0:
@@ -187,7 +198,9 @@ func (s *search) valueOf(c *column, h *match.Hit, content schema.Content) (value
 	return c.loader.Load(content)
 }
 
-// appendFields appends the names and values that the reply shows of a document.
+// appendFields encodes the names and values that FT.SEARCH returns for one document, with any highlighting. The columns
+// come first. If the whole hash is returned, its other fields follow. For a subquery of FT.HYBRID, it appends what the
+// later steps need instead.
 func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) error {
 	if s.load != nil {
 		loaded, err := s.load(*e, content)
@@ -202,6 +215,7 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 		if err != nil {
 			return err
 		}
+		// RETURN can name one large field many times, so the size of the document is no bound.
 		if found && len(*e) > katakv.MaxValueBytes {
 			return katakv.Errorf(katakv.CodeTooLarge,
 				"RETURN yields more than %d MiB for one document: return fewer fields", katakv.MaxValueBytes>>20)
@@ -223,6 +237,8 @@ func (s *search) appendFields(e *encoder, h *match.Hit, content schema.Content) 
 	return nil
 }
 
+// reply builds the reply of FT.SEARCH from the completed page, in version 2 or 3 of RESP: the total number of matches,
+// and for each document its key and what the options ask for, in Redis's order.
 func (s *search) reply(protocol int) command.Reply {
 	results := newResults(protocol, int64(s.total))
 	for _, d := range s.page {
@@ -244,6 +260,8 @@ func (s *search) reply(protocol int) command.Reply {
 	return results.reply()
 }
 
+// fieldsReply returns the fields of one result of FT.SEARCH as a map. Usually the shard has encoded them. If the reply
+// needs nothing from the document itself, no shard has loaded it, and they are computed from the hit here.
 func (s *search) fieldsReply(doc *document) command.Reply {
 	fields := encoder(doc.fields)
 	if !doc.loaded {
@@ -256,7 +274,8 @@ func (s *search) fieldsReply(doc *document) command.Reply {
 	return reply
 }
 
-// sortKeyReply returns a number after #, or text after $.
+// sortKeyReply returns a hit's sort key for FT.SEARCH WITHSORTKEYS, in Redis's format: a number after #, or text after
+// $. It returns a nil reply without SORTBY, or if the document has no value to sort by.
 func (s *search) sortKeyReply(h *match.Hit) command.Reply {
 	by := s.match.SortBy
 	if by == nil || !h.SortKey.Valid {
@@ -268,7 +287,7 @@ func (s *search) sortKeyReply(h *match.Hit) command.Reply {
 	case field.Type != schema.Numeric:
 		marker, value = "$", h.SortKey.Text
 	case s.wholeHash && !field.Sortable:
-		marker = "$" // Redis has replaced the number by the text in the hash
+		marker = "$" // Redis marks such a number as text when it returns the whole hash
 	}
 	return command.BulkReply(append([]byte(marker), value...))
 }

@@ -19,6 +19,7 @@ type tagValues struct {
 	tags  [][]byte
 }
 
+// parseTagValues parses FT.TAGVALS, which lists the distinct values of a TAG field. Its errors have Redis's wording.
 func parseTagValues(r *Request) (task, error) {
 	field, found := r.index.Field(string(r.args[2]))
 	switch {
@@ -32,6 +33,7 @@ func parseTagValues(r *Request) (task, error) {
 
 func (*tagValues) ask(*encoder) {}
 
+// answer returns one shard's share of FT.TAGVALS: the encoded list of the field's distinct tags.
 func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {
 	tags, err := match.TagValues(view.Segments, t.field, t.goOn)
 	var e encoder
@@ -42,6 +44,8 @@ func (t *tagValues) answer(_ *decoder, view View) ([]byte, error) {
 	return e, err
 }
 
+// receive merges the shards' tags for FT.TAGVALS into one sorted list without duplicates. It removes duplicates after
+// each answer, so that the memory limit counts distinct tags, and fails early.
 func (t *tagValues) receive(answers [][]byte) (done bool, err error) {
 	for _, answer := range answers {
 		d := newDecoder(answer)

@@ -11,8 +11,9 @@ type Filter struct {
 	paths []string
 }
 
-// NewFilter compiles the filter of an index, or returns nil if it has none. The filter may use @__key, the fields of
-// the schema, and all fields of a hash.
+// NewFilter compiles the FILTER expression of FT.CREATE, which selects the documents of an index. It returns nil if the
+// index has none. The filter may use @__key, the fields of the schema, and all fields of a hash. It runs as an
+// aggregation stage with a single FILTER step.
 func NewFilter(ix *schema.Index) (*Filter, error) {
 	if ix.Filter == "" {
 		return nil, nil
@@ -25,6 +26,7 @@ func NewFilter(ix *schema.Index) (*Filter, error) {
 	}
 	f := &Filter{stage: p.stage}
 	f.stage.computations = []computation{{evaluate, none}}
+	// Compiling has declared each property that the expression names. The indexer needs their paths, not their aliases.
 	for _, property := range p.properties {
 		path := property.name
 		if number, ok := ix.Field(path); ok {

@@ -24,7 +24,9 @@ func (g *grouper) collect() {
 	g.distribute(g.keys)
 }
 
-// distribute adds the current row to its groups, whose ids begin with g.id. A list puts it in a group for each item.
+// distribute adds the current row to its groups of GROUPBY. keys are the columns that remain to be appended to the
+// group's id, g.id. A list value puts the row into a group for each item, so the recursion visits every combination of
+// items. A missing value or an empty list groups as null.
 func (g *grouper) distribute(keys []int) {
 	if len(keys) == 0 {
 		g.update(func(state reducer, columns []int) { state.add(g.run, columns) })
@@ -42,7 +44,9 @@ func (g *grouper) distribute(keys []int) {
 	}
 }
 
-// update changes each reducer of the current group, which it creates if necessary.
+// update calls change for each reducer of the GROUPBY group g.id, which it creates if necessary. change adds a row or
+// merges a shard's state. Any growth of the states is charged to the memory limit, and update stops once that is
+// exceeded.
 func (g *grouper) update(change func(state reducer, columns []int)) {
 	states, exists := g.groups[string(g.id)]
 	if !exists {
@@ -62,6 +66,8 @@ func (g *grouper) update(change func(state reducer, columns []int)) {
 	}
 }
 
+// append encodes a shard's groups of GROUPBY as its partial result: their number, then each group's key values and
+// reducer states. The groups are sorted, so that the bytes do not depend on the order of the map.
 func (g *grouper) append(dst []byte) []byte {
 	dst = appendCount(dst, len(g.groups))
 	for _, id := range slices.Sorted(maps.Keys(g.groups)) {
@@ -73,9 +79,12 @@ func (g *grouper) append(dst []byte) []byte {
 	return dst
 }
 
+// merge adds the groups of one shard's partial result to those of GROUPBY on the client's node. The reducer states of
+// groups with equal key values are combined.
 func (g *grouper) merge(d *codec.Decoder) {
 	for range entries(d) {
 		g.id = g.id[:0]
+		// A group's id is its encoded key values. It has no length prefix, so the values are decoded to find its end.
 		for range g.keys {
 			g.id = expression.Decode(d).Append(g.id)
 		}
@@ -85,6 +94,9 @@ func (g *grouper) merge(d *codec.Decoder) {
 	}
 }
 
+// drain yields one row for each group of GROUPBY, as input to the next stage: column 0 is left for the rank, then come
+// the key values and the reducers' results. The order is deterministic. Each group is deleted as it is yielded, to free
+// its memory, and the row is reused.
 func (g *grouper) drain() iter.Seq[[]value] {
 	return func(yield func([]value) bool) {
 		row := make([]value, 1+len(g.keys)+len(g.reductions))

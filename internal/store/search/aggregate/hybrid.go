@@ -44,7 +44,8 @@ type HybridSteps struct {
 	sorts         bool
 }
 
-// Take is like [Steps.Take], except that a LOAD may follow GROUPBY, and that SORTBY needs no @.
+// Take parses one aggregation step of FT.HYBRID, like [Steps.Take], with two differences. A LOAD may follow GROUPBY, so
+// LOADs are collected separately and planned first. The properties of SORTBY need no @.
 func (s *HybridSteps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 	switch {
 	case len(args) > 0 && syntax.EqualFold(args[0], "load"):
@@ -53,12 +54,15 @@ func (s *HybridSteps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 		marked := markSortKeys(args)
 		rest, ok, err = s.others.Take(marked)
 		s.sorts = true
+		// marked is a copy of only the first arguments, so the rest is taken from args.
 		return args[len(marked)-len(rest):], ok, err
 	}
 	return s.others.Take(args)
 }
 
-// markSortKeys copies the leading SORTBY with spare capacity for its MAX, and makes each property begin with @.
+// markSortKeys returns a copy of the SORTBY step at the start of args, in which each property begins with @. FT.HYBRID
+// lets clients omit the @, which the parser of FT.AGGREGATE requires. The copy includes two more arguments, which may
+// be MAX and its number. ASC or DESC is a direction only directly after a property.
 func markSortKeys(args [][]byte) [][]byte {
 	count, _ := syntax.ParseInt(args[1])
 	end := 2 + int(min(max(count, 0), int64(len(args)-2)))
@@ -79,7 +83,8 @@ type HybridPlan struct {
 	loader *run
 }
 
-// Plan resolves the properties of the steps in an index. The plan stops with [ErrStopped] once goOn returns false.
+// Plan compiles the aggregation steps of FT.HYBRID for an index: first the sort by combined score, then all LOADs, then
+// the other steps. Without NOSORT, a default LIMIT applies. The plan stops with [ErrStopped] once goOn returns false.
 func (s *HybridSteps) Plan(ix *schema.Index, o Options, goOn func() bool) (*HybridPlan, error) {
 	if s.NoSort && s.sorts {
 		return nil, syntax.Invalidf("NOSORT is not allowed with SORTBY")
@@ -93,14 +98,17 @@ func (s *HybridSteps) Plan(ix *schema.Index, o Options, goOn func() bool) (*Hybr
 	if err != nil {
 		return nil, err
 	}
+	// Shards only load the columns of the first stage. The steps need the scores, so they run on the client's node.
 	loader := newRun(stage{layout: plan.stages[0].layout}, &budget{goOn: goOn, maxBytes: plan.maxBytes})
 	return &HybridPlan{plan, loader}, nil
 }
 
-// begin declares the key and the scores, and sorts by the combined score. Without a LOAD, the reply has the key and
-// that score. It always has the scores with an alias.
+// begin is the implicit first step of FT.HYBRID's plan. It declares the key and the scores as properties, and sorts by
+// the combined score. Without a LOAD, the reply has the key and that score. It always has the scores that
+// YIELD_SCORE_AS has named.
 func (s *HybridSteps) begin(p *planner) {
 	key, showDefaults := new(slot), len(s.loads.list) == 0
+	// The key and the scores get the first columns, in the order in which [HybridPlan.Run] encodes them.
 	p.place(key)
 	var scores [scoreCount]*slot
 	for i := range scores {
@@ -134,7 +142,8 @@ func (h *HybridPlan) Loads() bool {
 	return slices.ContainsFunc(h.loader.sources[firstLoaded:], func(s source) bool { return s != nil })
 }
 
-// AppendLoaded appends the encoded properties of a document. It runs on the document's shard.
+// AppendLoaded appends the encoded properties of a document that the steps of FT.HYBRID need. It runs on the document's
+// shard. The columns before firstLoaded are left out, because the client's node supplies the key and the scores.
 func (h *HybridPlan) AppendLoaded(dst []byte, content schema.Content) ([]byte, error) {
 	r := h.loader
 	r.open(&Document{Content: func() (schema.Content, error) { return content, nil }})
@@ -144,7 +153,8 @@ func (h *HybridPlan) AppendLoaded(dst []byte, content schema.Content) ([]byte, e
 	return dst, r.err
 }
 
-// Run executes the steps on the candidates of all shards.
+// Run executes the aggregation steps of FT.HYBRID on the client's node. candidates are the fused matches of all shards.
+// It encodes them like a shard's partial result of FT.AGGREGATE, so that [Plan.Merge] can run the steps.
 func (h *HybridPlan) Run(candidates []Candidate) (Result, error) {
 	var unloaded []byte // stands in for Loaded if the other columns are all results of APPLY
 	if !h.Loads() {
@@ -152,7 +162,8 @@ func (h *HybridPlan) Run(candidates []Candidate) (Result, error) {
 			unloaded = value{}.Append(unloaded)
 		}
 	}
-	// The candidates are encoded as the partial result of a single shard: see [Shard.Finish].
+	// The format is that of [Shard.Finish]. The count appears twice, as the rows that passed and the rows that follow.
+	// So does each key, as the row's rank (its tie-breaker) and as the property __key.
 	size := 0
 	for _, c := range candidates {
 		size += 2*len(c.Key) + len(c.Loaded) + len(unloaded) + 2*entryBytes

@@ -20,6 +20,9 @@ type moments struct {
 	nonFinite float64 // the sum of infinities and NaNs
 }
 
+// add adds the current row's number, or each number of a list, to the state of SUM, AVG or STDDEV. Finite numbers are
+// summed without rounding, so that the result does not depend on the order of rows or shards. Infinities and NaN have
+// no exact form, and are summed separately.
 func (m *moments) add(r *run, columns []int) {
 	eachNumber(r.get(columns[0]), func(n float64) {
 		if m.count++; math.IsInf(n, 0) || math.IsNaN(n) {
@@ -63,6 +66,8 @@ func (m *moments) total() float64 { return m.sumOver(1) }
 
 func (m *moments) mean() float64 { return m.sumOver(float64(m.count)) }
 
+// sumOver returns the exact sum divided by divisor and rounded once: 1 for SUM, or the count for AVG. It returns NaN if
+// the group had no numbers. An infinity or NaN among them determines the result alone.
 func (m *moments) sumOver(divisor float64) float64 {
 	switch {
 	case m.count == 0:
@@ -73,7 +78,8 @@ func (m *moments) sumOver(divisor float64) float64 {
 	return m.sum.over(divisor)
 }
 
-// deviation is that of a sample: the root of (nΣx² - (Σx)²) / (n(n-1)).
+// deviation returns the result of STDDEV, the sample standard deviation: the root of (nΣx² - (Σx)²) / (n(n-1)). The
+// numerator is computed exactly, so the subtraction loses no precision.
 func (m *moments) deviation() float64 {
 	switch {
 	case m.count < 2:
@@ -82,6 +88,7 @@ func (m *moments) deviation() float64 {
 		return math.NaN()
 	}
 	n := float64(m.count)
+	// exact has no subtraction, so this computes (Σx)² + (-n)Σx², the negated numerator.
 	negated := new(exact).product(&m.sum, &m.sum)
 	negated.add(new(exact).product(new(exact).set(-n), m.squares))
 	return math.Sqrt(-negated.over(n * (n - 1)))
@@ -96,7 +103,8 @@ type exact struct {
 // maxExactBits bounds the units and the scale of a sum of squares of float64.
 const maxExactBits = 2*(1024+1074) + 64
 
-// set takes a finite number.
+// set sets x to the finite number n without rounding, and returns x. A float64 is an integer of 53 bits times a power
+// of two. Trailing zero bits move into the exponent, which keeps the big integers of sums small.
 func (x *exact) set(n float64) *exact {
 	fraction, exponent := math.Frexp(n)
 	units := int64(fraction * (1 << 53))
@@ -113,6 +121,8 @@ func (x *exact) product(a, b *exact) *exact {
 	return x
 }
 
+// add adds y to x without rounding. It first brings both to the same scale, which may change y's representation but not
+// its value.
 func (x *exact) add(y *exact) {
 	x.refine(y.scale)
 	y.refine(x.scale)

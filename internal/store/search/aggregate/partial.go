@@ -40,8 +40,9 @@ type Result struct {
 	Rows  []command.Reply // a map for each row
 }
 
-// Merge completes the aggregation from the partial results of all shards. It clears the list as it goes, so that
-// their memory is released.
+// Merge completes FT.AGGREGATE on the client's node. It merges the partial results (groups or top rows) of all shards,
+// and runs the remaining stages, each on the rows of the previous one. It clears partials as it goes, so that their
+// memory is released. It stops with [ErrStopped] once goOn returns false.
 func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 	b := &budget{goOn: goOn, maxBytes: p.maxBytes}
 	r := newRun(p.stages[0], b)
@@ -62,7 +63,9 @@ func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 				break
 			}
 			copy(r.row, row)
+			// A row's position breaks ties in this stage, which makes its sort stable.
 			r.row[rank], position = expression.Number(position), position+1
+			// Only the last stage has no collector: its rows are the result.
 			if r.process() && r.collector == nil {
 				result.Rows = append(result.Rows, p.rowReply(r))
 			}
@@ -77,6 +80,9 @@ func (p *Plan) Merge(partials [][]byte, goOn func() bool) (Result, error) {
 	return result, nil
 }
 
+// rowReply converts the current row of an aggregation's last stage to a reply: the map of its properties. With
+// WITHSORTKEYS it is an array of the first sort key and that map. As in Redis, the key is a number after #, text after
+// $, or nil.
 func (p *Plan) rowReply(r *run) command.Reply {
 	properties := p.propertiesReply(r)
 	if !p.sortKeys {
@@ -95,6 +101,9 @@ func (p *Plan) rowReply(r *run) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: []command.Reply{key, properties}}
 }
 
+// propertiesReply returns the properties of an aggregation's current row as a map, without the missing ones. With LOAD
+// *, the fields of the hash follow, unless a property has the same name. The reply is charged to the run's memory
+// limit.
 func (p *Plan) propertiesReply(r *run) command.Reply {
 	reply := command.Reply{Kind: command.ReplyMap, Array: make([]command.Reply, 0, 2*len(p.outputs))}
 	r.hold(reply.Bytes())
@@ -115,6 +124,8 @@ func (p *Plan) propertiesReply(r *run) command.Reply {
 	return reply
 }
 
+// valueReply converts a value of an aggregation to a reply, and charges that to the run's memory limit. Numbers and
+// strings become bulk strings, a list becomes an array, and null a nil reply.
 func valueReply(r *run, v value) (reply command.Reply) {
 	if v.Kind() != expression.KindList {
 		if v.Exists() {
@@ -143,7 +154,9 @@ func decodeFloat(d *codec.Decoder) float64 {
 	return n
 }
 
-// entries takes a count, and iterates that often unless decoding fails.
+// entries reads the number of entries in a shard's partial result, and returns an iterator that runs that often. The
+// loop's body decodes each entry. The count may not exceed the remaining bytes and the loop ends once decoding fails,
+// so malformed input cannot make it long.
 func entries(d *codec.Decoder) func(yield func() bool) {
 	return func(yield func() bool) {
 		for range d.Uvarint(uint64(len(d.Data))) {

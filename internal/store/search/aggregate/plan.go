@@ -44,7 +44,8 @@ type Plan struct {
 
 type value = expression.Value
 
-// Column 0 of each row has its rank. No property refers to it, so zero also means no column.
+// Column 0 of each row has its rank, which breaks ties in sorts: the document's key in the first stage, and the row's
+// position afterwards. No property refers to it, so zero also means no column.
 const rank, none = 0, 0
 
 // layout has the source of each column, or nil if a step computes it. Each GROUPBY starts a new layout.
@@ -67,7 +68,9 @@ type output struct {
 	column int
 }
 
-// Plan resolves the properties of the steps in an index.
+// Plan compiles the parsed steps of FT.AGGREGATE for an index. It binds property names to columns, and divides the
+// steps into stages, each of which ends at a GROUPBY or at SORTBY and LIMIT. Shards run the first stage, and the
+// client's node runs the others.
 func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	p := newPlanner(ix, o)
 	p.level12 = s.Level12
@@ -79,6 +82,7 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 	if o.AddScores {
 		p.define("__score", &slot{source: scoreSource})
 	}
+	// Each shard finds its own K nearest documents, so the K nearest of all must be selected before any step.
 	if n := o.Nearest; n != nil {
 		p.keep(window{keys: []sortKey{{column: p.place(distances[n.Distance])}}, count: n.K})
 	}
@@ -87,12 +91,14 @@ func (s *Steps) Plan(ix *schema.Index, o Options) (*Plan, error) {
 			return nil, p.err
 		}
 	}
+	// The first stage needs a collector to carry rows from the shards, even if no step sorts or groups.
 	if len(p.plan.stages) == 0 {
 		p.keep(window{count: maxRows})
 	}
 	if s.window == nil {
 		p.plan.counted = len(p.plan.stages)
 	}
+	// A cursor cannot compute such rows in batches, because they depend on other documents.
 	if p.grouped || o.Nearest != nil {
 		p.plan.streamed = nil
 	}
@@ -134,7 +140,7 @@ type property struct {
 	multiValued bool // shown has all matches of a JSON path, and used the first
 }
 
-// slot gets a column on first use, so that unused fields are never loaded.
+// slot is a value that a row may have. It gets a column on first use, so that unused fields are never loaded.
 type slot struct {
 	source source
 	column int
@@ -153,6 +159,8 @@ func (p *planner) load(path, name string) {
 	}
 }
 
+// loadAll plans FT.AGGREGATE's LOAD *. A JSON document is loaded as the one property $. For a hash, every field becomes
+// a property.
 func (p *planner) loadAll() {
 	if p.ix.On == schema.JSON {
 		p.load("$", "$")
@@ -168,10 +176,14 @@ func (p *planner) canLoad() bool {
 	return !p.grouped
 }
 
+// apply plans an APPLY step of FT.AGGREGATE: it compiles the expression text, and declares its result as the property
+// name.
 func (p *planner) apply(text, name string) {
 	result := new(slot)
 	p.stage.computations = append(p.stage.computations, computation{p.compile(text), p.place(result)})
 	applied := property{name: name, used: result, shown: result}
+	// APPLY "@field" only copies a property. The copy must appear in the reply as the original does, such as with all
+	// matches of a JSON path, where expressions see only the first.
 	if copied, isName := strings.CutPrefix(strings.TrimSpace(text), "@"); isName {
 		if source := p.shownApart(copied); source != nil {
 			applied.shown, applied.multiValued = source.shown, source.multiValued
@@ -180,7 +192,8 @@ func (p *planner) apply(text, name string) {
 	p.declare(applied)
 }
 
-// shownApart returns a property whose value in the reply has a column of its own, or nil.
+// shownApart returns the named property if the reply shows another value for it than the steps compute with, such
+// as the stored text of a number. Otherwise it returns nil, and always for the plan of feature level 12.
 func (p *planner) shownApart(name string) *property {
 	i, ok := p.positions[name]
 	if !ok || p.level12 || p.properties[i].shown == nil || p.properties[i].shown == p.properties[i].used {
@@ -204,7 +217,11 @@ func (p *planner) resolve(name string) (int, error) {
 	return column, p.err
 }
 
+// arrange plans the SORTBY and LIMIT of FT.AGGREGATE. It resolves the sort keys to columns, and ends the current
+// stage with a collector of the top rows. The rows that reach this collector are the reply's total, unless a later step
+// overrides that.
 func (p *planner) arrange(w window) {
+	// The keys belong to the parsed steps, which planning must not change.
 	w.keys = slices.Clone(w.keys)
 	for i := range w.keys {
 		w.keys[i].column = p.column(w.keys[i].name)
@@ -216,11 +233,14 @@ func (p *planner) arrange(w window) {
 	p.keep(w)
 }
 
+// keep ends the current stage with a collector that sorts the rows and keeps those in w.
 func (p *planner) keep(w window) {
 	p.plan.streamed = &w
 	p.endStage(func(r *run) collector { return newSorter(r, w) })
 }
 
+// groupBy plans a GROUPBY step of FT.AGGREGATE, with its REDUCE clauses. It ends the current stage with a collector of
+// groups. The rows of later stages are groups, so only the group keys and the reducers' results remain as properties.
 func (p *planner) groupBy(names []string, reductions []reduction) {
 	// The next rows have the keys, then the results. A key with several JSON values takes two columns.
 	var keys []int
@@ -241,6 +261,7 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 	p.stage.layout, p.properties, p.grouped = &layout{sources: []source{rank: nil}}, nil, true
 	p.plan.sortKey = none
 	clear(p.positions)
+	// Columns are assigned in the order in which [grouper.drain] yields the values.
 	for _, added := range next {
 		if _, taken := p.positions[added.name]; taken {
 			p.fail(syntax.Invalidf("Property `%s` specified more than once", echo(added.name)))
@@ -251,8 +272,9 @@ func (p *planner) groupBy(names []string, reductions []reduction) {
 	}
 }
 
-// reduce resolves the properties of reducers. One that picks among values of several JSON matches runs twice: on the
-// first matches for later steps, and on all matches for the reply.
+// reduce binds the REDUCE clauses of a GROUPBY to columns, and returns the reducers to run and a property for each
+// clause's result. A reducer that returns input values, such as FIRST_VALUE or TOLIST, runs twice if its input is a
+// JSON path with several matches: on the first match for later steps, and on all matches for the reply.
 func (p *planner) reduce(clauses []reduction) (reductions []reduction, results []property) {
 	for _, r := range clauses {
 		r.columns = p.columns(r.properties)
@@ -275,7 +297,9 @@ func (p *planner) endStage(newCollector func(*run) collector) {
 	p.stage = stage{layout: p.stage.layout}
 }
 
-// column resolves a property. The key and the fields of the schema need no LOAD.
+// column returns the column in which steps read the named property, or records an error. Before GROUPBY, the key and
+// the fields of the schema need no LOAD, and after LOAD * no field of a hash does. Such a property is declared here, at
+// its first use.
 func (p *planner) column(name string) int {
 	if p.err != nil {
 		return none
@@ -289,6 +313,7 @@ func (p *planner) column(name string) int {
 	}
 	loaded := p.loaded(name, name, !p.allFields)
 	loaded.implicit = true
+	// LOAD * already shows the hash's own fields, so the property must not show them again.
 	if p.allFields {
 		loaded.shown, loaded.multiValued = p.aliasAmongAllFields(name), false
 	}
@@ -296,8 +321,9 @@ func (p *planner) column(name string) int {
 	return p.place(loaded.used)
 }
 
-// aliasAmongAllFields returns what LOAD * additionally shows of a field that a step uses. That is nothing, unless the
-// field has an alias. A hash field with the name of the alias takes precedence.
+// aliasAmongAllFields returns the value that the reply of LOAD * also shows under a schema field's alias, once a step
+// has used that alias. It returns nil if name is no alias, since LOAD * shows the hash's own fields anyway. A hash
+// field with the name of the alias takes precedence.
 func (p *planner) aliasAmongAllFields(name string) *slot {
 	number, known := p.ix.Field(name)
 	if !known || p.level12 || p.ix.Fields[number].Path == name {
@@ -321,7 +347,8 @@ func (p *planner) columns(names []string) (columns []int) {
 
 func (p *planner) define(name string, s *slot) { p.declare(property{name: name, used: s, shown: s}) }
 
-// declare adds a property, or replaces the one with its name.
+// declare makes a property available to the later steps of an aggregation. One with the same name is replaced, and
+// keeps its position in the reply. More than MaxProperties are an error.
 func (p *planner) declare(added property) {
 	if i, ok := p.positions[added.name]; ok {
 		p.properties[i] = added
@@ -333,6 +360,7 @@ func (p *planner) declare(added property) {
 	}
 }
 
+// place returns the column of a value in the current rows, and adds a column at the value's first use.
 func (p *planner) place(s *slot) int {
 	if s.column == none {
 		s.column = len(p.stage.sources)

@@ -58,6 +58,9 @@ var plainReducers = map[string]func() reducer{
 	"TOLIST":            func() reducer { return &distinct{values: map[value]struct{}{}, list: true} },
 }
 
+// parseReduction parses one REDUCE clause of FT.AGGREGATE's GROUPBY: the function, its counted arguments and an
+// optional AS name. Without a name, the result gets the one that Redis generates. The returned newReducer creates the
+// function's state for each group. Errors are recorded in w.
 func parseReduction(w *words) (r reduction) {
 	function := strings.ToUpper(w.next())
 	args := w.counted(function)
@@ -143,6 +146,8 @@ type distinct struct {
 	valueBytes int
 }
 
+// add adds the current row's value to the set of COUNT_DISTINCT, or each of its items to that of TOLIST. One list can
+// be large, so the memory limit is checked after each item. The caller charges the growth only afterwards.
 func (s *distinct) add(r *run, columns []int) {
 	v, before := r.get(columns[0]), s.valueBytes
 	if !s.list {
@@ -209,8 +214,12 @@ func (c *choice) bytes() int { return 2*entryBytes + c.rowBytes }
 // firstValue is FIRST_VALUE.
 type firstValue struct{ choice }
 
+// add offers the current row to the reducer FIRST_VALUE, which keeps the value of the row that sorts first by the
+// optional BY property, columns[1]. The row's rank breaks ties, so the result does not depend on the order of arrival.
+// The value itself, columns[0], is loaded only if the row is the best so far.
 func (f *firstValue) add(r *run, columns []int) {
 	row := []value{rank: r.get(rank), choiceValue: {}}
+	// A null stays missing, so that it sorts last in both directions.
 	if len(columns) > 1 && r.get(columns[1]).Exists() {
 		row[choiceKey] = r.get(columns[1])
 	}
@@ -230,6 +239,9 @@ func (f *firstValue) result() value {
 // sample is RANDOM_SAMPLE. Each value draws a number, seeded by its row's rank, and the lowest numbers win.
 type sample struct{ choice }
 
+// add offers the current row's value, or each item of a list, to the reducer RANDOM_SAMPLE, which keeps the values with
+// the lowest random numbers. The numbers are seeded by the row's rank, which identifies it. So the sample does not
+// depend on how rows are divided among shards, and samples can be merged.
 func (s *sample) add(r *run, columns []int) {
 	random := rand.NewPCG(hash(r.get(rank)), 0)
 	for item := range r.get(columns[0]).Items {

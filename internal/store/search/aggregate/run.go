@@ -24,7 +24,8 @@ type budget struct {
 	err       error
 }
 
-// work accounts for processing some bytes, and reports whether to continue.
+// work accounts for processing some bytes of an aggregation, and reports whether to continue. It calls goOn, which
+// checks for a timeout or cancellation, only once in pollBytes, to keep that check off the hot path.
 func (b *budget) work(bytes int) bool {
 	if b.untilPoll -= bytes; b.untilPoll < 0 && b.err == nil {
 		if b.untilPoll = pollBytes; !b.goOn() {
@@ -83,6 +84,8 @@ func (r *run) open(d *Document) {
 	}
 }
 
+// readContent returns the value of the current document. It reads the value from the shard at most once, and only when
+// a column needs it. An error is recorded in the run.
 func (r *run) readContent() schema.Content {
 	if !r.hasContent {
 		content, err := r.document.Content()
@@ -93,7 +96,9 @@ func (r *run) readContent() schema.Content {
 	return r.content
 }
 
-// process runs the stage on the current row, and reports whether the row has passed.
+// process runs the stage's APPLY and FILTER steps on the current row, and then passes the row to the stage's collector
+// (GROUPBY or SORTBY), if it has one. A computation without a column is a FILTER. process returns false if a FILTER has
+// dropped the row or the run has failed.
 func (r *run) process() bool {
 	r.computedBytes = 0
 	for _, c := range r.computations {
@@ -111,7 +116,8 @@ func (r *run) process() bool {
 	return r.work(entryBytes)
 }
 
-// get returns a column of the current row, and loads it on first use.
+// get returns a column of the current row. It loads the column from the document on first use, so that rows that are
+// filtered out or sorted out cost little. What one row loads counts toward the memory limit.
 func (r *run) get(column int) value {
 	if r.unloaded[column] && r.err == nil {
 		r.row[column], r.unloaded[column] = r.sources[column](r), false
@@ -128,7 +134,8 @@ func (r *run) Value(column int) (value, error) {
 	return v, r.err
 }
 
-// Charge implements [expression.Row].
+// Charge implements [expression.Row]. It counts a string that an expression has built toward the limit for one row, and
+// returns the run's error if there is one.
 func (r *run) Charge(bytes int) error {
 	if r.computedBytes += bytes; r.computedBytes > expression.MaxComputedBytes {
 		r.fail(expression.ErrTooLarge)
@@ -143,7 +150,8 @@ func (r *run) hold(bytes int) bool {
 	return r.check(r.heldBytes)
 }
 
-// check applies the memory limit, and reports whether to continue.
+// check fails the aggregation if bytes, the memory that the caller holds in total, exceeds the limit. It reports
+// whether to continue.
 func (b *budget) check(bytes int) bool {
 	if bytes > b.maxBytes && b.err == nil {
 		b.err = katakv.Errorf(katakv.CodeTooLarge, "the aggregation needs more than %d MiB of memory%s; "+

@@ -33,6 +33,9 @@ func (c *cardinality) add(r *run, columns []int) {
 	}
 }
 
+// include adds the hash of a value to the sketch of COUNT_DISTINCTISH. The sketch keeps only hashes with at least level
+// leading zero bits, and estimates the count as their number times 2^level. When it has too many, a higher level drops
+// about half of them, which bounds its memory.
 func (c *cardinality) include(hash uint64) {
 	if bits.LeadingZeros64(hash) >= c.level {
 		c.hashes[hash] = struct{}{}
@@ -89,6 +92,8 @@ func (q *quantile) add(r *run, columns []int) {
 	eachNumber(r.get(columns[0]), func(n float64) { q.include(bucket{n, 1}) })
 }
 
+// include adds a number with its count to the histogram of QUANTILE, and ignores NaN. Buckets are appended unsorted,
+// and compacted only when their number has about doubled, which amortizes the sort.
 func (q *quantile) include(b bucket) {
 	if math.IsNaN(b.lowest) {
 		return
@@ -99,6 +104,8 @@ func (q *quantile) include(b bucket) {
 	}
 }
 
+// compact sorts the histogram of QUANTILE and merges equal buckets. While more than MaxExactValues remain, it ignores
+// one more low bit of the numbers, which trades precision for bounded memory.
 func (q *quantile) compact() {
 	slices.SortFunc(q.buckets, func(a, b bucket) int { return cmp.Compare(a.lowest, b.lowest) })
 	for q.join(); len(q.buckets) > MaxExactValues; q.join() {
@@ -107,7 +114,8 @@ func (q *quantile) compact() {
 	q.compacted = len(q.buckets)
 }
 
-// join unites the sorted buckets that the level does not distinguish.
+// join merges, in place, neighboring buckets of QUANTILE's sorted histogram whose numbers differ only in their lowest
+// q.level bits. A merged bucket has the lowest number and the sum of the counts.
 func (q *quantile) join() {
 	n := 0
 	for _, b := range q.buckets {
@@ -120,6 +128,8 @@ func (q *quantile) join() {
 	q.buckets = q.buckets[:n]
 }
 
+// append encodes the histogram of QUANTILE for a shard's partial result. It includes the level, the number of low bits
+// that are ignored, because the merged histogram cannot be more precise than any of its parts.
 func (q *quantile) append(dst []byte) []byte {
 	q.compact()
 	dst = appendCount(appendCount(dst, q.level), len(q.buckets))
@@ -138,6 +148,8 @@ func (q *quantile) merge(d *codec.Decoder) {
 
 func (q *quantile) bytes() int { return entryBytes + 16*cap(q.buckets) }
 
+// result returns the result of QUANTILE by the nearest-rank method: the number of the first bucket at which the
+// cumulative count reaches the requested fraction. It is NaN if the group had no numbers.
 func (q *quantile) result() value {
 	q.compact()
 	var total, seen uint64

@@ -15,12 +15,14 @@ type sortKey struct {
 	column     int
 }
 
-// compareRows orders rows by the keys, then by rank. Missing values come last in both directions.
+// compareRows orders two rows of an aggregation by the sort keys. Ties are broken by column 0, the rank, which is
+// unique, so that the order does not depend on the shards. Missing values come last in both directions.
 func compareRows(keys []sortKey, a, b []value) int {
 	for _, key := range keys {
 		x, y := a[key.column], b[key.column]
 		switch order := expression.Order(x, y); {
 		case order == 0:
+		// expression.Order puts a missing value first, so negating the order puts it last.
 		case key.descending || x.Kind() == expression.KindMissing || y.Kind() == expression.KindMissing:
 			return -order
 		default:
@@ -46,7 +48,8 @@ func (t *top) admits(row []value) bool {
 	return len(t.rows) < t.limit || t.limit > 0 && compareRows(t.keys, row, t.rows[0].Value) < 0
 }
 
-// offer copies a row if it is among the first.
+// offer keeps a copy of row if it is among the first t.limit rows so far in the sort order. At the limit it replaces
+// the last row, which is on top of the heap, and reuses that row's slice.
 func (t *top) offer(row []value) {
 	if !t.admits(row) {
 		return
@@ -60,6 +63,8 @@ func (t *top) offer(row []value) {
 	t.rows.Keep(keptRow{Value: append(kept[:0], row...)}, t.limit, compare)
 }
 
+// append encodes the kept rows for a shard's partial result: their number, then all their values. The rows are not
+// sorted, since the receiver offers each to its own heap.
 func (t *top) append(dst []byte) []byte {
 	dst = appendCount(dst, len(t.rows))
 	for _, row := range t.rows {
@@ -96,7 +101,9 @@ func newSorter(r *run, w window) *sorter {
 	return &sorter{top: top{keys: w.keys, limit: w.offset + w.count}, run: r, offset: w.offset}
 }
 
-// collect loads the other columns only if the row is among the first so far.
+// collect offers the current row to the top rows of SORTBY and LIMIT. It first loads only the sort keys and the rank,
+// which breaks ties. The other columns may need the document to be read, so they are loaded only if the row is among
+// the first so far.
 func (s *sorter) collect() {
 	r := s.run
 	r.get(rank)
@@ -123,6 +130,8 @@ func (s *sorter) merge(d *codec.Decoder) {
 	}
 }
 
+// drain sorts the rows that SORTBY and LIMIT have kept, and yields those after LIMIT's offset to the next stage. It
+// releases each row once it is yielded. After a timeout the order is meaningless, and the caller sees the run's error.
 func (s *sorter) drain() iter.Seq[[]value] {
 	slices.SortFunc(s.rows, func(a, b keptRow) int {
 		if !s.run.work(entryBytes) {

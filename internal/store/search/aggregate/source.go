@@ -37,6 +37,8 @@ func distanceSource(i int) source {
 	}
 }
 
+// pairsSource returns all field names and values of the current document's hash, in turn, as one list. It is the column
+// from which the reply of LOAD * is built.
 func pairsSource(r *run) value {
 	return expression.List(func(yield func(value) bool) {
 		for _, part := range r.readContent().Pairs {
@@ -47,8 +49,9 @@ func pairsSource(r *run) value {
 	})
 }
 
-// loaded returns a property that comes from the document. As in Redis, a SORTABLE field that is loaded implicitly has
-// the value of its sort key, which is in lower case without UNF.
+// loaded returns the property name of an aggregation, which is read from the field or JSON path called path. implicit
+// means that a step names it without a LOAD. As in Redis, a SORTABLE field then has the value of its sort key, which is
+// in lower case without UNF. The property has two values: steps compute with used, and the reply has shown.
 func (p *planner) loaded(path, name string, implicit bool) property {
 	if s := p.provided[path]; s != nil {
 		return property{name: name, used: s, shown: s}
@@ -74,10 +77,13 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	if p.ix.On == schema.JSON {
 		used.source = jsonSource(loader, p.options.Dialect >= 3 && !p.level12)
 	}
+	// Where the sort key in the index is the wanted value, reading it saves loading the document.
 	if known && field.Type != schema.Vector && (asSortKey || p.ix.On == schema.Hash && !lower) {
 		used.source = sortKeySource(number, numeric, used.source)
 	}
 	loaded, stored := property{name: name, used: used, shown: used}, textSource(loader, false, nil)
+	// From dialect 3 on, the reply has all matches of a JSON path. Otherwise it has the stored text of a number that
+	// formatting would round. The plan of feature level 12 has no column for that text.
 	switch {
 	case p.ix.On == schema.JSON && p.options.Dialect >= 3:
 		loaded.shown, loaded.multiValued = &slot{source: stored}, !p.level12
@@ -88,9 +94,11 @@ func (p *planner) loaded(path, name string, implicit bool) property {
 	return loaded
 }
 
-// exactSource reads a property as it is used, except for a number that would lose digits: that keeps its stored text.
+// exactSource returns the source of a property's value in the reply. That is the value that steps use, except for a
+// number that would lose digits when it is formatted: the reply then has the text that is stored in the document.
 func exactSource(used *slot, stored source) source {
 	return func(r *run) (v value) {
+		// If a step uses the property, it has a column, which may be loaded already.
 		if used.column != none {
 			v = r.get(used.column)
 		} else {
@@ -103,6 +111,9 @@ func exactSource(used *slot, stored source) source {
 	}
 }
 
+// textSource returns a source that reads a field of the current document as a string, or as a missing value if the
+// document lacks it. normalize, if not nil, converts the text to the form of a sort key. With numeric, text that parses
+// as a number becomes one.
 func textSource(loader *schema.Loader, numeric bool, normalize func(dst, text []byte) []byte) source {
 	return func(r *run) value {
 		loaded, found, err := loader.Load(r.readContent())
@@ -122,8 +133,9 @@ func textSource(loader *schema.Loader, numeric bool, normalize func(dst, text []
 	}
 }
 
-// jsonSource reads the first match of a path. A boolean becomes a number, and an array or object stays JSON text.
-// With firstElement, an array that is not empty stands for its first element.
+// jsonSource returns a source that reads the first match of a JSON path in the current document, as a value for
+// expressions. A boolean becomes a number, and an array or object stays JSON text. With firstElement, an array that is
+// not empty stands for its first element.
 func jsonSource(loader *schema.Loader, firstElement bool) source {
 	return func(r *run) value {
 		matches, err := loader.Select(r.readContent())
@@ -149,6 +161,9 @@ func jsonSource(loader *schema.Loader, firstElement bool) source {
 	}
 }
 
+// sortKeySource returns a source that takes a field's value from the sort key in the index, which saves reading the
+// document. It uses fallback for a document that comes without sort keys, as in FT.HYBRID and in the FILTER of an
+// index.
 func sortKeySource(field int, numeric bool, fallback source) source {
 	return func(r *run) value {
 		if r.document.SortKey == nil {

@@ -27,7 +27,9 @@ type window struct {
 	offset, count int
 }
 
-// Take consumes the step at the start of args. ok is false if args begins with something else.
+// Take parses the step of FT.AGGREGATE at the start of args, such as LOAD, APPLY or GROUPBY, and returns the remaining
+// arguments. ok is false if args begins with something else. The step is only recorded: [Steps.Plan] resolves it later,
+// when the index and options such as PARAMS are known.
 func (s *Steps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 	if len(args) == 0 {
 		return args, false, nil
@@ -64,6 +66,8 @@ func (s *Steps) Take(args [][]byte) (rest [][]byte, ok bool, err error) {
 
 func (s *Steps) add(step func(*planner)) { s.list = append(s.list, step) }
 
+// load parses the arguments of FT.AGGREGATE's LOAD: either *, or a count and the fields to load, each optionally with
+// AS and a name. It records them for the planner.
 func (s *Steps) load(w *words) {
 	if w.take("*") {
 		s.add((*planner).loadAll)
@@ -76,6 +80,8 @@ func (s *Steps) load(w *words) {
 	}
 }
 
+// groupBy parses the arguments of FT.AGGREGATE's GROUPBY, a count and the properties, with the REDUCE clauses that
+// follow. It records the step for the planner.
 func (s *Steps) groupBy(w *words) {
 	var names []string
 	for list := w.counted(w.of); list.more(); {
@@ -85,10 +91,14 @@ func (s *Steps) groupBy(w *words) {
 	for w.take("reduce") {
 		reductions = append(reductions, parseReduction(w))
 	}
+	// A later SORTBY or LIMIT applies to the groups, so it must not combine with an earlier one.
 	s.window = nil
 	s.add(func(p *planner) { p.groupBy(names, reductions) })
 }
 
+// sortBy parses the arguments of FT.AGGREGATE's SORTBY: a count, the properties with their directions, and an optional
+// MAX. As in Redis, it forms one step with any LIMIT since the last GROUPBY, and MAX 0 means the default number of
+// rows.
 func (s *Steps) sortBy(w *words) {
 	var keys []sortKey
 	for list := w.counted(w.of); list.more(); {
@@ -106,6 +116,8 @@ func (s *Steps) sortBy(w *words) {
 	}
 }
 
+// openWindow adds the step that SORTBY and LIMIT share, unless there is one since the last GROUPBY. The step reads the
+// window only when it is planned, so later arguments can still change it.
 func (s *Steps) openWindow() {
 	if s.window == nil {
 		opened := &window{count: defaultSortedRows}

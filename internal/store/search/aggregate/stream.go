@@ -23,12 +23,14 @@ type Stream struct {
 	before, after *run // the stages around SORTBY and LIMIT
 }
 
-// NewStream returns nil if a row depends on other documents, as with GROUPBY or KNN.
+// NewStream returns a runner that computes the plan's rows one document at a time, so that a cursor of FT.AGGREGATE
+// need not hold its whole result. It returns nil if a row depends on other documents, as with GROUPBY or KNN.
 func (p *Plan) NewStream(goOn func() bool) *Stream {
 	w, first := p.streamed, p.stages[0]
 	if w == nil {
 		return nil
 	}
+	// The caller sorts and applies the LIMIT, so this copy of the stage collects nothing.
 	first.newCollector = nil
 	return &Stream{
 		Offset: w.offset, Count: w.count, plan: p, keys: w.keys,
@@ -39,8 +41,9 @@ func (p *Plan) NewStream(goOn func() bool) *Stream {
 	}
 }
 
-// AppendPosition appends bytes that sort like the document's row, and end with its key. It runs steps only if SORTBY
-// needs their results. ok is false if one of them has dropped the row.
+// AppendPosition appends a document's position in a cursor of FT.AGGREGATE: bytes that sort like its row under SORTBY,
+// and end with its key, which breaks ties. It runs the APPLY and FILTER steps only if SORTBY needs their results. ok is
+// false if one of them has dropped the row.
 func (s *Stream) AppendPosition(dst []byte, d *Document) (_ []byte, ok bool, _ error) {
 	r := s.before
 	if r.open(d); s.computesKeys && !r.process() {
@@ -48,6 +51,7 @@ func (s *Stream) AppendPosition(dst []byte, d *Document) (_ []byte, ok bool, _ e
 	}
 	for _, key := range s.keys {
 		v, start := r.get(key.column), len(dst)
+		// Inverting the bytes reverses the order. It also puts a missing value last in both directions.
 		if dst = appendOrdered(dst, v); key.descending || v.Kind() == expression.KindMissing {
 			for i := start; i < len(dst); i++ {
 				dst[i] = ^dst[i]
@@ -57,10 +61,12 @@ func (s *Stream) AppendPosition(dst []byte, d *Document) (_ []byte, ok bool, _ e
 	return append(dst, d.Key...), r.err == nil, r.err
 }
 
-// appendOrdered encodes values so that they sort by [expression.Order], and none is a prefix of another.
+// appendOrdered appends an encoding of v whose bytes sort like [expression.Order]. No encoding is a prefix of another,
+// so several sort keys can be concatenated into a cursor's position.
 func appendOrdered(dst []byte, v value) []byte {
 	switch dst = append(dst, byte(v.Kind())); v.Kind() {
 	case expression.KindNumber:
+		// Inverting a negative float's bits, and setting the sign bit of any other, gives integers in the same order.
 		n, _ := v.Float()
 		var code uint64 // of NaN
 		if n < 0 {
@@ -70,6 +76,7 @@ func appendOrdered(dst []byte, v value) []byte {
 		}
 		return binary.BigEndian.AppendUint64(dst, code)
 	case expression.KindString:
+		// A zero byte is escaped as 0 1, so that the terminator 0 0 sorts before any continuation.
 		for _, b := range []byte(v.Text()) {
 			if dst = append(dst, b); b == 0 {
 				dst = append(dst, 1)
@@ -85,8 +92,10 @@ func appendOrdered(dst []byte, v value) []byte {
 	return dst
 }
 
-// Row reports whether a document counts toward the LIMIT, and returns its row. That is a nil reply if a later step
-// drops it. It is an error reply if a later step fails, which matters only for rows within the LIMIT.
+// Row runs the steps of an FT.AGGREGATE cursor on one document, and returns its row. counts is false if a FILTER before
+// the LIMIT drops the document. The row is a nil reply if a step after the LIMIT drops it. It is an error reply if such
+// a step fails, because the shard does not know whether the row is within the LIMIT, and only then does the error
+// matter.
 func (s *Stream) Row(d *Document) (row command.Reply, counts bool, _ error) {
 	if s.before.open(d); !s.before.process() {
 		return row, false, s.before.err
@@ -98,6 +107,7 @@ func (s *Stream) Row(d *Document) (row command.Reply, counts bool, _ error) {
 	if s.before.err != nil {
 		return row, false, s.before.err
 	}
+	// The previous row's memory and error do not carry over to this row.
 	if r.heldBytes, r.err = 0, nil; r.process() {
 		row = s.plan.rowReply(r)
 	}

@@ -42,7 +42,9 @@ type Checker struct {
 	verified []atomic.Uint32
 }
 
-// NewChecker reads all data, and calls poll after each MiB. The caller must verify [Checker.Checksum].
+// NewChecker returns a Checker for the contents of a mapped index file. It reads all data once to record a running
+// CRC-32C at each block, against which later reads are verified. It calls poll after each MiB and at the end. The
+// caller must compare [Checker.Checksum] with the stored checksum, which validates the recorded ones.
 func NewChecker(data []byte, epoch *Epoch, poll func()) *Checker {
 	blocks := (len(data) + Bytes - 1) / Bytes
 	c := &Checker{data: data, epoch: epoch, sums: make([]uint32, blocks+1), verified: make([]atomic.Uint32, blocks+1)}
@@ -70,8 +72,9 @@ func (c *Checker) Check(subslice []byte) (verifiedBytes int) {
 	return c.check(cap(c.data)-cap(subslice), len(subslice))
 }
 
-// Verified is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the
-// caller must call that.
+// Verified reports whether a short subslice of the mapped data lies in blocks that were verified in the current epoch.
+// It is a shortcut for hot paths, which unlike [Checker.Check] is inlined completely. If it returns false, the caller
+// must call Check. The subslice is located by its capacity.
 func (c *Checker) Verified(subslice []byte) bool {
 	if c == nil {
 		return true
@@ -83,6 +86,9 @@ func (c *Checker) Verified(subslice []byte) bool {
 		c.verified[(start+uint(len(subslice)))/Bytes].Load() == epoch
 }
 
+// check verifies the checksums of the blocks of a mapped file that overlap size bytes at start, and panics with a
+// [Mismatch] if one is wrong. The kernel may read a page from the disk again without notice, so a block is verified
+// once in each [Epoch]. check returns the distance from start to the end of those blocks.
 func (c *Checker) check(start, size int) (verifiedBytes int) {
 	i, epoch := start/Bytes, c.epoch.number.Load()
 	for ; i*Bytes < start+size; i++ {

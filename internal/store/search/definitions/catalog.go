@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// Ask executes an operation on its shard. Reads are strong.
+// Ask executes an operation on the shard that stores the index definitions, and returns its reply. Reads are strong.
 type Ask func(command.Operation) command.Reply
 
 // Catalog has all definitions as of one change. The zero value is empty.
@@ -40,7 +40,7 @@ func fieldOf(ix *schema.Index) string { return field(indexField, uint8(ix.Databa
 
 func previousOf(ix *schema.Index) string { return field(previousField, uint8(ix.Database), ix.Name) }
 
-// Stamp identifies the contents. It is zero for an empty catalog.
+// Stamp returns the catalog's version, a random number that each update replaces. It is zero for an empty catalog.
 func (c *Catalog) Stamp() uint64 {
 	n, _ := binary.Uvarint(c.stamp)
 	return n
@@ -54,7 +54,8 @@ func (c *Catalog) Lookup(database uint8, name string) *schema.Index {
 	return c.entries[c.entries[field(aliasField, database, name)].value].index
 }
 
-// Aliases returns the aliases of an index, sorted.
+// Aliases returns the aliases of a search index, sorted. An alias is an entry whose value is the index's field in the
+// hash of definitions, so all entries are searched.
 func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	target := fieldOf(ix)
 	for name, e := range c.entries {
@@ -66,7 +67,7 @@ func (c *Catalog) Aliases(ix *schema.Index) (aliases []string) {
 	return aliases
 }
 
-// AliasesIn returns all aliases of a database, sorted.
+// AliasesIn returns the aliases of all search indexes in a database, sorted.
 func (c *Catalog) AliasesIn(database uint8) (aliases []string) {
 	for name := range c.entries {
 		if alias, found := strings.CutPrefix(name, field(aliasField, database, "")); found {
@@ -80,7 +81,9 @@ func (c *Catalog) AliasesIn(database uint8) (aliases []string) {
 // Bytes returns the size of all definitions and aliases.
 func (c *Catalog) Bytes() int { return c.bytes }
 
-// Excerpt returns the indexes of all databases that have a wanted name or alias.
+// Excerpt encodes the search indexes, of all databases, that have a wanted name or alias, each with those names. A node
+// attaches the result to a script that calls FT.INFO, because a script cannot wait for a read of the catalog. The order
+// is deterministic.
 func (c *Catalog) Excerpt(wanted func(name string) bool) (excerpt schema.Excerpt) {
 	names := map[*schema.Index][]string{}
 	for field := range c.entries {
@@ -112,7 +115,8 @@ func (c *Catalog) Previous(ix *schema.Index) *schema.Index {
 	return nil
 }
 
-// Altered returns the indexes that have a previous definition.
+// Altered returns the latest definitions of the search indexes that FT.ALTER has changed and that still have their
+// previous definition, sorted. The previous one answers queries until all shards have rebuilt the index.
 func (c *Catalog) Altered() []*schema.Index {
 	var altered []*schema.Index
 	for name, e := range c.entries {
@@ -148,7 +152,9 @@ func (c *Catalog) IsCurrent(ask Ask) (bool, *katakv.Error) {
 	return reply.Err == nil && bytes.Equal(reply.Bulk, c.stamp), reply.Err
 }
 
-// Refresh returns the cluster's catalog, which is c if that is current. Unchanged indexes keep their addresses.
+// Refresh reads the index definitions that have changed since c, and returns the cluster's current catalog. That is c
+// itself if its stamp (version) is current, and otherwise a new one, since catalogs are immutable. An unchanged index
+// is not parsed again and keeps its pointer, by which caches identify it.
 func (c *Catalog) Refresh(ask Ask) (*Catalog, *katakv.Error) {
 	reply := ask(internode.ReadDefinitions(c.stamp))
 	switch {
@@ -159,6 +165,8 @@ func (c *Catalog) Refresh(ask Ask) (*Catalog, *katakv.Error) {
 	case bytes.Equal(reply.Array[0].Bulk, c.stamp):
 		return c, nil
 	}
+	// The reply has the stamp, a flag, and then fields and values. The flag says whether those are all fields, or only
+	// the changes to apply to a copy of c.
 	next := &Catalog{entries: map[string]entry{}, byID: map[uint64]*schema.Index{}}
 	if complete := reply.Array[1].Int == 1; !complete && c.entries != nil {
 		next = &Catalog{entries: maps.Clone(c.entries), byID: maps.Clone(c.byID), bytes: c.bytes}
@@ -177,11 +185,12 @@ func (c *Catalog) Refresh(ask Ask) (*Catalog, *katakv.Error) {
 	return next, nil
 }
 
-// put replaces the entry of a field. An empty one deletes it.
+// put sets one field of a catalog that Refresh is building, and keeps the total size and the map by ID in step. An
+// entry with an empty value deletes the field.
 func (c *Catalog) put(name string, e entry) {
 	old := c.entries[name]
 	c.bytes += size(name, e.value) - size(name, old.value)
-	if old.index != nil && c.byID[old.index.ID] == old.index { // else it has become the previous definition
+	if old.index != nil && c.byID[old.index.ID] == old.index { // else FT.ALTER has moved the ID to another field
 		delete(c.byID, old.index.ID)
 	}
 	if e.index != nil {
@@ -208,6 +217,9 @@ func encode(id uint64, ix *schema.Index) []byte {
 	return value
 }
 
+// decode parses one field of the replicated hash of index definitions. The value of an index is its ID and the
+// arguments of FT.CREATE, and the second byte of name is its database. An alias, and the empty value of a deleted
+// field, give an entry without an index.
 func decode(name string, value []byte) (entry, *katakv.Error) {
 	if len(value) == 0 || len(name) < fieldHeadBytes || name[0] == aliasField {
 		return entry{value: string(value)}, nil

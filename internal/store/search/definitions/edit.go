@@ -40,13 +40,15 @@ type Edit struct {
 	values map[string]string // by field; an empty one is deleted
 }
 
-// Update changes the cluster's definitions. It calls change again whenever another update has come between. random
-// makes IDs and stamps, which must not repeat in any cluster. c may be outdated.
+// Update changes the cluster's index definitions atomically, by compare-and-swap on the catalog's stamp (version). It
+// refreshes c, which may be outdated, lets change record its edits, and writes them. If another update has come
+// between, it starts over and calls change again. random makes IDs and stamps, which must not repeat in any cluster.
 func (c *Catalog) Update(ask Ask, random func() uint64, change func(*Edit) *katakv.Error) (err *katakv.Error) {
 	for {
 		if c, err = c.Refresh(ask); err != nil {
 			return err
 		}
+		// The lowest bit is set so that no ID or stamp is zero, which is the stamp of an empty catalog.
 		e := &Edit{base: c, random: func() uint64 { return random() | 1 }, values: map[string]string{}}
 		if err := change(e); err != nil || len(e.values) == 0 {
 			return err
@@ -62,7 +64,9 @@ func (c *Catalog) Update(ask Ask, random func() uint64, change func(*Edit) *kata
 	}
 }
 
-// pairs checks the limits, and returns the changed fields and their values.
+// pairs returns the fields and values that the edit writes to the hash of index definitions, in turn and sorted by
+// field. An empty value deletes its field. It fails if a name is too long, the catalog would exceed MaxBytes, or a
+// definition cannot be decoded again.
 func (e *Edit) pairs() (pairs [][]byte, err *katakv.Error) {
 	total := e.base.bytes
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
@@ -93,7 +97,9 @@ func (e *Edit) Create(ix *schema.Index) *katakv.Error {
 	return nil
 }
 
-// Replace gives an index a definition with more fields. The oldest one stays until DropPrevious.
+// Replace gives a search index the definition next, with more fields, for FT.ALTER. The new ID makes all replicas
+// rebuild the index. Until DropPrevious, old stays as the previous definition and answers queries. If there is a
+// previous one already, that stays instead, since old may not be built yet. It returns ErrChanged if old is outdated.
 func (e *Edit) Replace(old, next *schema.Index) *katakv.Error {
 	if !e.base.has(old) {
 		return ErrChanged
@@ -114,7 +120,8 @@ func (e *Edit) DropPrevious(ix *schema.Index) *katakv.Error {
 	return nil
 }
 
-// Drop removes an index and its aliases.
+// Drop removes a search index, with its aliases and any definition from before an FT.ALTER. It returns ErrChanged if
+// the index was altered or dropped since the caller looked up ix.
 func (e *Edit) Drop(ix *schema.Index) *katakv.Error {
 	if !e.base.has(ix) {
 		return ErrChanged
@@ -135,7 +142,8 @@ func (e *Edit) DropAll(database uint8, all bool) {
 	}
 }
 
-// SetAlias adds an alias to an index. With replace, it may take the alias from another index.
+// SetAlias adds an alias to a search index (FT.ALIASADD). With replace, it may take the alias from another index
+// (FT.ALIASUPDATE). An alias may never be the name of an index. It returns ErrChanged if ix is outdated.
 func (e *Edit) SetAlias(ix *schema.Index, alias string, replace bool) *katakv.Error {
 	switch taken := e.base.Lookup(uint8(ix.Database), alias); {
 	case !e.base.has(ix):

@@ -23,7 +23,8 @@ type Exported struct {
 	Aliases [][]byte `json:"aliases,omitempty"`
 }
 
-// Export returns the indexes in an engine snapshot. It returns none unless the shard is the one that stores them.
+// Export returns the search indexes with their aliases, for the manifest of a backup. It reads them from a shard's
+// state in an engine snapshot. Only one shard stores the definitions, and for any other it returns none.
 func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error) {
 	state, err := kv.Open(view, shard)
 	if err != nil || !state.Meta().Slots.Contains(slot.In(slot.Indexes, nil)) {
@@ -45,7 +46,7 @@ func Export(view engine.Reader, shard katakv.ShardID) (all []Exported, err error
 	return all, nil
 }
 
-// FeatureLevel returns the level that a cluster needs for some indexes.
+// FeatureLevel returns the lowest feature level at which a cluster understands all these search indexes of a backup.
 func FeatureLevel(all []Exported) katakv.FeatureLevel {
 	level := feature.Search
 	for _, x := range all {
@@ -69,8 +70,9 @@ var laterOptions = []struct {
 	{"TYPE", "UINT8", feature.NarrowVectors},
 }
 
-// PatchLevel returns the level that a standby needs for an encoded key patch of the definitions. Those lie in the
-// hash's head or in its subkeys, so it searches the bytes. A list of stop words can only make the result too high.
+// PatchLevel returns the feature level that a standby cluster needs to understand an encoded key patch of the index
+// definitions. They may be in the hash's head or in its subkeys, so instead of decoding the patch it searches the bytes
+// for options that later releases added. A false match, as in a list of stop words, can only make the result too high.
 func PatchLevel(patch []byte) katakv.FeatureLevel {
 	level := feature.Search
 	for _, o := range laterOptions {
@@ -81,7 +83,8 @@ func PatchLevel(patch []byte) katakv.FeatureLevel {
 	return level
 }
 
-// Import adds indexes and their aliases, and replaces those of the same names.
+// Import adds the search indexes of a backup with their aliases, and replaces those of the same names. Each gets a new
+// ID, so it is built anew, and a definition that an unfinished FT.ALTER had kept is dropped.
 func (e *Edit) Import(all []Exported) *katakv.Error {
 	for _, x := range all {
 		ix, err := schema.Parse(x.Args)

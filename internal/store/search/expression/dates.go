@@ -67,7 +67,9 @@ type conversion struct {
 	width     int
 }
 
-// nextConversion takes the first conversion from a pattern.
+// nextConversion parses the first conversion of a strftime or strptime pattern, which must not be empty: a percent
+// sign, flags, a width and the verb. The locale modifiers E and O are skipped. A literal byte, or the percent sign of
+// an incomplete conversion, gives the verb 0.
 func nextConversion(pattern string) (c conversion, rest string) {
 	if pattern[0] != '%' {
 		return c, pattern[1:]
@@ -93,7 +95,9 @@ func nextConversion(pattern string) (c conversion, rest string) {
 	return c, rest[1:]
 }
 
-// appendText appends a name or a composite, in the case and width of the conversion.
+// appendText appends the text of a strftime conversion that is not a number, such as a month's name, padded to the
+// conversion's width. The flag ^ selects upper case. The flag # selects the opposite of the usual case: upper for the
+// names of days and months, lower for AM, PM and the zone.
 func (c conversion) appendText(dst []byte, text string) []byte {
 	switch {
 	case c.verb == 'P', c.otherCase && (c.verb == 'p' || c.verb == 'Z'):
@@ -107,6 +111,9 @@ func (c conversion) appendText(dst []byte, text string) []byte {
 	return fmt.Appendf(dst, "%*s", c.width, text)
 }
 
+// formatTime is the expression function timefmt(timestamp, pattern). It formats a Unix time in seconds like C's
+// strftime, in UTC and by default as ISO 8601. It returns null for an invalid time, and as in Redis for a result that
+// is empty or reaches maxTimeBytes.
 func formatTime(args []Value) (Value, error) {
 	if n, ok := args[0].Float(); ok && math.Abs(n) <= maxTimestamp {
 		text := appendTime(nil, time.Unix(int64(n), 0).UTC(), optional(args, 1, "%FT%TZ"))
@@ -117,6 +124,9 @@ func formatTime(args []Value) (Value, error) {
 	return Null(), nil
 }
 
+// appendTime appends t formatted by a pattern of C's strftime, for the expression function timefmt. Literal bytes and
+// unknown conversions are copied. Numbers are padded with zeros, with spaces after the flag _, and only to an explicit
+// width after the flag -. It stops at maxTimeBytes, where the caller discards the result.
 func appendTime(dst []byte, t time.Time, pattern string) []byte {
 	for pattern != "" && len(dst) < maxTimeBytes {
 		c, rest := nextConversion(pattern)
@@ -139,7 +149,9 @@ func appendTime(dst []byte, t time.Time, pattern string) []byte {
 	return dst
 }
 
-// parseTime follows strptime and timegm: it ignores trailing text and the zone, and the date defaults to day 0 of 1900.
+// parseTime is the expression function parsetime(text, pattern). It returns a Unix time in seconds, or null if the text
+// does not match. It follows strptime and timegm: it ignores trailing text and the zone, and the date defaults to day 0
+// of 1900.
 func parseTime(args []Value) (Value, error) {
 	s := timeScanner{rest: args[0].text, fields: map[byte]int{'Y': 1900, 'm': 1}}
 	if !s.scan(args[1].text) {
@@ -153,6 +165,9 @@ type timeScanner struct {
 	fields map[byte]int // by verb
 }
 
+// scan consumes text according to a pattern of C's strptime, for the expression function parsetime, and reports whether
+// it matched. It stores each parsed number in s.fields under its verb, and a name as the number for which it stands. A
+// time zone is consumed and ignored. White space in the pattern matches any amount of it.
 func (s *timeScanner) scan(pattern string) (ok bool) {
 	for ok = true; ok && pattern != ""; {
 		c, rest := nextConversion(pattern)
@@ -184,7 +199,8 @@ func (s *timeScanner) scan(pattern string) (ok bool) {
 	return ok
 }
 
-// number takes at most as many digits as high has.
+// number consumes a decimal field of a date, after any spaces, and reports whether it is between low and high. It reads
+// at most as many digits as high has, so that fields need no separator, as in %Y%m%d.
 func (s *timeScanner) number(low, high int) (int, bool) {
 	s.rest = strings.TrimLeft(s.rest, spaces)
 	text := s.rest[:min(len(s.rest), len(strconv.Itoa(high)))]
@@ -194,7 +210,8 @@ func (s *timeScanner) number(low, high int) (int, bool) {
 	return n, err == nil && low <= n && n <= high
 }
 
-// name takes the name of a number, or its first three letters.
+// name consumes the name of a weekday or month, or AM or PM, in any case, and returns its number between low and high.
+// The first three letters suffice. The full name is tried first, so that none of it is left over.
 func (s *timeScanner) name(low, high int, nameOf func(int) string) (int, bool) {
 	for n := low; n <= high; n++ {
 		full := nameOf(n)
@@ -208,6 +225,9 @@ func (s *timeScanner) name(low, high int, nameOf func(int) string) (int, bool) {
 	return 0, false
 }
 
+// time combines the fields that parsetime has scanned, keyed by their strptime verbs, into a time in UTC. Seconds since
+// 1970 (%s) override all others. It derives the year, the hour and the date from the alternative forms: century,
+// 12-hour clock, week number with weekday, and day of the year.
 func (s *timeScanner) time() time.Time {
 	f := s.fields
 	has := func(verb byte) bool { _, ok := f[verb]; return ok }
@@ -217,6 +237,7 @@ func (s *timeScanner) time() time.Time {
 	case has('C'):
 		f['Y'] = 100*f['C'] + f['y']
 	case has('y'):
+		// As in POSIX, 69 to 99 mean 1969 to 1999, and 00 to 68 mean 2000 to 2068.
 		f['Y'] = 1969 + (f['y']+31)%100
 	}
 	if has('I') {
@@ -224,11 +245,13 @@ func (s *timeScanner) time() time.Time {
 	}
 	for first, week := range []byte{time.Sunday: 'U', time.Monday: 'W'} {
 		if has(week) && (has('w') || has('u')) {
+			// Week 1 begins on the year's first Sunday (%U) or Monday (%W). weekOne is that day of the year.
 			weekOne := 7 - daysSince(time.Weekday(first), time.Date(f['Y'], 1, 7, 0, 0, 0, 0, time.UTC))
 			f['j'] = weekOne + 7*(f[week]-1) + (max(f['w'], f['u'])+7-first)%7
 		}
 	}
 	if has('j') && !has('d') {
+		// time.Date carries a day beyond January into the later months.
 		f['m'], f['d'] = 1, f['j']
 	}
 	return time.Date(f['Y'], time.Month(f['m']), f['d'], f['H'], f['M'], f['S'], 0, time.UTC)

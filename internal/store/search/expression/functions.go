@@ -54,6 +54,8 @@ var functions = map[string]function{
 	"to_str":      unary(".", func(v Value) Value { return String(v.Text()) }),
 }
 
+// call compiles a call of a built-in function in an APPLY or FILTER expression. The name and the number of arguments
+// are checked now, and the types of the arguments for each row. A string result is charged to the row's memory limit.
 func call(name string, args []Expression) (Expression, error) {
 	f, known := functions[name]
 	switch {
@@ -64,6 +66,7 @@ func call(name string, args []Expression) (Expression, error) {
 	case len(args) < f.minArgs || len(args) > f.maxArgs:
 		return nil, syntax.Invalidf("wrong number of arguments for function '%s'", name)
 	case name == "case":
+		// Unlike other functions, case evaluates only the selected branch.
 		return choose(args[0], args[1], args[2]), nil
 	}
 	return func(row Row) (v Value, err error) {
@@ -108,7 +111,9 @@ func optional(args []Value, i int, otherwise string) string {
 	return otherwise
 }
 
-// geoDistance returns the meters between two positions, or NaN. A position is two numbers, or a string with both.
+// geoDistance is the expression function geodistance. It returns the meters between two positions, rounded to
+// centimeters, or NaN for invalid arguments. Each position is a longitude and a latitude: two arguments, or one string
+// with a comma or space between them.
 func geoDistance(args []Value) (Value, error) {
 	var degrees []float64
 	for _, arg := range args {

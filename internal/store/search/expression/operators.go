@@ -27,7 +27,7 @@ type operator struct {
 
 var minus = operator{"-", precedenceSum, arithmetic(func(a, b float64) float64 { return a - b })}
 
-// operators has each symbol before its prefixes.
+// operators are tried in order, so a symbol such as <= comes before its prefix <.
 var operators = []operator{
 	{"||", precedenceOr, func(a, b Value) (Value, error) { return Boolean(a.True() || b.True()), nil }},
 	{"&&", precedenceAnd, func(a, b Value) (Value, error) { return Boolean(a.True() && b.True()), nil }},
@@ -89,8 +89,9 @@ type link struct {
 	operand Expression
 }
 
-// chain applies operators from left to right. With lenient, a comparison or a logical operand that depends on a missing
-// property is false instead of an error.
+// chain compiles a sequence of binary operators, which are applied from left to right, beginning with the operand
+// first. lenient is for the FILTER of an index: a comparison or a logical operand that depends on a missing property is
+// then false instead of an error.
 func chain(first Expression, links []link, lenient bool) Expression {
 	if len(links) == 0 {
 		return first
@@ -100,10 +101,12 @@ func chain(first Expression, links []link, lenient bool) Expression {
 		for _, l := range links {
 			forgives := lenient && l.precedence <= precedenceComparison
 			if forgives && isMissing(err) {
+				// A comparison is false as a whole. A logical operator goes by its other operand, with this one false.
 				if left, err = Boolean(false), nil; l.precedence == precedenceComparison {
 					continue
 				}
 			}
+			// The loop continues, because a later comparison or logical operator may still forgive the error.
 			if err != nil {
 				continue
 			}
@@ -115,7 +118,8 @@ func chain(first Expression, links []link, lenient bool) Expression {
 	}
 }
 
-// evaluate applies the operator. A logical one evaluates its right operand only if that matters.
+// evaluate applies a binary operator to left and to its right operand for a row. The operators || and && short-circuit:
+// they evaluate the right operand only if it decides the result.
 func (l link) evaluate(row Row, left Value) (Value, error) {
 	if l.precedence == precedenceOr && left.True() || l.precedence == precedenceAnd && !left.True() {
 		return Boolean(left.True()), nil
@@ -134,7 +138,8 @@ func isMissing(err error) bool { return errors.Is(err, errMissing) }
 
 func constant(v Value) Expression { return func(Row) (Value, error) { return v, nil } }
 
-// choose evaluates only the branch that the condition selects.
+// choose returns the conditional expression for case(condition, then, otherwise) and for the operator !. It evaluates
+// only the selected branch, so the other may read a property that the row lacks.
 func choose(condition, then, otherwise Expression) Expression {
 	return func(row Row) (Value, error) {
 		switch v, err := condition(row); {
@@ -147,7 +152,9 @@ func choose(condition, then, otherwise Expression) Expression {
 	}
 }
 
-// required reads a property that the row must have.
+// required returns the expression for @name, which reads a column that the row must have. A missing value is an error
+// for the client. With lenient, which is for the FILTER of an index, it is errMissing instead, which an enclosing
+// comparison or logical operator turns into false.
 func required(name string, column int, lenient bool) Expression {
 	return func(row Row) (Value, error) {
 		switch v, err := row.Value(column); {

@@ -31,6 +31,8 @@ func CompileIndexFilter(text string, column func(name string) (int, error)) (Exp
 	return compile(parser{text: text, column: column, lenient: true})
 }
 
+// compile parses the whole text of an APPLY or FILTER expression into a function that evaluates it for a row. Trailing
+// text is a syntax error. The length is limited because the compiled form is many times larger.
 func compile(p parser) (Expression, error) {
 	if len(p.text) > MaxTextBytes {
 		return nil, katakv.Errorf(katakv.CodeTooLarge, "the expression is longer than %d bytes", MaxTextBytes)
@@ -69,7 +71,9 @@ type parser struct {
 	err   error
 }
 
-// expression parses operands that are joined by operators of at least the lowest precedence.
+// expression parses operands that are joined by binary operators with a precedence of at least lowest, by precedence
+// climbing. It collects the operators in one flat chain, so that a long a || b || c does not count toward MaxDepth,
+// which bounds the recursion.
 func (p *parser) expression(lowest int) Expression {
 	p.depth++
 	defer func() { p.depth-- }()
@@ -85,10 +89,15 @@ func (p *parser) expression(lowest int) Expression {
 			return chain(first, links, p.lenient)
 		}
 		o := &operators[i]
+		// The right operand takes only operators that bind tighter, which makes this one left-associative. The minimum
+		// lets ^ take another ^, so that it associates to the right.
 		links = append(links, link{o, p.expression(min(o.precedence+1, precedencePower))})
 	}
 }
 
+// operand parses one operand of an APPLY or FILTER expression: a literal, a @property, a $parameter, a function call,
+// an expression in parentheses, or a unary operator with its operand. !x is compiled as a conditional, and -x as 0 - x.
+// Errors are recorded in the parser.
 func (p *parser) operand() Expression {
 	switch {
 	case p.take("("):
@@ -109,7 +118,8 @@ func (p *parser) operand() Expression {
 		if !ok {
 			p.fail(syntax.Invalidf("No such parameter `%s`", echo(name)))
 		}
-		// A copy at each mention would make the compiled form arbitrarily large.
+		// The value is copied at each evaluation, and charged to the row. Copying it now, for each mention of a large
+		// parameter, would make the compiled form arbitrarily large.
 		return func(row Row) (Value, error) { return String(string(value)), row.Charge(len(value)) }
 	case p.take(`"`):
 		return p.quoted('"')
@@ -139,8 +149,10 @@ func (p *parser) property() (name string, column int) {
 	return name, column
 }
 
-// call parses a function call after its opening parenthesis.
+// call parses the arguments of a function call in an expression, after the opening parenthesis, and compiles the call.
 func (p *parser) call(name string) Expression {
+	// exists(@property) is compiled specially, because evaluating a missing property is an error. For any other
+	// argument, the parser backs up.
 	if start := p.rest; name == "exists" && p.take("@") {
 		if _, column := p.property(); p.take(")") || p.err != nil {
 			return present(column)
@@ -161,6 +173,8 @@ func (p *parser) call(name string) Expression {
 	return e
 }
 
+// number parses a numeric literal of an expression, with an optional fraction and exponent. A literal that overflows is
+// accepted as infinity.
 func (p *parser) number() Expression {
 	start := p.rest
 	if p.rest = strings.TrimLeft(p.rest, digits+"."); p.startsWithAny("eE") {
@@ -188,7 +202,8 @@ func (p *parser) name() string {
 	return name
 }
 
-// takeWhile takes the bytes that belong to a token. A backslash escapes punctuation and spaces.
+// takeWhile consumes the bytes of a name or a quoted string for as long as belongs accepts them, and returns them
+// unescaped. A backslash makes the next byte part of the token, unless that is a letter or digit.
 func (p *parser) takeWhile(belongs func(byte) bool) string {
 	var token []byte
 	for ; p.rest != ""; p.rest = p.rest[1:] {

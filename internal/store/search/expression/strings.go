@@ -8,7 +8,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// caseFunction maps one ASCII alphabet to the other. Like all string functions of Redis, it works on bytes.
+// caseFunction returns the expression function lower or upper. It maps the 26 ASCII letters that begin at from to those
+// that begin at to, and yields null for a value that is no string. Like all string functions of Redis, it works on
+// bytes.
 func caseFunction(from, to byte) function {
 	return unary(".", func(v Value) Value {
 		if v.kind != KindString {
@@ -16,6 +18,7 @@ func caseFunction(from, to byte) function {
 		}
 		text := []byte(v.text)
 		for i, c := range text {
+			// Bytes below from wrap around, so one comparison tests both bounds.
 			if c-from < 26 {
 				text[i] = c - from + to
 			}
@@ -28,13 +31,14 @@ func startsWith(args []Value) (Value, error) {
 	return Boolean(strings.HasPrefix(args[0].text, args[1].text)), nil
 }
 
-// contains counts occurrences, including those that overlap. Knuth-Morris-Pratt keeps the time linear.
+// contains is the expression function contains(text, substring). It counts occurrences, including those that overlap.
+// Knuth-Morris-Pratt keeps the time linear.
 func contains(args []Value) (Value, error) {
 	text, substring := args[0].text, args[1].text
 	if substring == "" {
 		return Number(float64(len(text) + 1)), nil
 	}
-	border := make([]int32, len(substring)+1) // by the length of a prefix
+	border := make([]int32, len(substring)+1) // for each prefix, the length of its longest border
 	advance := func(matched int32, c byte) int32 {
 		for matched > 0 && substring[matched] != c {
 			matched = border[matched]
@@ -56,7 +60,9 @@ func contains(args []Value) (Value, error) {
 	return Number(float64(count)), nil
 }
 
-// substring takes an offset and a length. Each counts from the end if it is negative.
+// substring is the expression function substr(text, offset, length), in bytes. A negative offset counts from the end of
+// the text, and a negative length leaves out that many bytes at the end. The result is a copy, so that it does not keep
+// a long text in memory.
 func substring(args []Value) (Value, error) {
 	position := func(v Value, size int) int {
 		n := cast.Int64(min(v.number(), math.MaxInt32))
@@ -74,6 +80,9 @@ func substring(args []Value) (Value, error) {
 	return String(strings.Clone(text[:max(0, position(args[2], len(text)))])), nil
 }
 
+// format is the expression function format(pattern, ...). It replaces each %s by the next argument, or by "(null)" for
+// a null one, and %% by a percent sign. The size is checked while the result grows, because one call can repeat a large
+// string many times.
 func format(args []Value) (Value, error) {
 	var out strings.Builder
 	for rest := args[0].text; out.Len() <= MaxComputedBytes; {
@@ -99,7 +108,9 @@ func format(args []Value) (Value, error) {
 	return Value{}, ErrTooLarge
 }
 
-// split cuts a string at any of the separators, trims the parts, and drops empty ones.
+// split is the expression function split(text, separators, trim). It cuts the text at any byte of separators, by
+// default a comma. It strips the bytes of trim, by default a space, from both ends of each part, and returns the list
+// of the parts that are not empty.
 func split(args []Value) (Value, error) {
 	separates, trims := byteSet(optional(args, 1, ",")), byteSet(optional(args, 2, " "))
 	text := args[0].text
@@ -114,6 +125,7 @@ func split(args []Value) (Value, error) {
 				start = i + 1
 			case !trims[text[i]]:
 				end = i + 1
+			// A byte to trim at the start of the part. One at its end is trimmed by not advancing end.
 			case start == i:
 				start++
 			}

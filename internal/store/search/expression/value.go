@@ -38,7 +38,8 @@ type Value struct {
 // Null returns the null value.
 func Null() Value { return Value{kind: KindNull} }
 
-// Number returns a number. Zero and NaN lose their signs.
+// Number returns a numeric value. Negative zero becomes zero, and all NaNs become one, so that equal values have equal
+// bits and fall into the same group or map entry.
 func Number(n float64) Value {
 	if n == 0 {
 		n = 0
@@ -110,7 +111,9 @@ func (v Value) Text() string {
 	}
 }
 
-// Rounded reports whether v is a number that [Value.Text] may show with fewer digits than its source had.
+// Rounded reports whether v is a number that [Value.Text] may show with fewer digits than its source had: an integer
+// too large for a float64 to hold exactly, or a fraction that needs more than 12 digits. The reply of an aggregation
+// then shows the stored text instead.
 func (v Value) Rounded() bool {
 	const exactIntegers = 1 << 53
 	n := v.number()
@@ -124,7 +127,8 @@ func (v Value) Rounded() bool {
 	return shown != n
 }
 
-// Items yields the items of a list, or else the value itself.
+// Items yields the items of a list, or else the value itself, so that groups and reducers treat single and multiple
+// values alike. A list keeps its items encoded, and they are never lists themselves.
 func (v Value) Items(yield func(Value) bool) {
 	if v.kind != KindList {
 		yield(v)
@@ -163,7 +167,9 @@ func (v Value) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode takes an encoded value from d.
+// Decode reads a value that [Value.Append] has encoded, as in a shard's partial result of an aggregation. It also
+// validates the items of a list, which stay encoded, so that [Value.Items] needs no error path. Invalid input makes d
+// fail.
 func Decode(d *codec.Decoder) Value {
 	v := decode(d, KindList)
 	if v.kind != KindList {
@@ -180,6 +186,8 @@ func Decode(d *codec.Decoder) Value {
 	return v
 }
 
+// decode reads one encoded value, without looking into a list. A kind above highest makes d fail. Callers pass
+// KindString for the items of a list, which rules out nested lists.
 func decode(d *codec.Decoder, highest Kind) Value {
 	v := Value{kind: Kind(d.Uvarint(uint64(highest)))}
 	switch v.kind {
