@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// clusterTarget is a [keycopy.Target].
+// clusterTarget is the [keycopy.Target] of an import: a KataKV cluster, reached through the Go client.
 type clusterTarget struct{ client *client.Client }
 
 // ToCluster writes to a cluster.
@@ -20,14 +20,15 @@ func ToCluster(c *client.Client) keycopy.Target { return clusterTarget{c} }
 func (c clusterTarget) Name() string      { return "the cluster" }
 func (c clusterTarget) ExactExpiry() bool { return true }
 
-// Run executes commands of different keys in one pipeline, and returns a result for each.
+// Run executes independent commands on the cluster in one pipeline, and returns a result for each.
 func (c clusterTarget) Run(ctx context.Context, database int, commands [][]any) []remote.Result {
 	var batch client.Batch
 	replies := make([]*client.Result[client.Value], len(commands))
 	for i, args := range commands {
 		replies[i] = batch.Do(args...)
 	}
-	// A request id for each key would fill the memory that a cluster has for them.
+	// These commands are safe to repeat, so they need no request ids. An id for each key would exhaust the memory that
+	// the cluster has for request ids. Errors are taken from the individual replies.
 	_ = c.client.With(client.Database(database), client.WithoutRequestID()).Run(ctx, &batch)
 	results := make([]remote.Result, len(commands))
 	for i, reply := range replies {
@@ -45,6 +46,8 @@ func (c clusterTarget) Executor(database int) remote.Executor {
 	return c.client.With(client.Database(database), client.WithoutRequestID()).Do
 }
 
+// Transact executes commands on the cluster as one transaction. If the transaction ran but one of its commands failed,
+// the error includes [remote.ErrPartial], because the other commands are not rolled back.
 func (c clusterTarget) Transact(ctx context.Context, database int, commands [][]any) error {
 	var batch client.Batch
 	for _, args := range commands {
@@ -73,7 +76,8 @@ func (c clusterTarget) Count(ctx context.Context, database int) (int64, error) {
 	return c.client.With(client.Database(database)).Count(ctx)
 }
 
-// watchedCluster is a cluster whose restarts are noticed.
+// watchedCluster is a clusterTarget that implements [keycopy.Restartable], so that the import detects a restart of the
+// cluster.
 type watchedCluster struct {
 	clusterTarget
 	// nodes begins with the node that was last found running, so that a node that hangs delays only one check.
@@ -93,6 +97,10 @@ func ToWatchedCluster(c *client.Client, config *client.Config) keycopy.Target {
 
 func (w *watchedCluster) Durable() bool { return true }
 
+// Processes returns the run_id of the cluster's nodes by address, and reports whether the cluster has restarted: no
+// node that answers still has its run_id from known, the previous result. The import then compares all keys again,
+// since the nodes' disks may have been rolled back. One surviving process shows that the cluster as a whole did not
+// restart.
 func (w *watchedCluster) Processes(ctx context.Context, known map[string]string) (map[string]string, bool, error) {
 	now, survivor := map[string]string{}, -1
 	var failures []error
@@ -103,7 +111,7 @@ func (w *watchedCluster) Processes(ctx context.Context, known map[string]string)
 			return nil, false, err
 		}
 		if remote.HasPrefix(err, "NOPERM") {
-			return known, false, nil // an import does not require this permission
+			return known, false, nil // INFO is optional for an import: skip the check
 		}
 		switch {
 		case err != nil:
@@ -119,12 +127,14 @@ func (w *watchedCluster) Processes(ctx context.Context, known map[string]string)
 	if len(now) == 0 {
 		return nil, false, errors.Join(failures...)
 	}
+	// Move a reachable node, preferably a survivor, to the front, so that the next call needs only one request.
 	first := max(survivor, slices.IndexFunc(w.nodes, func(n *remote.Pool) bool { return now[n.Addr] != "" }))
 	w.nodes[0], w.nodes[first] = w.nodes[first], w.nodes[0]
 	return now, len(known) > 0 && survivor < 0, nil
 }
 
-// process returns the run_id of a node. Unless it is the known one, the node must belong to the right cluster.
+// process returns the run_id of a node. If that differs from known, the node is new or has restarted. It is then
+// checked to belong to the cluster that the keys were copied to, and the error is permanent if it does not.
 func (w *watchedCluster) process(ctx context.Context, node *remote.Pool, known string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, remote.NodeTimeout)
 	defer cancel()

@@ -32,6 +32,9 @@ func LoadFile(ctx context.Context, file File, config keycopy.Config) (keycopy.Pr
 	return keycopy.Load(ctx, config, file.Size, file.records)
 }
 
+// records implements [keycopy.Records]: it reads the RDB file from its beginning, and calls add with each record and
+// advance with the bytes read. The search indexes in f.Indexes come first, as a record of their own. An error of the
+// file names the last key that was read, to help locate the damage.
 func (f File) records(add func(*rdb.Record) error, advance func(bytes int)) error {
 	in, err := f.Open()
 	if err != nil {

@@ -58,8 +58,9 @@ func (s *Survey) Keys() int64 {
 	return keys
 }
 
-// Look reads what the source holds, at all masters if it is a Redis Cluster, and changes nothing. maxValueBytes is the
-// cluster's limit for a value.
+// Look surveys a source before an import (`katakv import --look`): it estimates keys and bytes by type, and lists the
+// keys, search indexes and commands that KataKV does not support. It reads all masters of a Redis Cluster, and changes
+// nothing. maxValueBytes is the target cluster's limit for a value.
 func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Survey, error) {
 	servers, err := keycopy.Masters(ctx, &source)
 	if err != nil {
@@ -87,7 +88,8 @@ func Look(ctx context.Context, source remote.Server, maxValueBytes int64) (*Surv
 	return s, nil
 }
 
-// addServer adds what one server holds.
+// addServer adds one master to the survey: its memory, the unsupported commands that it has executed, whether it allows
+// replication, and a sample of each selected database. Estimates by type accumulate in types.
 func (s *Survey) addServer(
 	ctx context.Context, m remote.Server, types map[string]TypeShare, maxValueBytes int64,
 ) error {
@@ -127,7 +129,8 @@ func (s *Survey) addServer(
 	return nil
 }
 
-// addDatabase counts the keys that one server has in a database.
+// addDatabase adds one master's key count for a database to the survey. The first time that it sees a database number
+// above KataKV's highest, it records an obstacle.
 func (s *Survey) addDatabase(d remote.Database) {
 	if i := slices.IndexFunc(s.Databases, func(e remote.Database) bool { return e.Number == d.Number }); i >= 0 {
 		s.Databases[i].Keys += d.Keys
@@ -140,7 +143,8 @@ func (s *Survey) addDatabase(d remote.Database) {
 	}
 }
 
-// knowsPSYNC reports whether the source has PSYNC, which clouds often leave out. Without arguments it does nothing.
+// knowsPSYNC reports whether the source accepts PSYNC, which managed services often disable. It sends PSYNC without
+// arguments, which cannot start replication: an arity error proves that the command exists.
 func knowsPSYNC(ctx context.Context, conn *remote.Conn) (bool, error) {
 	_, err := conn.Do(ctx, "PSYNC")
 	if refused, ok := errors.AsType[*client.ReplyError](err); ok {
@@ -149,14 +153,14 @@ func knowsPSYNC(ctx context.Context, conn *remote.Conn) (bool, error) {
 	return false, err
 }
 
-// sample is a key that was looked at.
+// sample is a key that the survey has inspected.
 type sample struct {
 	key, kind string
 	bytes     int64 // in the source's memory
 }
 
-// sampleDatabase looks at keys of the selected database. SCAN returns keys in the order of their hashes, so the first
-// ones are a fair sample.
+// sampleDatabase returns the type and memory usage of about the first sampledKeys keys of the selected database. SCAN
+// returns keys in the order of their hashes, so the first ones are a fair sample.
 func sampleDatabase(ctx context.Context, conn *remote.Conn) (samples []sample, err error) {
 	err = remote.Scan(ctx, conn.Do, []any{"SCAN"}, remote.ScanCount, func(keys []string) (bool, error) {
 		commands := append(remote.ForEach(keys, "TYPE"), remote.ForEach(keys, "MEMORY", "USAGE")...)
@@ -179,12 +183,14 @@ func sampleDatabase(ctx context.Context, conn *remote.Conn) (samples []sample, e
 	return samples, err
 }
 
-// add estimates from samples what a database holds.
+// add extrapolates from the sampled keys of database d to all of its keys, and adds the estimated keys and bytes of
+// each type to types. It also records sampled keys that the cluster may reject, for their type or size, as obstacles,
+// until there are namedKeys obstacles.
 func (s *Survey) add(types map[string]TypeShare, d remote.Database, samples []sample, maxValueBytes int64) {
 	if len(samples) == 0 {
 		return
 	}
-	each := float64(d.Keys) / float64(len(samples))
+	each := float64(d.Keys) / float64(len(samples)) // keys that one sample stands for
 	supported := slices.Collect(maps.Values(dump.TypeNames))
 	counted := map[string]TypeShare{}
 	for _, key := range samples {

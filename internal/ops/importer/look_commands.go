@@ -20,7 +20,9 @@ type MissingCommand struct {
 // replicationCommands are sent by replicas and by imports, not by applications.
 var replicationCommands = []string{"psync", "replconf", "sync", "ft.aliaslist", "ft.syndump"}
 
-// addCommands adds the missing commands from one server's INFO commandstats.
+// addCommands finds the commands that one source server has executed and KataKV lacks, from INFO commandstats, and
+// merges them into the sorted MissingCommands. They warn the user of applications that would break after the cutover.
+// If the server hides its statistics, CommandsUnknown is set instead.
 func (s *Survey) addCommands(ctx context.Context, conn *remote.Conn) error {
 	reply, err := conn.Do(ctx, "INFO", "commandstats")
 	if err != nil && !remote.IsReply(err) {

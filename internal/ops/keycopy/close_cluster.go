@@ -10,7 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// checkPrimary refuses a cutover from a standby cluster: it lags, and closing it stops no client.
+// checkPrimary rejects a cutover whose source is a standby KataKV cluster. A standby lags, and making it read-only
+// stops no client, because clients write to the primary cluster.
 func (r *run) checkPrimary(ctx context.Context) error {
 	info, err := r.masters.all[0].ReadInfo(ctx)
 	if err == nil && info["role"] == "slave" {
@@ -21,10 +22,13 @@ func (r *run) checkPrimary(ctx context.Context) error {
 	return err
 }
 
-// setReadOnly makes the source, a KataKV cluster, reject or accept writes. No write is in flight once it is read-only.
+// setReadOnly makes the source, a KataKV cluster, reject or accept writes, through its admin API. The cutover of an
+// export uses it to block writes, and to unblock them after a failure. No write is in flight once the cluster is
+// read-only.
 func (f *feed) setReadOnly(ctx context.Context, readOnly bool) error {
 	return f.withNode(ctx, func() error {
-		if s := f.run.config.Switch; readOnly && len(s.Reopen) == 0 { // first, because the response may be lost
+		// Record the undo command first: the request may take effect although its response is lost.
+		if s := f.run.config.Switch; readOnly && len(s.Reopen) == 0 {
 			s.Reopen = []Reopening{{
 				Addr: f.node, Words: []string{"katakv", "set", "read-only=false"}, TLS: f.master.TLS != nil,
 			}}

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxKeptBytes is how much of an argument is kept: enough for an element that fits at default settings, and to see
-	// that an argument is longer. A command with a longer one is not executed: its key is read again.
+	// maxKeptBytes is how much of an argument is kept: enough for an element that fits at default settings, and one
+	// byte more to detect truncation. A command with a truncated argument is not replayed: its key is read again.
 	maxKeptBytes = katakv.DefaultMaxValueBytes + 1
 	// maxArgs bounds the arguments of a replicated command, so that a damaged number is not believed.
 	maxArgs = 1 << 30
@@ -35,11 +35,11 @@ var errStream = errors.New("invalid replication stream")
 // commandReader reads the commands that the source replicates. Offsets count each byte, as Redis does.
 type commandReader struct {
 	in     *bufio.Reader
-	offset int64 // behind the last command
+	offset int64 // replication offset after the last command
 }
 
-// next returns a command, without bytes of an argument behind the first maxKeptBytes. It returns no arguments for an
-// empty line, which keeps a connection alive.
+// next parses the next command of a Redis replication stream. Each argument is truncated to maxKeptBytes. It returns no
+// arguments for an empty line, which the master sends as a keepalive.
 func (r *commandReader) next() ([][]byte, error) {
 	line, err := r.line()
 	if err != nil || len(line) == 0 {
@@ -68,7 +68,7 @@ func (r *commandReader) next() ([][]byte, error) {
 	return args, nil
 }
 
-// cutOff makes the end of the stream within a command an error.
+// cutOff turns io.EOF into io.ErrUnexpectedEOF, for a stream that must not end at this point.
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -90,7 +90,8 @@ func (r *commandReader) line() ([]byte, error) {
 	return bytes.TrimRight(line, "\r\n"), err
 }
 
-// arg reads an argument and the line end behind it.
+// arg reads an argument of size bytes, and the CRLF after it. It returns only the first maxKeptBytes, to bound memory.
+// The rest is discarded but still counted, because the replication offset must equal the master's.
 func (r *commandReader) arg(size int) ([]byte, error) {
 	arg := make([]byte, min(size, maxKeptBytes))
 	n, err := io.ReadFull(r.in, arg)
@@ -129,8 +130,8 @@ type effect struct {
 	script bool
 	// unknown says that this program does not know where the command's keys are.
 	unknown bool
-	// executable says that the command changes one key, in a way that depends on nothing but the key, or that
-	// [change.of] divides it.
+	// executable says that the command can be replayed on the target: its result depends only on the one key that it
+	// changes, or [change.of] can split it by key.
 	executable bool
 }
 
@@ -140,12 +141,14 @@ var silent = map[string]bool{
 	"function": true, "keydb.rreplay": true,
 }
 
-// effectOf returns what a command changes that was replicated with a database selected.
+// effectOf classifies a command from the source's replication stream: which keys or whole databases it may have
+// changed, and so must be copied again, and whether it can be replayed on the target. selected is the stream's current
+// database.
 func effectOf(selected int, args [][]byte) effect {
 	e := effect{selected: selected}
 	name := string(bytes.ToLower(args[0]))
 	switch {
-	case silent[name], name == "xadd" && len(stream.Replayed(args)) == 0:
+	case silent[name], name == "xadd" && len(stream.Replayed(args)) == 0: // a duplicate of an idempotent XADD
 	case name == "select" && len(args) == 2:
 		if n, ok := syntax.ParseInt(args[1]); ok {
 			e.selected = int(n)
@@ -179,7 +182,9 @@ func effectOf(selected int, args [][]byte) effect {
 // moves are the commands that move an element from one key to another.
 var moves = map[string]bool{"smove": true, "lmove": true, "rpoplpush": true}
 
-// of returns what a change does to one of its keys, or nil if the key must be read again.
+// of returns the part of a change that affects one key, so that it can be replayed on that key alone. SMOVE, LMOVE and
+// RPOPLPUSH change two keys, which different workers may own, and are rewritten as single-key commands. Other changes
+// are returned as they are. The result is nil if the key must be read again.
 func (c *change) of(key Key) *change {
 	if c == nil || len(c.commands) != 1 {
 		return c
@@ -205,17 +210,18 @@ func (c *change) of(key Key) *change {
 	return &change{commands: [][][]byte{fragment}, history: c.history, offset: c.offset}
 }
 
-// executableGroups are the groups of commands that change a value step by step.
+// executableGroups are the command groups whose writes can be replayed on the target.
 var executableGroups = map[command.Group]bool{
 	command.GroupString: true, command.GroupBitmap: true, command.GroupHash: true, command.GroupSet: true,
 	command.GroupList: true, command.GroupSortedSet: true, command.GroupGeo: true, command.GroupStream: true,
 }
 
-// executableNames are other commands that do. Redis replicates all relative times by them.
+// executableNames are the commands on a key's expiry that can be replayed too. Redis replicates all relative expiry
+// times by these.
 var executableNames = map[string]bool{"pexpireat": true, "expireat": true, "persist": true}
 
-// isExecutable reports whether a command with one key can be executed elsewhere. A command whose arguments were not
-// kept as a whole cannot.
+// isExecutable reports whether a replicated command with one key can be replayed on the target. A command with a
+// truncated argument cannot.
 func isExecutable(args [][]byte) bool {
 	spec, known := lookUp(args)
 	if !known || !spec.Flags.Has(command.SpecWrite) || !executableGroups[spec.Group] && !executableNames[spec.Name] {
@@ -224,7 +230,7 @@ func isExecutable(args [][]byte) bool {
 	return !slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) == maxKeptBytes })
 }
 
-// copyTarget returns the database that the options of COPY name.
+// copyTarget returns the destination database of a COPY: that of its DB option, or else the selected one.
 func copyTarget(selected int, options [][]byte) int {
 	for i := range options[:max(len(options)-1, 0)] {
 		if bytes.EqualFold(options[i], []byte("db")) {

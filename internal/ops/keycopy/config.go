@@ -12,7 +12,7 @@ import (
 type Config struct {
 	Source remote.Server
 	Target Target
-	// Database is the target's database for the source's only one; [AllDatabases] keeps the numbers.
+	// Database is the target's database for the source's only one; [remote.AllDatabases] keeps the numbers.
 	Database int
 	// Method says how to follow changes.
 	Method Method
@@ -36,11 +36,11 @@ type Config struct {
 	OnProgress func(Progress)
 	OnNote     func(string)
 
-	// Switch ends the import as soon as the cluster has everything; see [Run].
+	// Switch, if set, performs the cutover as soon as the target has caught up; see [Run].
 	Switch *Switch
 }
 
-// Throttle waits until Rate allows the bytes that were read since began.
+// Throttle enforces Rate: it sleeps until the bytes that were read since began are within the limit.
 func (c *Config) Throttle(ctx context.Context, began time.Time, bytes int64) error {
 	if c.Rate == 0 {
 		return nil
@@ -49,7 +49,7 @@ func (c *Config) Throttle(ctx context.Context, began time.Time, bytes int64) err
 	return clock.Sleep(ctx, due.Sub(clock.Wall()))
 }
 
-// Method is how an import hears of changes.
+// Method is how an import learns of the source's changes.
 type Method string
 
 // The methods.
@@ -83,14 +83,14 @@ type Progress struct {
 	Bytes int64 `json:"bytes"`
 	// Compared counts the keys that were compared.
 	Compared int64 `json:"compared"`
-	// Refused counts the keys whose latest values the cluster does not take, and Differed how often a key differed
-	// though nothing had changed it, and was copied again. Problems names the first of both.
+	// Refused counts the keys whose latest values the target rejects. Differed counts how often a key differed although
+	// no change explained it, and was copied again. Problems names the first keys of both kinds.
 	Refused  int64        `json:"refused"`
 	Differed int64        `json:"differed"`
 	Problems []KeyProblem `json:"problems,omitempty"`
 	// LeftOut names the search indexes, or parts of them, that could not be recreated, each with the reason.
 	LeftOut []string `json:"leftOut,omitempty"`
-	// Lag is how old the latest state of the source is that the cluster is known to have.
+	// Lag is the age of the latest state of the source that the target is known to have.
 	Lag time.Duration `json:"lagNanoseconds"`
 	// Trouble is why nothing succeeds at the moment, or "".
 	Trouble string `json:"trouble,omitempty"`

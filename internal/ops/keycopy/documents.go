@@ -9,8 +9,9 @@ import (
 // A JSON document is copied whole after every change. Replaying its commands would depend on both sides agreeing in
 // every detail of paths and arithmetic.
 
-// readTexts reads the source's documents that need [dump.Value.WithText], and calls take with each. It returns the keys
-// that were replaced or have migrated since their DUMP.
+// readTexts reads JSON documents from the source again, by JSON.GET, because their DUMP had a version-specific binary
+// encoding. It calls take with each value. It returns the keys for which JSON.GET failed, as when they were replaced or
+// have migrated since their DUMP: the caller reads those individually.
 func readTexts(ctx context.Context, conn *remote.Conn, documents []read, take func(read) error) ([]sized, error) {
 	if len(documents) == 0 {
 		return nil, nil

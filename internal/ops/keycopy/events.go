@@ -24,15 +24,16 @@ const (
 	moduleEvents = "d"
 )
 
-// events follows the keyspace events of a master. They are not sent again: after each broken connection all keys are
-// copied again. There is none for a database that is emptied or swapped, but the master counts these commands.
+// events is the [follower] that subscribes to a master's keyspace notifications. Redis does not resend missed
+// notifications, so all keys are copied again after each broken connection. FLUSHDB, FLUSHALL and SWAPDB send none, and
+// are detected by the master's command statistics.
 type events struct {
 	noChanges  // events have no positions
 	run        *run
 	master     *master
 	subscribed bool          // there was a subscription before; belongs to follow
 	moved      chan struct{} // wakes catchUp, which only the holder of run.settling calls
-	flushes    int64         // how often databases were emptied or swapped; belongs to who holds run.settling
+	flushes    int64         // how often databases were emptied or swapped; guarded by run.settling
 
 	mu struct {
 		sync.Mutex
@@ -46,8 +47,8 @@ func newEvents(r *run, m *master) *events {
 	return &events{run: r, master: m, moved: make(chan struct{}, 1), flushes: -1}
 }
 
-// follow implements [follower]: it subscribes to the source's keyspace events, again after each error, until the import
-// ends.
+// follow implements [follower]: it subscribes to the source's keyspace notifications, and resubscribes after
+// each error, until the import ends.
 func (e *events) follow(ctx context.Context, started func()) error {
 	if err := e.run.insist(ctx, func() error { return e.checkSetting(ctx) }); err != nil {
 		return err
@@ -63,7 +64,9 @@ func (e *events) follow(ctx context.Context, started func()) error {
 	}
 }
 
-// checkSetting returns an error if the source does not send what is needed.
+// checkSetting returns a permanent error if the master's notify-keyspace-events omits some changes of keys, which the
+// import would then miss. It only warns if the setting cannot be read, or lacks just the events of JSON documents. In
+// the latter case the import fails later, if it meets a document.
 func (e *events) checkSetting(ctx context.Context) error {
 	conn, err := e.master.Dial(ctx)
 	if err != nil {
@@ -110,7 +113,9 @@ func sendsAll(setting string) bool {
 	return true
 }
 
-// receive handles a message, or the reply to a command.
+// receive handles one message on the subscription to a master's keyspace notifications. A notification queues its key
+// for copying. The confirmation of the subscription calls started, and after a reconnect schedules a full copy, since
+// notifications were lost meanwhile. A pong wakes catchUp, which sent the numbered PING.
 func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value, started func()) error {
 	if len(reply.Elems) == 0 {
 		return nil
@@ -141,7 +146,7 @@ func (e *events) receive(ctx context.Context, conn net.Conn, reply resp.Value, s
 	return nil
 }
 
-// use sets the connection for PING.
+// use sets the subscribed connection on which catchUp sends its PING; nil while it is broken.
 func (e *events) use(conn net.Conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -149,7 +154,9 @@ func (e *events) use(conn net.Conn) {
 	signal(e.moved)
 }
 
-// catchUp implements [follower]. The answer to a PING comes behind all events that the source had sent before.
+// catchUp implements [follower]: it returns once the keys of all earlier keyspace notifications are queued.
+// Notifications have no offsets, so it sends a numbered PING on the subscribed connection as a barrier. The reply
+// arrives after every notification that the source had sent before.
 func (e *events) catchUp(ctx context.Context) error {
 	if err := e.look(ctx); err != nil {
 		return err
@@ -184,8 +191,9 @@ func (e *events) catchUp(ctx context.Context) error {
 
 var errUnsubscribed = errors.New("the subscription to the source's events is broken")
 
-// look checks that the master is one still, and lets everything be copied again after a command that empties or swaps
-// databases.
+// look detects FLUSHALL, FLUSHDB and SWAPDB at the source, which send no keyspace notifications. If their call
+// counts in INFO commandstats have changed since the last check, it schedules a new copy of all databases. It returns
+// errMoved if the master has become a replica.
 func (e *events) look(ctx context.Context) error {
 	conn, err := e.master.Dial(ctx)
 	if err != nil {
@@ -204,7 +212,7 @@ func (e *events) look(ctx context.Context) error {
 	}
 	stats := remote.ParseInfo(reply.Text())
 	calls := stats.Calls("flushall") + stats.Calls("flushdb") + stats.Calls("swapdb")
-	if e.flushes >= 0 && calls != e.flushes {
+	if e.flushes >= 0 && calls != e.flushes { // negative before the first check
 		if err := e.run.changedWhole(ctx, []int{remote.AllDatabases}); err != nil {
 			return err
 		}

@@ -37,6 +37,7 @@ func (s *replicaSet) observe(master remote.Info) {
 	s.master = master
 }
 
+// add remembers the addresses of replicas, and forgets the oldest ones beyond maxRemembered.
 func (s *replicaSet) add(addrs ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,8 +55,9 @@ func (s *replicaSet) snapshot() (master remote.Info, remembered []string) {
 	return s.master, slices.Clone(s.remember)
 }
 
-// locateMasters finds the masters of a source. An import that has begun follows failovers: it tries the hints and the
-// masters that it last used before the address that the user gave, and goes from a replica to its master.
+// locateMasters finds the current masters of a source. An import that has already begun must survive failovers, so it
+// tries several addresses: the hints, the masters of the saved state, and last the address that the user gave. If one
+// of them has become a replica, its master is tried next. If all fail, it returns the first error.
 func locateMasters(ctx context.Context, source *remote.Server, state *State, hints []string) (*masters, error) {
 	if source.Nodes != nil || source.Sentinels != nil || !state.begun() {
 		return findMasters(ctx, source)
@@ -81,7 +83,9 @@ func locateMasters(ctx context.Context, source *remote.Server, state *State, hin
 	return nil, failure
 }
 
-// watchFailover returns errMoved once another server has taken over from a master that is not part of a cluster.
+// watchFailover is one periodic check of a standalone Redis master. It returns errMoved, which restarts the import,
+// once another server has taken over. While the master is healthy it records the master's replicas, which are the
+// candidates after a failure.
 func (r *run) watchFailover(ctx context.Context, m *master) error {
 	now := m.Inspect(ctx, []string{m.Addr})[0]
 	r.mu.Lock()
@@ -93,6 +97,7 @@ func (r *run) watchFailover(ctx context.Context, m *master) error {
 		}
 		r.replicas.observe(now.Info)
 	}
+	// Sentinels can replace a master that still answers and has not learned of its demotion.
 	if !healthy || r.config.Source.Sentinels != nil {
 		if next := r.successor(ctx, m); next != "" {
 			return movedTo(next)
@@ -101,9 +106,9 @@ func (r *run) watchFailover(ctx context.Context, m *master) error {
 	return nil
 }
 
-// successor returns the address of the server that has taken over from a master, or "". The sentinels decide, if the
-// source is named by them. Otherwise it is a promoted replica that was attached when the master last answered: one that
-// was detached earlier may be a copy for another purpose.
+// successor returns the address of the server that has taken over from a standalone master, or "". The sentinels
+// decide, if the source is named by them. Otherwise the successor is a promoted replica that was attached when the
+// master last answered. A replica that was detached earlier may be a copy for another purpose.
 func (r *run) successor(ctx context.Context, m *master) string {
 	if sentinels := r.config.Source.Sentinels; sentinels != nil {
 		if view, err := m.AskSentinels(ctx, sentinels); err == nil && view.Master != m.Addr {
@@ -120,8 +125,9 @@ func (r *run) successor(ctx context.Context, m *master) string {
 	return ""
 }
 
-// checkRoles returns once it is confirmed that the servers that are followed are the source's masters, or errMoved.
-// Their own word is not enough: a master believes that it is one until seconds after a failover.
+// checkRoles confirms, before and after a cutover blocks writes, that the servers being replicated are still the
+// source's masters. It returns errMoved if they are not. A server's own INFO is not enough: a replaced master reports
+// that role until seconds after a failover.
 func (r *run) checkRoles(ctx context.Context) error {
 	if r.config.Source.Nodes != nil {
 		return r.insist(ctx, func() error { return r.checkPrimary(ctx) })
@@ -134,7 +140,9 @@ func (r *run) checkRoles(ctx context.Context) error {
 	})
 }
 
-// checkRole is one attempt of checkRoles for a master that is not part of a cluster.
+// checkRole is one attempt of checkRoles for a standalone Redis master. It consults the sentinels, and inspects every
+// known replica for a promotion. A promotion under Sentinel gives a retryable error, since the failover will complete.
+// A manually promoted replica that has accepted writes gives a permanent error: a cutover would lose those writes.
 func (r *run) checkRole(ctx context.Context, m *master) error {
 	info, err := m.ReadInfo(ctx)
 	if err != nil {
@@ -160,7 +168,10 @@ func (r *run) checkRole(ctx context.Context, m *master) error {
 	return nil
 }
 
-// consultSentinels returns an error if sentinels monitor a master and do not confirm it.
+// consultSentinels checks before or after a cutover that the sentinels, if any monitor the source, still name m as the
+// master. info is m's INFO. It returns errMoved if they name a successor, and a retryable error during a failover or if
+// their master cannot be identified. Servers are matched by run_id and replication history, because sentinels may know
+// m by another address.
 func (r *run) consultSentinels(ctx context.Context, m *master, info remote.Info) (monitored bool, err error) {
 	view, err := r.sentinelView(ctx, m)
 	if err != nil || view.Master == "" {
@@ -177,14 +188,16 @@ func (r *run) consultSentinels(ctx context.Context, m *master, info remote.Info)
 	case named.Info["run_id"] == info["run_id"]: // another name of the same server
 	case named.Info.Related(info), r.config.Source.Sentinels != nil:
 		return true, movedTo(view.Master)
-	case len(info.Replicas()) == 0: // else it was not abandoned, and is only known by another address there
+	case len(info.Replicas()) == 0: // with replicas, m was not replaced, and only has another address there
 		return true, fmt.Errorf("the sentinels name %s as the master, which cannot be identified as %s: "+
 			"import from that address", view.Master, m.Addr)
 	}
 	return true, nil
 }
 
-// sentinelView returns what the sentinels of a master know; it names no master if there are none.
+// sentinelView returns what the sentinels of a master report; the view names no master if there are none. If the user
+// named no sentinels, they are discovered from their announcements on the master. That takes seconds, so sentinels that
+// answer queries are remembered for the next call.
 func (r *run) sentinelView(ctx context.Context, m *master) (remote.SentinelView, error) {
 	if named := r.config.Source.Sentinels; named != nil {
 		return m.AskSentinels(ctx, named)
@@ -198,7 +211,8 @@ func (r *run) sentinelView(ctx context.Context, m *master) (remote.SentinelView,
 	if found == nil {
 		return view, err
 	}
-	if asked, err := m.AskSentinels(ctx, found); err == nil { // they may need a password: then the announcements count
+	// The query fails if the sentinels need a password. Then their announcements must suffice.
+	if asked, err := m.AskSentinels(ctx, found); err == nil {
 		r.discovered = found
 		view.Merge(asked)
 	}

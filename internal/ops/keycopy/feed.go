@@ -19,16 +19,16 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// feedPause is the time between two looks for new changes.
+// feedPause is the time between two polls for new changes.
 const feedPause = 100 * time.Millisecond
 
-// feed follows the changes of a KataKV cluster, at any of its nodes. It asks for all that there are, again and again:
-// unlike an answer that never ends, this also says when there are no more.
+// feed is the [follower] for a KataKV source: it polls the cluster's CDC feed over HTTP, at any node. It polls
+// instead of streaming because the end of a response proves that it has caught up.
 type feed struct {
 	run    *run
 	master *master
 	http   *http.Client
-	// reading has an element while somebody reads changes, and owns node: the HTTP port to ask; "" finds another one.
+	// reading is a lock whose wait can be canceled. It guards node, the HTTP address in use; "": find another one.
 	reading chan struct{}
 	node    string
 
@@ -57,7 +57,8 @@ func dialImpatiently(ctx context.Context, network, addr string) (net.Conn, error
 
 func (f *feed) finished(Position) {}
 
-// reach implements [follower]. The offset is that of a value that was read before.
+// reach implements [follower]. Feed positions cannot be compared with the offset, a key's revision. But the offset
+// is that of a value that was read before the call, so catching up completely covers it.
 func (f *feed) reach(ctx context.Context, _ int64) (bool, error) {
 	err := f.catchUp(ctx)
 	return err == nil, err
@@ -75,7 +76,8 @@ func (f *feed) move(to string) {
 	f.mu.position = Position{History: to}
 }
 
-// follow implements [follower].
+// follow implements [follower]: it polls the cluster's CDC feed and queues the changes, until ctx ends or
+// retries are useless. It calls started after each successful poll.
 func (f *feed) follow(ctx context.Context, started func()) error {
 	defer f.http.CloseIdleConnections()
 	for {
@@ -89,7 +91,8 @@ func (f *feed) follow(ctx context.Context, started func()) error {
 	}
 }
 
-// catchUp implements [follower]: it reads all changes that there are.
+// catchUp implements [follower]: it queues all changes that the cluster's CDC feed has after the current position.
+// If there is no position yet, or the feed has trimmed it, it starts again at the present position.
 func (f *feed) catchUp(ctx context.Context) error {
 	return f.withNode(ctx, func() error {
 		from := f.position().History
@@ -100,7 +103,9 @@ func (f *feed) catchUp(ctx context.Context) error {
 	})
 }
 
-// withNode calls use with exclusive access to f.node.
+// withNode calls use with exclusive access to f.node, the HTTP address of a node of the source cluster, which it finds
+// first if necessary. The lock also keeps two readers from queuing the same changes. After an error it drops the
+// address, so that a failed node does not stall the export.
 func (f *feed) withNode(ctx context.Context, use func() error) error {
 	select {
 	case f.reading <- struct{}{}:
@@ -118,8 +123,9 @@ func (f *feed) withNode(ctx context.Context, use func() error) error {
 	return err
 }
 
-// begin follows the cluster from now on. If there was a position before, changes were missed, and all keys are copied
-// again. It moves last: a state that is saved meanwhile must not have the new position without the new jobs.
+// begin starts reading the CDC feed at the cluster's present position. before is the previous position, or "" for a new
+// export. If there was one, changes were missed, and all keys are copied again. The position is set last: a state that
+// is saved meanwhile must not have the new position without the jobs for the new copy.
 func (f *feed) begin(ctx context.Context, before string) error {
 	now, err := f.presentPosition(ctx, f.node, before)
 	if err != nil {
@@ -158,7 +164,9 @@ type feedProblem struct{ Code, Reason, Message string }
 // errGone says that the cluster cannot continue from a position.
 var errGone = errors.New("the changes after the position are no longer retained")
 
-// read adds the keys that have changed behind a position to the queue, and moves on.
+// read fetches the source cluster's CDC events after a position, and queues them for the workers. The writes of one
+// transaction are collected and queued together. A change of a replayed key (a large collection) is queued as commands
+// instead. The feed's position advances only at a position line, once all events before it are queued.
 func (f *feed) read(ctx context.Context, from string) error {
 	if from == "" {
 		return errGone
@@ -186,7 +194,7 @@ func (f *feed) read(ctx context.Context, from string) error {
 			}
 			f.move(l.Position)
 		case !f.run.config.Source.Includes(l.Database):
-		case l.Event == "flushed": // each shard says so
+		case l.Event == "flushed": // each shard reports the same flush
 			if !slices.Contains(flushed, l.Database) {
 				flushed = append(flushed, l.Database)
 			}
@@ -204,7 +212,9 @@ func (f *feed) read(ctx context.Context, from string) error {
 	})
 }
 
-// ask calls take for each line that there is behind a position; "": only for the present position.
+// ask requests /v1/changes from a node, and calls take for each line after the position from. If from is "", the
+// response has only the present position. A complete response ends with a position line, so any other end is reported
+// as truncation.
 func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) error) error {
 	query := url.Values{"follow": {"false"}, "elements": {"true"}, "dumps": {"true"}}
 	if from != "" {
@@ -236,7 +246,8 @@ func (f *feed) ask(ctx context.Context, node, from string, take func(*feedLine) 
 	}
 }
 
-// send sends a request to a node, and returns its answer, unless that is an error.
+// send sends an authenticated HTTP request to a node of the source cluster. It returns the response, whose body the
+// caller must close, or an error for any status other than 200.
 func (f *feed) send(
 	ctx context.Context, node, method, path string, query url.Values, body io.Reader,
 ) (*http.Response, error) {
@@ -248,7 +259,8 @@ func (f *feed) send(
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("User-Agent", "katakv") // with the default, the feed would stop at a JSON document
+	// A node treats Go's default User-Agent as an old release of katakv, and ends its feed at a JSON document.
+	request.Header.Set("User-Agent", "katakv")
 	if f.master.Password != "" {
 		request.SetBasicAuth(cmp.Or(f.master.User, katakv.DefaultUser), f.master.Password)
 	}
@@ -265,7 +277,8 @@ func (f *feed) send(
 	return nil, problem.asError(answer)
 }
 
-// asError returns the error for what a node has answered.
+// asError converts a node's error response for the retry logic. A rejected position goes through goneError. A disabled
+// feed and denied access are permanent errors. Everything else may be retried.
 func (p *feedProblem) asError(answer *http.Response) error {
 	switch {
 	case p.Code == "gone":
@@ -276,7 +289,8 @@ func (p *feedProblem) asError(answer *http.Response) error {
 	return fmt.Errorf("ask the cluster: %s: %s", answer.Status, p.Message)
 }
 
-// findNode finds the HTTP port of a node: that beside a plain port that answers. It keeps the one in use.
+// findNode sets f.node, unless it is set, to the HTTP address of a reachable node. The source is configured by its
+// Redis ports, so the HTTP port is read from that node's INFO.
 func (f *feed) findNode(ctx context.Context) error {
 	if f.node != "" {
 		return nil
@@ -294,7 +308,8 @@ func (f *feed) findNode(ctx context.Context) error {
 	return err
 }
 
-// httpAddress returns the HTTP port of the node behind a connection.
+// httpAddress returns the HTTP address of the KataKV node at the other end of a Redis connection, from the node's INFO.
+// A missing port is a retryable error while the node is starting, and otherwise means that its release has no CDC feed.
 func httpAddress(conn *remote.Conn, info remote.Info) (string, error) {
 	if info["http_port"] == "" && info.IsKataKV() && info["loading"] == "1" {
 		return "", fmt.Errorf("node %s is not part of a cluster yet", conn.Addr())

@@ -12,10 +12,12 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 )
 
-// clusterHistory is the name of a KataKV cluster's changes. They are counted by the revision of the changed key.
+// clusterHistory stands in for a replication id if the source is a KataKV cluster. Offsets are then the revisions of
+// the changed key.
 const clusterHistory = "katakv"
 
-// followedAt returns the state of a key, from the answer to KATA TYPE.
+// followedAt returns the position of a key in a KataKV source, from the reply to KATA TYPE: the key's revision
+// serves as its offset. The result is zero if the key does not exist or the revision is invalid.
 func followedAt(description client.Value) followed {
 	if len(description.Elems) < 2 {
 		return followed{} // there is no such key
@@ -36,7 +38,9 @@ type feedElement struct {
 	Deleted                                bool
 }
 
-// change returns the commands that change a large collection as the line says, or nil if its whole value must be read.
+// change converts a CDC event about some elements of a large collection into Redis commands, which are replayed on the
+// target instead of copying the collection again. The commands write elements, set field expiries, remove elements, and
+// set the key's expiry, in that order. It returns nil if the whole value must be read.
 func (l *feedLine) change(key string) *change {
 	revision, err := katakv.ParseRevision(l.Revision)
 	if l.Changed == nil && l.Commands == nil || err != nil {
@@ -44,7 +48,7 @@ func (l *feedLine) change(key string) *change {
 	}
 	c := &change{history: clusterHistory, offset: int64(revision), commands: l.Commands}
 	name := []byte(key)
-	set, remove := [][]byte{nil, name}, [][]byte{nil, name}
+	set, remove := [][]byte{nil, name}, [][]byte{nil, name} // the command names are filled in below
 	for i := range l.Changed {
 		e := &l.Changed[i]
 		element := []byte(e.Field + e.Member + string(e.FieldBase64) + string(e.MemberBase64))
@@ -66,7 +70,8 @@ func (l *feedLine) change(key string) *change {
 		}
 	}
 	words := elementCommands[l.Type]
-	if set[0] = []byte(words.set); len(set) > 2 { // first, so that the collection is never empty
+	// Writes come first, so that the collection is never empty, which would delete the key.
+	if set[0] = []byte(words.set); len(set) > 2 {
 		c.commands = append([][][]byte{set}, c.commands...)
 	}
 	if remove[0] = []byte(words.remove); len(remove) > 2 {
@@ -80,8 +85,9 @@ func (l *feedLine) change(key string) *change {
 	return c
 }
 
-// forRedis5 removes what servers before Redis 7.0 may lack: the count of entries that a group has read, and the
-// creation of a consumer, which XCLAIM also does.
+// forRedis5 adapts the stream commands of a CDC event to a target before Redis 7.0. It drops XGROUP CREATECONSUMER,
+// since XCLAIM also creates consumers. It cuts other XGROUP commands after the id, which removes the count of entries
+// that the group has read.
 func (l *feedLine) forRedis5() {
 	isXGROUP := func(args [][]byte) bool { return len(args) >= 5 && string(args[0]) == "XGROUP" }
 	l.Commands = slices.DeleteFunc(l.Commands, func(args [][]byte) bool {
@@ -99,14 +105,17 @@ var elementCommands = map[string]struct{ set, remove string }{
 	"hash": {"HSET", "HDEL"}, "set": {"SADD", "SREM"}, "zset": {"ZADD", "ZREM"},
 }
 
-// written returns what the line says of the whole value.
+// written converts a CDC event into a write of the key's whole value, or its deletion. If the event is a set without
+// the new value, the result is marked as not known, and a worker reads the value from the source.
 func (l *feedLine) written(key string) written {
 	w := written{key: key, value: dump.Value{Payload: l.Dump}, known: l.Event != "set" || l.Dump != nil}
 	if !l.Expires.IsZero() {
 		w.value.Expires = l.Expires.UnixMilli()
 	}
 	revision, err := katakv.ParseRevision(l.Revision)
-	if err != nil { // a deleted key has none
+	// A deleted key has no revision. Derive one from the Raft index in the transaction's name, so that the deletion can
+	// be ordered against reads of the key. The index must fit into a revision, hence the bit size.
+	if err != nil {
 		_, index, _ := strings.Cut(l.Transaction, "-")
 		n, _ := strconv.ParseUint(index, 10, 43)
 		revision = katakv.NewRevision(katakv.Index(n), 0)

@@ -10,7 +10,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// goneError returns the error for a position that the feed rejects. Only a trimmed history allows a new copy.
+// goneError returns the error for a position that the CDC feed rejects. Only a trimmed history (errGone) allows a new
+// copy. After a rollback or with another cluster, the target may hold the only copy of some writes, so the run must
+// stop.
 func goneError(reason string) error {
 	switch reason {
 	case "abandoned":
@@ -23,8 +25,9 @@ func goneError(reason string) error {
 
 var errOtherCluster = sourceChanged("another cluster answers in place of the one that was copied")
 
-// presentPosition returns the position after a node's latest change. It returns [ErrSourceChanged] if that belongs to
-// another cluster than the position before, which may be "".
+// presentPosition returns the CDC position after the latest change, as a node reports it. Positions contain the cluster
+// id. So it returns [ErrSourceChanged] if the node belongs to another cluster than the earlier position before, which
+// may be "".
 func (f *feed) presentPosition(ctx context.Context, node, before string) (now string, err error) {
 	err = f.ask(ctx, node, "", func(l *feedLine) error {
 		now = l.Position
@@ -44,7 +47,8 @@ func (f *feed) presentPosition(ctx context.Context, node, before string) (now st
 	return now, nil
 }
 
-// probe returns an error unless a node belongs to the cluster and the timeline of a position.
+// probe checks that a node belongs to the cluster and the timeline of the CDC position from, by requesting the changes
+// after it and discarding them. A position that was only trimmed is acceptable if the cluster id matches.
 func (f *feed) probe(ctx context.Context, node, from string) error {
 	query := url.Values{"follow": {"false"}, "after": {from}}
 	answer, err := f.send(ctx, node, http.MethodGet, "/v1/changes", query, http.NoBody)

@@ -15,27 +15,29 @@ import (
 )
 
 const (
-	// followBytes is the size from which on a value that changes is not read again each time: its commands are
-	// executed.
+	// followBytes is the minimum size of a replayed key: a value whose changes are executed on the target as commands,
+	// instead of copying the whole value again after each.
 	followBytes = 16 << 10
-	// slowBytes is the size from which on a collection takes so long to write that it is followed from the beginning:
-	// otherwise a change meanwhile would let all of it be written again.
+	// slowBytes is the size at which a collection is replayed from its first copy. It takes so long to write that a
+	// change is likely meanwhile, which would cause a second full copy.
 	slowBytes = 256 << 10
-	// hugeBytes is the size from which on only hugeAtOnce values are worked on at a time: each takes many times its
-	// size of memory.
+	// hugeBytes is the size at which only hugeAtOnce values are processed at a time: each takes many times its size in
+	// memory.
 	hugeBytes  = 4 << 20
 	hugeAtOnce = 2
-	// maxExecuted is how many changes are executed together, so that the target's shard takes them within milliseconds.
+	// maxExecuted is how many changes are replayed in one transaction, so that a shard applies it within milliseconds.
 	maxExecuted = 512
-	// reachTimeout is how long a worker waits for the changes up to a comparison. The changes may wait for the worker.
+	// reachTimeout bounds a worker's wait for the changes up to a comparison. Without it they could deadlock: the
+	// changes may be blocked by this worker's full lane.
 	reachTimeout = time.Second
 	// expiryMargin is how long before its expiry a collection is read again for each change. A change that came after
 	// the expiry would create the collection again, with nothing but that change.
 	expiryMargin = time.Second
 )
 
-// mustFollow reports whether a value that is to be written must be read again together with its offset, so that its
-// later changes can be executed.
+// mustFollow reports whether a value that was just read is large enough to become a replayed key, whose later changes
+// are executed on the target as commands. The caller then reads it again together with its replication offset. JSON
+// documents are always copied whole.
 func (r *run) mustFollow(t task, v dump.Value) bool {
 	if len(v.Payload) < followBytes || !r.executesChanges() || rdb.HoldsDocument(v.Payload) {
 		return false
@@ -48,8 +50,9 @@ func (r *run) executesChanges() bool {
 	return r.config.Method == MethodReplica || r.config.Method == MethodFeed
 }
 
-// changedFollowed lets the keys of databases that are followed be read again before their next changes are executed.
-// Passes leave them out.
+// changedFollowed queues the replayed keys of some databases for a full read, after changes were missed or a database
+// was flushed. These are the large keys whose changes are executed on the target as commands. Copy passes skip them,
+// and further commands would apply to a stale value.
 func (r *run) changedFollowed(ctx context.Context, databases ...int) error {
 	for _, n := range databases {
 		for _, key := range r.queue.followed(n) {
@@ -61,18 +64,20 @@ func (r *run) changedFollowed(ctx context.Context, databases ...int) error {
 	return nil
 }
 
-// errReadAgain says that a key must be read again, since the target does not take its changes, or may have taken some.
+// errReadAgain says that a replayed key must be copied whole again, since the target rejects its changes or may have
+// applied only some.
 var errReadAgain = errors.New("the key must be read again")
 
-// executeOn executes the changes that a key's state does not have yet. After any error but errReadAgain, the next
-// attempt reads the key.
+// executeOn replays the queued changes of one large key on the target, in transactions of at most maxExecuted changes,
+// and advances state. It halves a transaction that the target rejects, and returns errReadAgain if a single change is
+// rejected. After any other error the state is unknown, so the next attempt copies the key whole.
 func (w *worker) executeOn(ctx context.Context, key Key, state *followed, entries []entry) error {
 	for together := maxExecuted; len(entries) > 0; {
 		some := entries[:min(together, len(entries))]
 		switch err := w.executeTogether(ctx, key, state, some); {
 		case remote.IsRefusal(err) && len(some) == 1:
 			return errReadAgain
-		case remote.IsRefusal(err): // such as for all that LPOP would answer, which must be remembered for retries
+		case remote.IsRefusal(err): // for example, the replies of LPOP are too large to store for retries
 			together = len(some) / 2
 		case err != nil:
 			return err
@@ -83,11 +88,13 @@ func (w *worker) executeOn(ctx context.Context, key Key, state *followed, entrie
 	return nil
 }
 
-// executeTogether executes changes as one transaction. If the target refuses it, nothing has changed.
+// executeTogether replays changes of one large key on the target as one transaction, and advances state. Commands such
+// as LPUSH must apply exactly once, so it skips changes at or before state's offset. It returns errReadAgain if the key
+// must be copied whole instead. After a refusal, nothing has changed.
 func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, entries []entry) error {
 	var commands [][]any
 	expires, offset := state.expires, state.offset
-	soonest := expires // while the commands are executed
+	soonest := expires // the earliest expiry that the key has at any point in these commands
 	for _, e := range entries {
 		if state.history != e.change.history {
 			return errReadAgain
@@ -110,11 +117,13 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	if len(commands) == 0 {
 		return nil
 	}
+	// If the key expires at the target first, the commands recreate it with only their own elements. The check is
+	// repeated afterwards, in case the transaction was slow.
 	if expiresSoon(soonest) {
 		return errReadAgain
 	}
 	history := state.history
-	state.history = "" // until it is known that all have taken effect
+	state.history = "" // unknown until the outcome is known, so that a retry cannot apply the commands twice
 	err := w.run.writer().Transact(ctx, w.run.databaseFor(key.Database), commands)
 	switch {
 	case errors.Is(err, remote.ErrPartial), remote.IsRefusal(err) && errors.Is(err, client.ErrUnknown),
@@ -128,10 +137,11 @@ func (w *worker) executeTogether(ctx context.Context, key Key, state *followed, 
 	return err
 }
 
-// hugePlaces are taken by who works on a value of hugeBytes or more.
+// hugePlaces is a semaphore that limits how many values of hugeBytes or more are in memory at a time.
 type hugePlaces chan struct{}
 
-// enter waits for a place, if a value of that size needs one.
+// enter acquires the semaphore if a value of that size needs it, which bounds the memory for huge values. The caller
+// must call leave.
 func (p hugePlaces) enter(ctx context.Context, bytes int) (leave func(), err error) {
 	if bytes < hugeBytes {
 		return func() {}, nil
@@ -155,8 +165,9 @@ var replacing = map[string]bool{
 	"msetex": true, "increx": true, "delex": true, "delifeq": true,
 }
 
-// expiryAfter returns when a key expires after a command, in Unix milliseconds, or 0. It returns false if only the
-// source knows.
+// expiryAfter returns a key's expiry after a replicated command, given its expiry before; both in Unix milliseconds, 0
+// for none. Replay tracks the expiry to avoid changing a key that has expired at the target. It returns false for
+// commands whose effect on the expiry it does not compute: the key must then be read again.
 func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 	name := string(bytes.ToLower(args[0]))
 	switch {
@@ -170,10 +181,11 @@ func expiryAfter(expires int64, args [][]byte) (int64, bool) {
 	return expires, true
 }
 
-// readFollowed copies a key, or compares it, together with the offset in the source's changes at which it was read. As
-// long as the key is large, later changes are then executed on the target instead of copying it again.
+// readFollowed copies a large key together with its offset in the source's changes. That makes it a replayed key: later
+// commands on it are executed on the target, instead of copying it again. If t is a comparison, the key is written only
+// if it differs or cannot be compared. Replay ends if the value is small, has no offset, or is rejected by the target.
 func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
-	state := w.lane.follow(key, true) // from now on its changes are kept
+	state := w.lane.follow(key, true) // before the read, so that the commands of all later changes are queued
 	leave, err := w.run.huge.enter(ctx, state.bytes)
 	if err != nil {
 		return err
@@ -182,6 +194,7 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	compares := t.compares() && state.history != ""
 	covered := uint64(0)
 	if !compares {
+		// The read below includes every change that is queued by now, so those need not cause another copy.
 		covered = w.run.queue.last()
 		w.lane.beginReading(key)
 		state.history = ""
@@ -197,7 +210,7 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 			return err
 		}
 	}
-	state.history = ""
+	state.history = "" // unknown until the write succeeds: nothing may be replayed after a failed one
 	entry := entry{key: key, task: taskChanged}
 	if err := w.run.write(ctx, key.Database, []read{{entry: entry, value: v}}); err != nil {
 		return err
@@ -211,8 +224,8 @@ func (w *worker) readFollowed(ctx context.Context, key Key, t task) error {
 	return nil
 }
 
-// hasRefused reports whether the target lacks a key because it refused the latest value. Executing the key's changes
-// would create a part of it.
+// hasRefused reports whether the target lacks a key because it rejected the latest value. Replaying the key's changes
+// would create a partial value.
 func (r *run) hasRefused(key Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -220,8 +233,12 @@ func (r *run) hasRefused(key Key) bool {
 	return refused
 }
 
-// compareAt compares a key with its value at an offset, after the changes up to there. It returns true as well if these
-// do not come in time.
+// compareAt verifies a replayed key, a large key whose changes are executed on the target. v is the source's value at
+// offset. It first replays the queued changes up to that offset, so that both sides must be equal and a difference
+// counts at once.
+//
+// A false result makes the caller write v. It also returns true, without comparing, if the changes do not arrive in
+// time or the key is already queued for a full copy.
 func (w *worker) compareAt(
 	ctx context.Context, m *master, key Key, state *followed, v dump.Value, offset int64,
 ) (same bool, err error) {
@@ -235,7 +252,7 @@ func (w *worker) compareAt(
 		return true, nil // it will be read again
 	}
 	if err := w.executeOn(ctx, key, state, before); err != nil {
-		if errors.Is(err, errReadAgain) { // v has all of them
+		if errors.Is(err, errReadAgain) { // the caller writes v, which includes these changes
 			err = nil
 		}
 		return false, err
@@ -248,13 +265,14 @@ func (w *worker) compareAt(
 	return text == "", nil
 }
 
-// lengthCommands are the commands that tell the size of a value, by the name of its type.
+// lengthCommands are the commands that return the length of a value, by the name of its type.
 var lengthCommands = map[string]string{
 	"string": "STRLEN", "list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN",
 }
 
-// glance compares the type, length and expiry of a large collection. There is no time for more while nobody can write,
-// unless these differ: the length of a hash counts expired fields until the server removes them.
+// glance verifies a large replayed key during the cutover, when writes are blocked and a full comparison would
+// take too long. It compares only type, length and expiry. If those differ it compares the whole value, because the
+// length of a hash counts expired fields until the server removes them. A key that really differs is copied again.
 func (w *worker) glance(ctx context.Context, e entry) error {
 	conn, err := w.connect(ctx, w.run.masters.of(e.key.Name), e.key.Database)
 	if err != nil {
@@ -278,6 +296,7 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 		if err != nil {
 			return err
 		}
+		// The third command reads the expiry. It is compared only if exact: two replies to PTTL rarely match.
 		if there.Text() != here.Value.Text() && (i < 2 || w.run.reader.Exact) {
 			same = false
 		}
@@ -295,7 +314,8 @@ func (w *worker) glance(ctx context.Context, e entry) error {
 	return w.readFollowed(ctx, e.key, taskChanged)
 }
 
-// wholeDifference reads all of a followed key at both sides, and returns how they differ.
+// wholeDifference reads the whole value of a large replayed key at the source and the target, and describes how they
+// differ, or returns "". It holds the semaphore for huge values meanwhile, to bound memory.
 func (w *worker) wholeDifference(ctx context.Context, key Key) (string, error) {
 	leave, err := w.run.huge.enter(ctx, w.lane.state(key).bytes)
 	if err != nil {

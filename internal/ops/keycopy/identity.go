@@ -28,18 +28,20 @@ func sourceChanged(format string, args ...any) error {
 // does not prove its identity. It is large enough that one busy queue does not decide, and takes well under a second.
 const identitySample = 10000
 
-// gate admits connections to one master. A connection never outlives the server process, so checking each new
-// connection protects every read, and with it every deletion at the target.
+// gate checks the identity of one source master on each new connection. A connection never outlives the server process,
+// so this protects every read. Otherwise a source that restarted empty would cause the deletion of all keys at the
+// target.
 type gate struct {
 	run    *run
 	master *master
 
-	lock     chan struct{}   // has an element during a check, and owns the fields below
+	lock     chan struct{}   // a cancelable lock; held during a check, and guards the fields below
 	admitted map[string]bool // see remote.Info.Incarnation
 	changed  error           // final once set
 }
 
-// guardConnections makes every connection to a master pass that master's gate.
+// guardConnections installs an identity check ([gate]) on every new connection to a source master. So nothing is read
+// from a server that has lost or replaced its data, which would delete or overwrite good keys at the target.
 func (r *run) guardConnections() {
 	gates := map[string]*gate{}
 	admit := func(ctx context.Context, addr string, conn *remote.Conn) error {
@@ -55,7 +57,9 @@ func (r *run) guardConnections() {
 	r.config.Source.Admit = admit
 }
 
-// admit returns an error unless the server behind a new connection has the data that the target was copied from.
+// admit returns an error unless the source server on a new connection still has the data that the target was copied
+// from. Checks of one master run one at a time. [ErrSourceChanged] is final: all later connections get it too, even if
+// clients refill the server.
 func (g *gate) admit(ctx context.Context, conn *remote.Conn) error {
 	info, err := conn.ReadInfo(ctx)
 	if err != nil {
@@ -81,8 +85,9 @@ func (g *gate) admit(ctx context.Context, conn *remote.Conn) error {
 	return err
 }
 
-// checkCluster checks a node of a KataKV cluster. The feed's position names both the cluster and its timeline; without
-// a feed only the cluster id is compared.
+// checkCluster checks that a node of a KataKV source belongs to the cluster that the target was copied from. With a CDC
+// feed it probes the feed's position, which also reveals a rollback (another timeline), and caches success for each
+// node process. Without a feed it compares only the cluster id.
 func (g *gate) checkCluster(ctx context.Context, conn *remote.Conn, info remote.Info) error {
 	f, follows := g.master.changes.(*feed)
 	if !follows {
@@ -107,8 +112,10 @@ func (g *gate) checkCluster(ctx context.Context, conn *remote.Conn, info remote.
 	return err
 }
 
-// checkRedis checks a Redis master. Redis has no lasting identity: a restart from an append-only file gives it a new
-// run_id and replication id, exactly like an empty start. So where the ids prove nothing, its keys decide.
+// checkRedis checks that a Redis master still has the data that the target was copied from, and caches success for each
+// incarnation of the server. Redis has no lasting identity: a restart from an append-only file gives it a new run_id
+// and replication id, exactly like an empty start. So where the ids prove nothing, a sample of the target's keys is
+// looked up in it.
 func (g *gate) checkRedis(ctx context.Context, conn *remote.Conn, info remote.Info) error {
 	if err := checkMaster(info); err != nil || g.admitted[info.Incarnation()] {
 		return err
@@ -127,11 +134,13 @@ func (g *gate) checkRedis(ctx context.Context, conn *remote.Conn, info remote.In
 		}
 	}
 	g.admitted[info.Incarnation()] = true
-	g.run.sameProcess(g.master, info["run_id"])
+	g.run.sameProcess(g.master, info["run_id"]) // resets the SCAN cursors if this is a new process
 	return nil
 }
 
-// knownByIDs reports whether a server is the process that was followed, or has all changes that were received.
+// knownByIDs reports whether the ids in a Redis master's INFO prove that it is the expected source, so that no keys
+// need to be sampled. They do if it was promoted or restarted with all changes up to a known position, or if it is the
+// same process as before. A new master of a Redis Cluster that has only grown is accepted too.
 func (g *gate) knownByIDs(info remote.Info) bool {
 	state, at := &g.run.config.State, g.master.changes.position()
 	positions := append(slices.Collect(maps.Values(state.Positions)), at)
@@ -142,7 +151,8 @@ func (g *gate) knownByIDs(info remote.Info) bool {
 	if followed != info["run_id"] {
 		return followed == "" && g.run.masters.onlyGrew(state) // slots were migrated to a new master
 	}
-	// The same process may have been a replica of another server meanwhile. That leaves a previous history.
+	// The same process may have been a replica of another server meanwhile, which replaced its data. That leaves a
+	// previous replication id.
 	return info.PreviousHistory() == "" || at.History == "" || at.History == info["master_replid"]
 }
 
@@ -154,8 +164,9 @@ func (g *gate) followedProcess() string {
 	return g.master.info["run_id"]
 }
 
-// checkKeys returns [ErrSourceChanged] if a server lacks most of a sample of the keys that were copied from it, or if
-// it reports a restart without any data. The latter holds even if clients have written the same keys again since.
+// checkKeys decides whether a Redis whose ids prove nothing still has the source's data, by looking up a sample of the
+// target's keys in it. It returns [ErrSourceChanged] if more than half are missing, or if the server reports a restart
+// without any data. The latter holds even if clients have written the same keys again since.
 func (g *gate) checkKeys(ctx context.Context, conn *remote.Conn, info remote.Info) error {
 	r, sampled, missing := g.run, 0, 0
 	for _, n := range r.config.Source.Databases() {
@@ -177,10 +188,11 @@ func (g *gate) checkKeys(ctx context.Context, conn *remote.Conn, info remote.Inf
 		return sourceChanged("%s has restarted or was replaced, and lacks %d of %d sampled keys that %s has",
 			g.master.Addr, missing, sampled, r.config.Target.Name())
 	}
-	return conn.Select(ctx, 0)
+	return conn.Select(ctx, 0) // as the caller of Dial expects
 }
 
-// sample returns keys of the target that belong to a database of the master.
+// sample returns up to identitySample keys of the target that were copied from one database of this gate's master.
+// checkKeys looks them up at that master, to detect that it has lost its data.
 func (g *gate) sample(ctx context.Context, database int) (keys []string, err error) {
 	r := g.run
 	for key, err := range r.config.Target.Keys(ctx, r.databaseFor(database)) {

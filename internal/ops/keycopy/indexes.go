@@ -10,10 +10,13 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/searchindex"
 )
 
-// indexAttempts outlast a failover. GiveUpAfter does not end the retries, because the copying of keys keeps succeeding.
+// indexAttempts bounds the retries of a command on a search index, and is enough to outlast a failover. GiveUpAfter
+// would not end them, because the copying of keys keeps succeeding.
 const indexAttempts = 20
 
-// copyIndexes recreates the source's search indexes at the target, and returns them.
+// copyIndexes reads the source's search index definitions, recreates them at the target, and returns them. It runs at
+// the start and again before the cutover. An index that has disappeared from the source in between is only reported,
+// not dropped.
 func (r *run) copyIndexes(ctx context.Context) (all []searchindex.Index, err error) {
 	if _, ok := r.config.Target.(Searchable); !ok {
 		return nil, nil
@@ -40,9 +43,11 @@ func (r *run) copyIndexes(ctx context.Context) (all []searchindex.Index, err err
 	return all, r.createIndexes(ctx, all)
 }
 
-// createIndexes reports what the target does not take. The keys are copied all the same.
+// createIndexes creates search indexes at the target, and copies the source's default query dialect. What the target
+// rejects does not fail the run: it is listed in Progress.LeftOut, and reported to the user once.
 func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error {
-	// An index of Redis is never dropped: it may have options that FT.INFO hides, and TEMPORARY deletes its keys.
+	// Only a KataKV target has its conflicting indexes replaced. An index of Redis (not Durable) is never dropped: it
+	// may have options that FT.INFO hides, and dropping a TEMPORARY index deletes its keys.
 	target, ok := r.config.Target.(Restartable)
 	replace := !ok || target.Durable()
 	reported, leftOut := r.progress().LeftOut, []string(nil)
@@ -60,7 +65,7 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 			return err
 		}
 	}
-	if len(all) > 0 && r.masters != nil {
+	if len(all) > 0 && r.masters != nil { // an RDB file has no masters
 		problems, err := searchindex.CopyDialect(ctx, r.masters.all[0].Server, r.executorFor(all[0].Database))
 		if err != nil {
 			problems = []string{"the default search dialect: " + err.Error()}
@@ -78,7 +83,8 @@ func (r *run) createIndexes(ctx context.Context, all []searchindex.Index) error 
 	return nil
 }
 
-// awaitIndexes copies the definitions until the target has built all, so that clients can search after the cutover.
+// awaitIndexes copies the search index definitions, and polls until the target has built every index, so that clients
+// can search right after the cutover. If it had to wait, it starts over, since the source may have new indexes by then.
 func (r *run) awaitIndexes(ctx context.Context) error {
 	all, err := r.copyIndexes(ctx)
 	waited := false

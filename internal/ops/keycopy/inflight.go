@@ -15,8 +15,9 @@ type drainingTarget struct{ target Target }
 // writer returns the target for writes.
 func (r *run) writer() drainingTarget { return drainingTarget{r.config.Target} }
 
-// draining returns a context that ends [lateWrite] after ctx. If ctx has ended already, so has the result, and no new
-// write begins.
+// draining returns a context for one write to the target, which ends only [lateWrite] after ctx. So a canceled run
+// waits for its writes in flight, which could otherwise take effect after it has ended and overwrite newer data. If ctx
+// has ended already, it is returned as it is, and no new write begins.
 func draining(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		return ctx, func() {}

@@ -24,17 +24,17 @@ const (
 
 // job is a pass over all keys of a database.
 type job struct {
-	// Task is done with each key. The keys are those of the cluster for taskDelete and taskExtra, else of the source.
+	// Task is applied to each key. The keys are the target's for taskDelete and taskExtra, else the source's.
 	Task task `json:"task"`
 	// Database is that of the source, in both cases.
 	Database int `json:"database"`
-	// Master is the address of the one whose keys the pass is about; "" for a pass over the target's keys.
+	// Master is the address of the source master to scan; "" for a pass over the target's keys.
 	Master string `json:"master,omitempty"`
 	// Cursor is where SCAN of the source continues; "" begins.
 	Cursor string `json:"cursor,omitempty"`
 }
 
-// copies reports whether the cluster lacks the source's state until the job is done.
+// copies reports whether the target lacks the source's state until the job is done.
 func (j job) copies() bool { return j.Task == taskCopy || j.Task == taskDelete }
 
 // wholeJobs returns the jobs that copy and compare everything, and compareJobs those that only compare.
@@ -47,8 +47,8 @@ func (r *run) wholeJobs() []job {
 
 func (r *run) compareJobs() []job { return r.jobsOf(taskCheck, taskExtra) }
 
-// jobsOf returns the passes for some tasks: one for each database, and for those over the source's keys one for each
-// master as well.
+// jobsOf returns the full scans that apply each task to all keys. A task on the target's keys (taskDelete, taskExtra)
+// gets one job for each database. A task on the source's keys gets one for each database and master.
 func (r *run) jobsOf(tasks ...task) []job {
 	var jobs []job
 	for _, t := range tasks {
@@ -65,7 +65,7 @@ func (r *run) jobsOf(tasks ...task) []job {
 	return jobs
 }
 
-// addJobs adds jobs behind the others.
+// addJobs appends jobs to the list, and wakes runJobs.
 func (r *run) addJobs(jobs []job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +73,8 @@ func (r *run) addJobs(jobs []job) {
 	signal(r.moreJobs)
 }
 
-// beginAnew lets everything be copied and compared again, since changes may have been missed.
+// beginAnew replaces all jobs by a full copy and comparison, since changes may have been missed. It reports why to the
+// user.
 func (r *run) beginAnew(why string) {
 	r.config.OnNote(why + ": every key is copied and compared again")
 	r.mu.Lock()
@@ -82,7 +83,9 @@ func (r *run) beginAnew(why string) {
 	signal(r.moreJobs)
 }
 
-// changedWhole adds jobs for databases that were emptied or swapped.
+// changedWhole schedules a new copy of databases that were flushed or swapped at the source, since such commands
+// name no keys. For each, one job deletes the target's keys that the source lacks, and others copy the source's keys.
+// These jobs go before all waiting ones.
 func (r *run) changedWhole(ctx context.Context, databases []int) error {
 	if slices.Contains(databases, remote.AllDatabases) {
 		databases = r.config.Source.Databases()
@@ -93,7 +96,7 @@ func (r *run) changedWhole(ctx context.Context, databases []int) error {
 			if err := r.changedFollowed(ctx, n); err != nil {
 				return err
 			}
-			r.queue.markDatabaseDirty(n)
+			r.queue.markDatabaseDirty(n) // the flush explains differences that were found before
 			jobs = append(jobs, job{Task: taskDelete, Database: n})
 			for _, m := range r.masters.all {
 				jobs = append(jobs, job{Task: taskCopy, Database: n, Master: m.Addr})
@@ -107,8 +110,9 @@ func (r *run) changedWhole(ctx context.Context, databases []int) error {
 	return nil
 }
 
-// withFirst puts new jobs before the old ones, and drops old ones that they repeat, so that frequent flushes do not
-// pile up passes. One equal job stays: it may be running, and its end removes the first equal job from the list.
+// withFirst returns a job list with the jobs in first before the old ones. It drops old jobs that a new one repeats, so
+// that frequent flushes do not pile up passes. One old job that is identical to a new one stays: it may be running, and
+// its end removes the first identical job from the list. The other one then still runs.
 func withFirst(first, old []job) []job {
 	jobs := slices.Clone(first)
 	for _, j := range old {
@@ -121,8 +125,8 @@ func withFirst(first, old []job) []job {
 	return jobs
 }
 
-// runJobs does one job after the other, each a pass over the keys of the source or the target. A job that fails goes on
-// from where it was.
+// runJobs runs the jobs, each a scan of the source's or the target's keys, one at a time until the run ends. It waits
+// when there are none. A failed job stays in the list and is retried, a scan of the source from its last cursor.
 func (r *run) runJobs(ctx context.Context) error {
 	for {
 		j, ok := r.nextJob()
@@ -157,7 +161,8 @@ func phaseOf(jobs []job) Phase {
 	return PhaseComparing
 }
 
-// beginPass estimates the keys of the present phase.
+// beginPass updates the progress report at the start of a scan: it estimates the keys of the current phase from the
+// master's INFO, and resets the count of finished keys if the phase has changed.
 func (r *run) beginPass(info remote.Info) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -192,7 +197,9 @@ func (r *run) nextJob() (job, bool) {
 	return r.mu.jobs[0], true
 }
 
-// advance replaces a job by what is left of it; nil: nothing. It returns false if the job was given up meanwhile.
+// advance records the progress of a scan: it replaces the job from by left, which has the next cursor, or removes the
+// job if left is nil. It returns false if the scan must stop, because the job was dropped meanwhile or another one was
+// put before it.
 func (r *run) advance(from job, left *job) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,13 +213,16 @@ func (r *run) advance(from job, left *job) bool {
 		return at == 0 // another job may have come first
 	}
 	r.mu.jobs = slices.Delete(r.mu.jobs, at, at+1)
+	// The unfinished copy explains any difference that was found in this database until now.
 	if from.copies() {
 		r.queue.markDatabaseDirty(from.Database)
 	}
 	return true
 }
 
-// passSource adds the keys of a master to the queue.
+// passSource runs a job over the keys of one source master: it SCANs a database from the job's cursor, and queues each
+// key for the workers with the job's task. It records the cursor after each page, so that the job can resume, and
+// sleeps to keep the configured rate. It returns early if the job is no longer the first.
 func (r *run) passSource(ctx context.Context, j job) error {
 	m := r.masters.at(j.Master)
 	if m == nil {
@@ -265,7 +275,8 @@ func (r *run) passSource(ctx context.Context, j job) error {
 	}
 }
 
-// sameProcess reports whether a master runs since the jobs began. If not, their cursors are worthless, and reset.
+// sameProcess reports whether a master still has the run_id that the jobs' SCAN cursors belong to. If not, it records
+// the new run_id and resets that master's cursors, because a cursor is valid only within one server process.
 func (r *run) sameProcess(m *master, runID string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -283,9 +294,12 @@ func (r *run) sameProcess(m *master, runID string) bool {
 	return false
 }
 
-// passTarget adds the target's keys to the queue, to find those that the source lacks.
+// passTarget runs a job over the target's keys: it queues each key of a database, and the workers delete those that the
+// source lacks. It has no cursor, so a retry starts over.
 func (r *run) passTarget(ctx context.Context, j job) error {
-	if j.Task == taskDelete { // what was read before the database was emptied may not be written yet
+	// A value that was read before the source's database was flushed may still be on its way to the target. The listing
+	// would miss that key, and it would never be deleted.
+	if j.Task == taskDelete {
 		if err := r.finishQueued(ctx); err != nil {
 			return err
 		}

@@ -38,7 +38,9 @@ func dialReader(ctx context.Context, s *remote.Server, database int) (*remote.Co
 	return conn, nil
 }
 
-// sizes estimates the bytes of keys, at a cost to the source that does not depend on their size.
+// sizes estimates the bytes of source keys, so that large ones can be read in pages instead of by a blocking DUMP. Its
+// cost to the source does not depend on their size. It uses MEMORY USAGE; once the source has rejected that, it
+// extrapolates from each key's length. asking sends ASKING before each command.
 func (w *worker) sizes(ctx context.Context, conn *remote.Conn, asking bool, keys ...string) ([]remote.Result, error) {
 	commands := make([][]any, len(keys))
 	if !w.lacksMemoryUsage {
@@ -78,11 +80,13 @@ type keyConn struct {
 	bytes  int64 // estimated size of the key; 0 if the source is a KataKV cluster
 	// asking is set if the key has already migrated from master to the server that conn leads to.
 	asking bool
-	// positioned is set if reads are atomic and tell their position in the master's changes.
+	// positioned is set if reads are atomic and also return their position in the master's changes.
 	positioned bool
 }
 
-// locate connects to the server that has a key, and estimates the key's size. The caller must call release.
+// locate returns a connection to the source server that has a key, with the key's estimated size. It follows an ASK
+// redirect of a Redis Cluster whose slot is migrating. Reads on such a connection have no position, since that server's
+// replication offsets are not those of the slot's master. The caller must call release.
 func (w *worker) locate(ctx context.Context, key Key) (*keyConn, error) {
 	m := w.run.masters.of(key.Name)
 	conn, err := w.connect(ctx, m, key.Database)
@@ -128,8 +132,9 @@ type observation struct {
 	results []remote.Result // of the commands
 }
 
-// observe executes commands that read the key, and reads its type, expiry and position together with them. Errors of
-// the commands themselves are in the results.
+// observe executes commands that read the source key, followed by reads of its type and expiry. On a positioned
+// connection all of them run atomically with a read of the replication offset, so the caller knows exactly which
+// changes the result includes. Errors of the caller's commands are in the results.
 func (c *keyConn) observe(ctx context.Context, commands ...[]any) (observation, error) {
 	n := len(commands)
 	commands = append(slices.Clip(commands), []any{"TYPE", c.key.Name}, []any{c.run.reader.ExpiryCommand(), c.key.Name})
@@ -153,7 +158,7 @@ func (c *keyConn) observe(ctx context.Context, commands ...[]any) (observation, 
 	return o, nil
 }
 
-// positionCommand returns the command whose reply position takes.
+// positionCommand returns the command whose reply [keyConn.position] parses.
 func (c *keyConn) positionCommand() []any {
 	if c.master.Nodes != nil {
 		return []any{"KATA", "TYPE", c.key.Name}
@@ -161,7 +166,8 @@ func (c *keyConn) positionCommand() []any {
 	return []any{"INFO", "replication"}
 }
 
-// position returns a position in the master's changes. Before Redis 4.0 the history has no name there.
+// position parses the reply to positionCommand: the replication id and offset of a Redis, or the key's revision in a
+// KataKV cluster. Before Redis 4.0, INFO has no replication id, and history is "".
 func (c *keyConn) position(reply client.Value) (history string, offset int64) {
 	if c.master.Nodes != nil {
 		at := followedAt(reply)
@@ -171,7 +177,9 @@ func (c *keyConn) position(reply client.Value) (history string, offset int64) {
 	return info["master_replid"], info.Number("master_repl_offset")
 }
 
-// atomically executes commands, and positionCommand after them, without a write in between.
+// atomically executes read commands at the source in MULTI/EXEC, together with positionCommand, so that the position is
+// exactly that of the data read. It returns one result for each command, and the position last. A Redis at its
+// maxmemory rejects the transaction with OOM; then [keyConn.bracketed] does the same without MULTI.
 func (c *keyConn) atomically(ctx context.Context, commands [][]any) ([]remote.Result, error) {
 	commands = append(commands, c.positionCommand())
 	results, err := c.conn.Pipeline(ctx, false, slices.Concat([][]any{{"MULTI"}}, commands, [][]any{{"EXEC"}})...)
@@ -191,8 +199,9 @@ func (c *keyConn) atomically(ctx context.Context, commands [][]any) ([]remote.Re
 	return results[:len(commands)], nil
 }
 
-// bracketed is atomically for a Redis at its maxmemory, which queues no command after MULTI. The commands were atomic
-// if the replication offset before them equals that after them.
+// bracketed reads atomically from a Redis at its maxmemory, which queues no command after MULTI. The commands must end
+// with positionCommand, and another one is put before them. If both report the same replication offset, no write came
+// in between. Otherwise it retries, up to bracketAttempts times.
 func (c *keyConn) bracketed(ctx context.Context, commands [][]any) ([]remote.Result, error) {
 	commands = slices.Concat([][]any{c.positionCommand()}, commands)
 	for range bracketAttempts {
@@ -211,7 +220,8 @@ func (c *keyConn) bracketed(ctx context.Context, commands [][]any) ([]remote.Res
 	return nil, errors.New("the source is at its maxmemory and refuses MULTI, and writes keep interrupting the read")
 }
 
-// dump reads the key by one DUMP, or a document by JSON.GET if it needs that.
+// dump reads the source key by one DUMP, and returns its value and its position in the source's changes. A JSON
+// document in a version-specific binary encoding is read again by JSON.GET, and gets the position of that read.
 func (c *keyConn) dump(ctx context.Context) (dump.Value, followed, error) {
 	o, err := c.observe(ctx, []any{"DUMP", c.key.Name})
 	if err := cmp.Or(err, remote.FirstError(o.results)); err != nil {
@@ -235,8 +245,11 @@ func (c *keyConn) valueAt(o *observation, payload []byte) (dump.Value, followed)
 	return v, followed{history: o.history, offset: o.offset, expires: v.Expires}
 }
 
-// watch returns a function that reports whether the key has changed since the call. It is for a connection that is not
-// positioned, or leads to a KataKV cluster.
+// watch starts detecting changes of the source key, and returns a function that reports whether there was one since. A
+// paged read of a list needs this when it cannot apply concurrent changes. In a KataKV cluster it compares the key's
+// revision. In Redis it uses WATCH and an empty transaction, whose EXEC returns null after a change.
+//
+// A Redis connection must not be positioned, since the EXEC of each read would end the WATCH.
 func (c *keyConn) watch(ctx context.Context) (changed func() (bool, error), err error) {
 	last := func(asking bool, commands ...[]any) (client.Value, error) {
 		results, err := c.conn.Pipeline(ctx, asking, commands...)

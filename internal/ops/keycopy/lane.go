@@ -12,8 +12,8 @@ import (
 // replicated, or those that write the elements that have changed in a KataKV cluster.
 type change struct {
 	commands [][][]byte
-	history  string // names the changes that the offset counts
-	offset   int64  // behind it
+	history  string // the replication id that offset belongs to
+	offset   int64  // after the change
 }
 
 // lane is the partition of the queue that one worker processes.
@@ -28,29 +28,33 @@ type lane struct {
 	mu struct {
 		sync.Mutex
 		waiting []entry
-		places  map[Key]uint64 // the number of each waiting entry, but for those with a change
-		working uint64         // the number of the first entry in work; 0: none
-		// followed are the large collections whose changes are executed. Only the lane's worker changes their states.
+		places  map[Key]uint64 // the number of the entry by which a key waits to be read
+		working uint64         // the number of the first entry of the batch in progress; 0: none
+		// followed has the replayed keys: large values whose changes are executed on the target as commands. Only
+		// the lane's worker changes their states.
 		followed map[Key]*followed
 		bytes    int // of waiting changes and values
 	}
 }
 
-// followed is the state of a large collection at the target.
+// followed is the state at the target of a replayed key: a large value whose changes are executed there as
+// commands, instead of copying it again.
 type followed struct {
-	history string // "": the state is unknown
+	history string // the replication id that offset belongs to; "": the state is unknown
 	offset  int64  // the target has all changes up to here
 	expires int64  // in Unix milliseconds; 0: never
-	read    uint64 // the target has what the entries up to this number are about
+	read    uint64 // the last full copy includes the changes of all queue entries up to this number
 	bytes   int    // of the value when it was last read
 }
 
-// add adds an entry to the lane. If the key waits to be read already, that entry serves for both. A change is kept only
-// if the key is followed; else the key is read. It returns false if too many entries wait.
+// add queues an entry in one worker's partition of the queue, or returns false if that is full. If the key already
+// waits to be read, the entries are merged, and the stronger task wins. The commands of a change are kept only for a
+// replayed key (a large value); any other key is read again.
 func (l *lane) add(q *queue, e entry) bool {
 	if e.task == taskWrite {
 		return l.addWritten(q, e)
 	}
+	// Scans get a much lower limit than changes, so that a scan cannot block replication.
 	limit, factor := maxWaitingScanned, 1
 	if e.task >= taskChanged {
 		limit, factor = maxWaitingChanged, q.capacityFactor()
@@ -68,7 +72,9 @@ func (l *lane) add(q *queue, e entry) bool {
 	e.latest = e.number
 	if waits {
 		earlier := &l.mu.waiting[l.find(number)]
-		if e.change == nil || earlier.task == taskChanged { // it will be read as it is then, with all changes before
+		// The waiting read will see this change too. But a waiting scan or comparison does not copy a replayed key, so
+		// commands must then be queued separately.
+		if e.change == nil || earlier.task == taskChanged {
 			earlier.task, earlier.latest = max(earlier.task, min(e.task, taskChanged)), e.number
 			return true
 		}
@@ -82,7 +88,8 @@ func (l *lane) add(q *queue, e entry) bool {
 	return true
 }
 
-// size returns how many bytes an entry has of a change, or of values.
+// size estimates the memory of an entry's values or commands, for the limits of lanes and batches. The constants
+// approximate the overhead of each value and each argument.
 func (e *entry) size() int {
 	size := 0
 	for i := range e.written {
@@ -99,18 +106,18 @@ func (e *entry) size() int {
 	return size
 }
 
-// follows reports whether the changes of a key are executed.
+// follows reports whether a key's changes are replayed on the target as commands.
 func (l *lane) follows(key Key) bool { return l.state(key) != nil }
 
-// state returns the state of a key that is followed, or nil.
+// state returns the state of a replayed key, or nil for any other key.
 func (l *lane) state(key Key) *followed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.followed[key]
 }
 
-// follow begins or ends to follow a key: as long as it is followed, its changes are executed on the target, instead of
-// copying it again.
+// follow starts or stops the replay of a key, and returns its state, or nil when stopping. While a key is
+// replayed, its changes are executed on the target as commands, instead of copying it again. An existing state is kept.
 func (l *lane) follow(key Key, begin bool) *followed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,8 +131,9 @@ func (l *lane) follow(key Key, begin bool) *followed {
 	return l.mu.followed[key]
 }
 
-// beginReading is called before a followed key is read, with all changes until then. So the entry by which it waits to
-// be copied is removed: changes that come from now on are executed, instead of copying all of it again.
+// beginReading is called just before a replayed key is copied whole. It removes the key's waiting copy, which that read
+// makes redundant. Otherwise later changes would be merged into the waiting entry and cause another full copy, instead
+// of being replayed as commands. A waiting comparison stays.
 func (l *lane) beginReading(key Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,8 +152,8 @@ func (l *lane) find(number uint64) int {
 	return sort.Search(len(l.mu.waiting), func(i int) bool { return l.mu.waiting[i].number >= number })
 }
 
-// take waits for entries of a lane and returns some, at most n. Either all are for taskWrite, or none is. Those of one
-// key either all have changes, or it is one without. They are in work until done is called.
+// take blocks until the lane has entries, and returns the next batch of at most n for its worker; see tryTake. It wakes
+// a producer that waits for capacity. The batch counts as unfinished until done is called.
 func (l *lane) take(ctx context.Context, n int) ([]entry, error) {
 	for {
 		if batch := l.tryTake(n); len(batch) > 0 {
@@ -160,7 +168,10 @@ func (l *lane) take(ctx context.Context, n int) ([]entry, error) {
 	}
 }
 
-// tryTake is take without waiting.
+// tryTake removes the next batch of at most n entries from a worker's lane, or returns nil if none wait. The worker
+// handles different kinds of entries separately, so the batch ends where mixing them would lose their order. Either all
+// entries are taskWrite, up to about batchBytes, or none is. And no key has both commands to replay and an entry to
+// read it.
 func (l *lane) tryTake(n int) []entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,7 +201,7 @@ func (l *lane) tryTake(n int) []entry {
 	}
 	for _, e := range batch {
 		l.mu.bytes -= e.size()
-		if l.mu.places[e.key] == e.number { // else it waits once more, behind what a transaction has written
+		if l.mu.places[e.key] == e.number { // otherwise the place belongs to another entry of the key
 			delete(l.mu.places, e.key)
 		}
 	}
@@ -198,8 +209,9 @@ func (l *lane) tryTake(n int) []entry {
 	return batch
 }
 
-// takeChanges takes the waiting changes of a followed key up to an offset. It returns false if the key waits to be read
-// again or written: then its changes do not matter.
+// takeChanges removes and returns the queued changes of a replayed key up to an offset, ahead of the lane's order. The
+// worker calls it after reading the key at that offset. It returns false and removes nothing if a full copy or write of
+// the key is queued, which supersedes the changes.
 func (l *lane) takeChanges(key Key, offset int64) ([]entry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,7 +233,7 @@ func (l *lane) takeChanges(key Key, offset int64) ([]entry, bool) {
 	return taken, true
 }
 
-// done ends the work on what take returned.
+// done marks the batch that take returned as finished.
 func (l *lane) done() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

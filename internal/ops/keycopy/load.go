@@ -38,7 +38,9 @@ func Load(ctx context.Context, config Config, size int64, records Records) (p Pr
 	return p, err
 }
 
-// loadPass does a task with each record, in batches of one database.
+// loadPass reads an RDB file once, and copies its keys to the target (taskCopy) or verifies them (taskCheck). Records
+// are collected into batches of one database, and up to loadWriters batches are written in parallel. The first failed
+// batch cancels the pass. Staging keys, the temporary keys of an unfinished copy, are skipped.
 func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var writers, reporter sync.WaitGroup
@@ -83,8 +85,9 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	return cmp.Or(err, context.Cause(ctx))
 }
 
-// skipped handles a record without a value. It loads a function library or search indexes, and lists a key that cannot
-// be imported for the report at the end.
+// skipped handles an RDB record that has no value to copy. It creates the search indexes or loads the function library
+// that the record holds. A key that cannot be imported is listed as rejected for the final report. Anything else is
+// reported to the user at once.
 func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) error {
 	if t != taskCopy { // the first pass has handled it
 		return nil

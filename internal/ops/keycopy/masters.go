@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// master is a server of the source that takes writes: the only one, or one of a Redis Cluster.
+// master is a server of the source that accepts writes: the only one, or one of a Redis Cluster.
 type master struct {
 	remote.Server
 	info    remote.Info
@@ -49,7 +49,9 @@ func Masters(ctx context.Context, source *remote.Server) (servers []remote.Serve
 	return servers, nil
 }
 
-// findMasters connects to a source and, if it is a cluster, to all of its masters.
+// findMasters connects to a source and returns its masters with their INFO. For a Redis Cluster these are all owners of
+// slots, sorted by address, together with the slot map. Any other source is a single master. A standalone replica gives
+// a [replicaError], which names its master.
 func findMasters(ctx context.Context, source *remote.Server) (*masters, error) {
 	s, err := source.Resolve(ctx)
 	if err != nil {
@@ -96,7 +98,8 @@ func findMasters(ctx context.Context, source *remote.Server) (*masters, error) {
 // standalone reports whether the source is a single Redis master.
 func (m *masters) standalone() bool { return m.slots.Load() == nil && m.all[0].Nodes == nil }
 
-// onlyGrew reports whether a cluster still has all the masters of a state.
+// onlyGrew reports whether a Redis Cluster has all the masters of a saved state and at least one more, as after adding
+// a shard. A master at an unknown address is then no sign of a replaced source.
 func (m *masters) onlyGrew(state *State) bool {
 	for addr := range state.Processes {
 		if m.at(addr) == nil {
@@ -116,7 +119,9 @@ func (m *masters) at(addr string) *master {
 	return nil
 }
 
-// assign records which master has which slots. It returns errMoved for a master that is unknown, or has none any more.
+// assign replaces the slot map of a Redis Cluster by ranges from CLUSTER SLOTS. It returns errMoved if they name an
+// unknown master, or leave a known one without slots. The run must then restart, because it has one replication stream
+// for each master.
 func (m *masters) assign(ranges []client.SlotRange) error {
 	var slots [katakv.SlotCount]*master
 	with := map[*master]bool{}
@@ -137,7 +142,7 @@ func (m *masters) assign(ranges []client.SlotRange) error {
 	return nil
 }
 
-// of returns the master that should have a key.
+// of returns the master that owns a key's slot according to the last slot map, or the only master.
 func (m *masters) of(key string) *master {
 	slots := m.slots.Load()
 	if slots == nil {
@@ -149,7 +154,8 @@ func (m *masters) of(key string) *master {
 	return m.all[0] // which redirects, or says that nobody has the slot
 }
 
-// refresh asks any master who has which slots.
+// refresh updates the slot map of a Redis Cluster from the first master that answers. It returns errMoved if the set of
+// masters has changed, and does nothing for other sources.
 func (m *masters) refresh(ctx context.Context) error {
 	if m.slots.Load() == nil {
 		return nil
@@ -165,7 +171,8 @@ func (m *masters) refresh(ctx context.Context) error {
 	return failures
 }
 
-// confirm asks every master of a cluster who has which slots: one that was replaced is the last to know.
+// confirm checks for a cutover that every master of a Redis Cluster reports the known set of masters. One answer is not
+// enough: a master that was replaced is the last to learn of it.
 func (m *masters) confirm(ctx context.Context) error {
 	for _, one := range m.all {
 		if err := m.refreshFrom(ctx, one); err != nil {
@@ -175,6 +182,8 @@ func (m *masters) confirm(ctx context.Context) error {
 	return nil
 }
 
+// refreshFrom updates the slot map from one master's CLUSTER SLOTS. If the set of masters has changed, it returns
+// errMoved with that master's address, where the restarted run looks for the new masters.
 func (m *masters) refreshFrom(ctx context.Context, one *master) error {
 	conn, err := one.Dial(ctx)
 	if err != nil {

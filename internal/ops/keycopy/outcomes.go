@@ -10,13 +10,14 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// suspect is a difference that may only be a change on its way.
+// suspect is a difference that a change in flight may still explain. [run.settled] decides.
 type suspect struct {
 	seen    uint64 // the number of the entry that compared the key
 	problem string
 }
 
-// problems names keys that were refused or differed.
+// problems lists keys for the final report: first those that the target rejected, sorted, then those that differed. It
+// has at most maxDescribed of each kind.
 func (r *run) problems() []KeyProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -30,7 +31,9 @@ func (r *run) problems() []KeyProblem {
 	return append(refused[:min(len(refused), maxDescribed)], r.mu.differed...)
 }
 
-// refused counts a key that the cluster does not take. It returns the error if the cluster may take it later.
+// refused handles the error of writing a key. If the target will never accept the value, it records the key for
+// the report and returns nil, so that the run continues. It returns any other error for a retry, and fails once
+// maxRefused keys were rejected.
 func (r *run) refused(key Key, err error) error {
 	if !remote.IsRefusal(err) {
 		return err
@@ -53,7 +56,8 @@ func (r *run) taken(key Key) {
 	}
 }
 
-// loses tells what streams lose by the import, once for each kind.
+// loses warns the user that streams are copied without a feature that the target lacks, which what names. It warns
+// once for each feature, with the first key as an example.
 func (r *run) loses(key Key, what string) {
 	r.mu.Lock()
 	known := r.mu.losses[what]
@@ -97,7 +101,8 @@ func (r *run) judged(key Key, problem string) {
 	}
 }
 
-// differs needs the lock.
+// differs counts a confirmed difference between source and target, and describes the first maxDescribed
+// for the report. The caller holds r.mu, and sees to it that the key is repaired.
 func (r *run) differs(key Key, problem string) {
 	r.mu.progress.Differed++
 	if len(r.mu.differed) < maxDescribed {
@@ -111,6 +116,7 @@ func (r *run) differs(key Key, problem string) {
 	}
 }
 
+// progress returns a snapshot of the run's counters, with the current phase and replication lag.
 func (r *run) progress() Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,7 +15,9 @@ type Overwriting struct {
 	Keys, Deleted int64
 }
 
-// confirmOverwrite looks up every key of the target at the source, and passes the counts to ConfirmOverwrite.
+// confirmOverwrite lets the user approve a first copy into a target that already has keys. It counts the target's keys
+// and those that would be deleted because the source lacks them, and passes the counts to ConfirmOverwrite, whose error
+// ends the run.
 func (r *run) confirmOverwrite(ctx context.Context) error {
 	if r.config.ConfirmOverwrite == nil {
 		return nil
@@ -32,10 +34,12 @@ func (r *run) confirmOverwrite(ctx context.Context) error {
 	return r.config.ConfirmOverwrite(o)
 }
 
+// addDatabase counts the target's keys in one database, and those of them that the source lacks, which the copy would
+// delete. It looks the keys up in batches, each at the source master that owns their slots.
 func (o *Overwriting) addDatabase(ctx context.Context, w *worker, database int) error {
 	r, pending := w.run, map[*master][]string{}
 	lookUp := func(m *master) error {
-		conn, err := w.connect(ctx, m, 0)
+		conn, err := w.connect(ctx, m, 0) // countAbsent selects the database, which the source may lack
 		if err != nil {
 			return err
 		}

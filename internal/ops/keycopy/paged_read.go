@@ -26,8 +26,9 @@ const (
 	changesTimeout = 10 * time.Second
 )
 
-// readExactly reads a key, and the position in the master's changes at which it had that value. If replaces is set, the
-// caller will write the value, so queued changes that it includes may be dropped.
+// readExactly reads the whole value of a source key, and the position in the master's changes at which it had that
+// value. If replaces is set, the caller will write the value to the target, so queued changes that the value includes
+// may be dropped.
 func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v dump.Value, at followed, err error) {
 	c, err := w.locate(ctx, key)
 	if err == nil {
@@ -40,8 +41,11 @@ func (w *worker) readExactly(ctx context.Context, key Key, replaces bool) (v dum
 	return v, at, err
 }
 
-// readBySize reads a key by DUMP or in pages. DUMP does not block a KataKV cluster, so pages are read from one only if
-// it refuses the DUMP as too large.
+// readBySize reads a source key by one DUMP if it is small, and otherwise in pages, since a large DUMP blocks Redis. If
+// concurrent writes invalidate all pagingAttempts, or the server rejects the paging commands, it falls back to DUMP
+// with a warning. A changing key above maxDumpBytes fails instead, and is retried.
+//
+// DUMP does not block a KataKV source, so pages are read from one only if it rejects the DUMP as too large.
 func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v dump.Value, at followed, err error) {
 	if c.bytes < pagedBytes {
 		if v, at, err = c.dump(ctx); c.master.Nodes == nil || !remote.IsRefusal(err) {
@@ -63,7 +67,8 @@ func (w *worker) readBySize(ctx context.Context, c *keyConn, replaces bool) (v d
 	return v, at, err
 }
 
-// warnOnce tells the user about a key, unless that has happened before.
+// warnOnce reports a warning about a key to the user. Each worker warns once for a key, and about at most maxDescribed
+// keys, because failed reads are retried again and again.
 func (w *worker) warnOnce(key Key, text string) {
 	if w.warned == nil {
 		w.warned = map[Key]bool{}
@@ -83,7 +88,10 @@ type pagedRead struct {
 	last      observation
 }
 
-// readPages makes one attempt to read a large key.
+// readPages makes one attempt to read a large source collection in pages, and returns its value and position. If the
+// source's changes have offsets, they are recorded and applied between the pages, which gives the exact value at the
+// last page. Otherwise a list, whose indexes shift, is watched and must not change. It returns [paging.ErrChanged] if a
+// concurrent write invalidates the read. See readExactly for replaces.
 func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump.Value, followed, error) {
 	first, err := c.observe(ctx)
 	if err != nil {
@@ -108,7 +116,9 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump
 	case tracked:
 		p.changes = w.run.queue.record(c.key, replaces)
 		defer p.changes.stop()
-		if c.master.Nodes == nil { // a replicated change that cannot be applied has no offset to tell its age by
+		// A Redis change that cannot be replayed is recorded without an offset, and would invalidate the read even if
+		// it preceded the first page. So wait for the earlier changes, and discard them.
+		if c.master.Nodes == nil {
 			err = p.reach(ctx, first.offset)
 			p.changes.forget()
 		}
@@ -125,7 +135,8 @@ func (w *worker) readPages(ctx context.Context, c *keyConn, replaces bool) (dump
 	return v, at, err
 }
 
-// withIdempotencyIDs replaces a stream that was read in pages by its DUMP, unless that is too large.
+// withIdempotencyIDs reads a stream again by DUMP after it was read in pages, because only DUMP returns its idempotency
+// ids. If the stream is too large for DUMP, it warns and returns the paged value, without those ids.
 func (w *worker) withIdempotencyIDs(
 	ctx context.Context, c *keyConn, paged dump.Value, at followed,
 ) (dump.Value, followed, error) {
@@ -139,7 +150,8 @@ func (w *worker) withIdempotencyIDs(
 	return paged, at, nil
 }
 
-// readUndivided reads a large key that has no pages. A string that no cluster takes is refused without being read.
+// readUndivided reads a large key whose type cannot be read in pages, by DUMP. A string above the highest possible
+// limit for a value is returned as a refusal without being read, which spares the source a useless DUMP.
 func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, followed, error) {
 	if kind == "string" {
 		o, err := c.observe(ctx, []any{"STRLEN", c.key.Name})
@@ -155,18 +167,20 @@ func (c *keyConn) readUndivided(ctx context.Context, kind string) (dump.Value, f
 	return c.dump(ctx)
 }
 
-// collect reads all pages. changed reports whether the result must be rejected.
+// collect reads all pages of a source collection, and returns the assembled value with the position of the last page.
+// It adapts the elements per page so that a page has about [dump.PageBytes]. It returns [paging.ErrChanged] if changed
+// reports a concurrent write, or if a collection that exists came out empty.
 func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (dump.Value, followed, error) {
 	for n, complete := paging.FirstPageElements, false; !complete; {
 		o, err := p.observe(ctx, p.collector.Next(n)...)
 		if remote.IsRefusal(cmp.Or(err, remote.FirstError(o.results))) && n > 1 {
-			n = 1 // the elements are larger than those before
+			n = 1 // the reply may have been too large: retry with the smallest page
 			continue
 		}
 		if err != nil {
 			return dump.Value{}, followed{}, err
 		}
-		if o.kind == "none" {
+		if o.kind == "none" { // the key was deleted meanwhile
 			v, at := p.valueAt(&o, nil)
 			return v, at, nil
 		}
@@ -192,7 +206,9 @@ func (p *pagedRead) collect(ctx context.Context, changed func() (bool, error)) (
 	return v, at, nil
 }
 
-// add applies the changes up to a page, and then adds the page. It returns the size of the page.
+// add merges one page into the collection that is being assembled. It first applies the source's changes since the
+// previous page, so that all elements reflect the same offset. It returns the page's size in bytes, and whether the
+// collection is complete.
 func (p *pagedRead) add(ctx context.Context, o *observation) (bytes int, complete bool, err error) {
 	if o.kind != p.kind {
 		return 0, false, paging.ErrChanged
@@ -215,7 +231,9 @@ func (p *pagedRead) add(ctx context.Context, o *observation) (bytes int, complet
 	return bytes, complete, err
 }
 
-// catchUp applies the changes between the previous page and another one.
+// catchUp applies the source's commands between the previous page and page o to the partly read collection, after
+// waiting for them to arrive. It returns [paging.ErrChanged] if one cannot be applied, or if the replication id has
+// changed, which makes the offsets incomparable.
 func (p *pagedRead) catchUp(ctx context.Context, o *observation) error {
 	if o.history != p.last.history {
 		return paging.ErrChanged
@@ -242,7 +260,8 @@ func (p *pagedRead) catchUp(ctx context.Context, o *observation) error {
 	return nil
 }
 
-// reach waits until the master's changes up to an offset have arrived.
+// reach waits until the master's changes up to an offset have arrived. If they do not within changesTimeout, it returns
+// [paging.ErrChanged], so that the paged read starts over instead of hanging.
 func (p *pagedRead) reach(ctx context.Context, offset int64) error {
 	limited, cancel := context.WithTimeout(ctx, changesTimeout)
 	defer cancel()

@@ -21,18 +21,18 @@ const (
 	maxDirtyKeys = 1 << 20
 )
 
-// task says what to do with a key. The higher ones include the lower ones.
+// task says what a worker does with a key. A higher task includes the lower ones, so merged entries keep the higher.
 type task uint8
 
 const (
-	taskDelete  task = iota // delete it from the cluster if the source lacks it
-	taskExtra               // the same, which is a difference
+	taskDelete  task = iota // delete it from the target if the source lacks it
+	taskExtra               // the same, and count that as a difference
 	taskCheck               // compare it, and copy it if it differs
 	taskRecheck             // the same, after it has changed
 	taskCopy                // copy it
 	taskChanged             // copy it, as it has changed
-	taskExecute             // execute the command that has changed it
-	taskWrite               // write what a transaction has written
+	taskExecute             // replay the command that has changed it
+	taskWrite               // write the values of a transaction from the CDC feed
 )
 
 // entry is a key that waits in a lane.
@@ -40,9 +40,9 @@ type entry struct {
 	key    Key
 	task   task
 	number uint64  // entries are numbered in the order in which they came
-	latest uint64  // the number of the last one for which this entry serves, too
+	latest uint64  // the number of the last entry that was merged into this one
 	change *change // for taskExecute
-	// written is for taskWrite. The keys have one home, and key is the first of them.
+	// written is for taskWrite. Its keys are in one transaction scope, and key is the first of them.
 	written []written
 }
 
@@ -53,7 +53,7 @@ type entry struct {
 type queue struct {
 	seed  maphash.Seed
 	lanes []*lane
-	// together is set if all keys that a transaction may change belong to one lane.
+	// together is set if keys are assigned to lanes by transaction scope, so that one worker writes a transaction.
 	together bool
 	// recordings counts the keys that are being read in pages.
 	recordings atomic.Int32
@@ -104,7 +104,8 @@ func (q *queue) add(ctx context.Context, key Key, t task) error {
 	return q.addEntry(ctx, entry{key: key, task: t})
 }
 
-// addChange adds a key that a command has changed. nil is one that cannot be executed.
+// addChange queues a key that a command has changed. If c is nil or cannot be replayed on this key, the key is read
+// again instead.
 func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
 	if c = c.of(key); c != nil {
 		return q.addEntry(ctx, entry{key: key, task: taskExecute, change: c})
@@ -112,8 +113,11 @@ func (q *queue) addChange(ctx context.Context, key Key, c *change) error {
 	return q.add(ctx, key, taskChanged)
 }
 
-// addEntry adds an entry to the lane of its key, and waits while that is full. It ignores staging keys, at either
-// side: they are neither copied nor compared, and a pass must not delete one that a worker is filling.
+// addEntry queues an entry for the worker that owns its key, and blocks while that worker's lane is full. A paged read
+// of the key that is in progress also gets the entry.
+//
+// It ignores staging keys, under which large values are assembled, at either side: they are neither copied nor
+// compared, and a pass must not delete one that a worker is filling.
 func (q *queue) addEntry(ctx context.Context, e entry) error {
 	if e.task != taskWrite && command.IsStaging(e.key.Name) {
 		return nil
@@ -135,7 +139,7 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 			return context.Cause(ctx)
 		}
 	}
-	if waited { // the follower of another master may wait as well
+	if waited { // pass the wake-up on: the change source of another master may be blocked too
 		signal(widened)
 	}
 	signal(l.added)
@@ -145,7 +149,9 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 // compares reports whether a difference between the two sides counts.
 func (t task) compares() bool { return t == taskExtra || t == taskCheck || t == taskRecheck }
 
-// number returns the sequence number of a new entry. If the task stems from a change, it also marks the key dirty.
+// number returns the sequence number of a new entry. If the task stems from a change, it also marks the key dirty, so
+// that it is compared again before the cutover. A full dirty set records an overflow instead, after which all keys are
+// compared.
 func (q *queue) number(key Key, t task) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -167,7 +173,9 @@ func (q *queue) last() uint64 {
 	return q.mu.last
 }
 
-// finished returns the number up to which all entries are done.
+// finished returns the highest sequence number up to which all queued entries have been processed, in all lanes. Each
+// lane works in order, so its oldest unfinished entry is the first of its batch in progress, or else the first that
+// waits.
 func (q *queue) finished() uint64 {
 	finished := q.last()
 	for _, l := range q.lanes {
@@ -193,7 +201,8 @@ func (q *queue) rotateDirty() (changed map[Key]uint64, complete bool) {
 	return changed, complete
 }
 
-// markDirty marks a key whose comparison was postponed, so that the next recheck includes it.
+// markDirty adds a key to the dirty set without a change, so that the next recheck before the cutover compares it. It
+// is for keys whose comparison was postponed, or that can change unnoticed.
 func (q *queue) markDirty(key Key) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -202,7 +211,7 @@ func (q *queue) markDirty(key Key) {
 	case len(q.mu.dirty) >= maxDirtyKeys:
 		q.mu.overflow = true
 	default:
-		q.mu.dirty[key] = 0 // it has not changed since
+		q.mu.dirty[key] = 0 // 0 precedes every entry, so the mark explains no difference
 	}
 }
 
@@ -220,7 +229,8 @@ func (q *queue) changedSince(key Key, number uint64) bool {
 	return max(q.mu.dirty[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
 }
 
-// followed returns the keys of a database whose changes are executed.
+// followed returns the replayed keys of a database, from all lanes: the large values whose changes are executed on
+// the target as commands.
 func (q *queue) followed(database int) []Key {
 	var keys []Key
 	for _, l := range q.lanes {

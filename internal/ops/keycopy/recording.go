@@ -3,7 +3,8 @@ package keycopy
 import "sync"
 
 // recordingCapacityFactor multiplies the limits on waiting changes of all lanes while a key is read in pages. That read
-// waits for the follower. So the follower must not block on a full lane whose worker is the reader, or waits for it.
+// waits for the change source. So the change source must not block on a full lane whose worker is the reader, or waits
+// for the reader.
 const recordingCapacityFactor = 8
 
 // recording keeps the changes of a key while it is read in pages. The lane gets them as well.
@@ -13,7 +14,7 @@ type recording struct {
 	key   Key
 	// replaces is set if the lane no longer needs the changes that were taken.
 	replaces bool
-	followed bool // the key was followed before
+	followed bool // the key was a replayed key before the recording
 
 	mu struct {
 		sync.Mutex
@@ -24,11 +25,13 @@ type recording struct {
 	}
 }
 
-// record begins to record the changes of a key. Only the worker of its lane may call it, and must call stop.
+// record starts recording the changes of a key for a paged read, which applies them between its pages. It also raises
+// the capacity of all lanes and wakes blocked producers, since the read waits for those changes; see
+// recordingCapacityFactor. Only the worker of the key's lane may call it, and must call stop.
 func (q *queue) record(key Key, replaces bool) *recording {
 	l := q.lane(key)
 	r := &recording{queue: q, lane: l, key: key, replaces: replaces, followed: l.follows(key)}
-	l.follow(key, true) // the feed has the commands only for keys that are followed
+	l.follow(key, true) // the feed queues commands only for replayed keys
 	l.recording.Store(r)
 	q.recordings.Add(1)
 	for _, l := range q.lanes {
@@ -51,7 +54,9 @@ func (q *queue) capacityFactor() int {
 	return 1
 }
 
-// add records an entry if it changes the key.
+// add records a queue entry if it changes the key that is being read in pages. Commands are kept, to be applied between
+// pages. For a write of the whole value, or a change without commands, it keeps only what [recording.take] needs to
+// invalidate the read.
 func (r *recording) add(e *entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,8 +82,8 @@ func (r *recording) forget() {
 	r.mu.changes, r.mu.unplaced = nil, false
 }
 
-// take returns the changes after one offset up to another, each once. It returns false if the key may also have changed
-// in another way.
+// take returns the recorded changes with offsets in (after, upTo], each once, for a paged read to apply before its next
+// page. It returns false if the key may also have changed in a way that has no commands, which invalidates the read.
 func (r *recording) take(after, upTo int64) (taken []*change, ok bool) {
 	r.mu.Lock()
 	ok = !r.mu.unplaced && r.mu.replaced <= after
@@ -92,6 +97,8 @@ func (r *recording) take(after, upTo int64) (taken []*change, ok bool) {
 	}
 	r.mu.changes = later
 	r.mu.Unlock()
+	// The value that will be written includes these changes, so the lane can drop them. That frees capacity while its
+	// worker is busy with this read.
 	if r.replaces && len(taken) > 0 {
 		r.lane.takeChanges(r.key, upTo)
 		signal(r.lane.widened)

@@ -19,7 +19,7 @@ import (
 const (
 	// ackInterval is that of Redis's replicas. A master drops a replica from which it hears nothing for a minute.
 	ackInterval = time.Second
-	// maxResets is how often in a row a source may have forgotten what it sent a moment ago.
+	// maxResets is how many times in a row the source may answer PSYNC with a full resync.
 	maxResets = 10
 )
 
@@ -32,9 +32,9 @@ type Position struct {
 	Database int `json:"database,omitempty"`
 }
 
-// replica follows the source as a replica of Redis does. It lets the source send no copy of the data: as soon as the
-// source has told the position of a new replica, it connects again and asks for what follows. The first such exchange
-// costs the source a fork, as a new replica does.
+// replica is the [follower] that attaches to a Redis master as a replica, by PSYNC. It needs no RDB transfer: as
+// soon as the master has announced the offset of a full resync, it reconnects and requests the changes after that
+// offset. The first such exchange costs the source a fork, as a new replica does.
 type replica struct {
 	run     *run
 	master  *master
@@ -65,7 +65,7 @@ func (f *replica) position() Position {
 	return f.mu.position
 }
 
-// move sets the position, and wakes who waits for it.
+// move sets the replication position, and wakes the goroutines that wait in reach.
 func (f *replica) move(to Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -96,7 +96,10 @@ func (f *replica) follow(ctx context.Context, started func()) error {
 	}
 }
 
-// connect follows the source over one connection. It returns nil if it must be called again at once.
+// connect replicates from the source master over one connection, until that fails. It sends PSYNC with the current
+// position. On +CONTINUE it calls started, and queues the replicated changes while another goroutine acknowledges
+// offsets. On +FULLRESYNC it adopts the announced position and returns nil, so that the caller reconnects from there
+// without downloading the RDB file.
 func (f *replica) connect(ctx context.Context, started func()) error {
 	conn, err := f.master.DialStream(ctx)
 	if err != nil {
@@ -113,7 +116,7 @@ func (f *replica) connect(ctx context.Context, started func()) error {
 	words := strings.Fields(reply)
 	switch {
 	case words[0] == "+CONTINUE" && from.History != "":
-		if len(words) > 1 { // the source has become a master meanwhile, and goes on under another name
+		if len(words) > 1 { // the replication id, which is new if the source was promoted meanwhile
 			from.History = words[1]
 			f.move(from)
 		}
@@ -136,9 +139,9 @@ func (f *replica) connect(ctx context.Context, started func()) error {
 	return f.read(ctx, &commandReader{in: in, offset: from.Offset})
 }
 
-// reset is called when the source cannot continue from where this replica was: it follows from the position that the
-// source gives, and all keys are copied again. It moves there last: a state that is saved meanwhile must not have the
-// new position without the new jobs.
+// reset handles +FULLRESYNC: it adopts the replication id and offset that the master announces. If there was a position
+// before (from), changes were missed, and all keys are copied again. The position is set last: a state that is saved
+// meanwhile must not have the new position without the jobs for the new copy.
 func (f *replica) reset(ctx context.Context, history, offset string, from Position) error {
 	if f.resets++; f.resets > maxResets {
 		return remote.Permanentf("the source overwrites its replication backlog before replication can start: " +
@@ -159,7 +162,8 @@ func (f *replica) reset(ctx context.Context, history, offset string, from Positi
 	return nil
 }
 
-// greet signs in and asks for the changes from a position on. It returns the source's answer.
+// greet performs the replication handshake with a Redis master: AUTH, REPLCONF and PSYNC. It requests the changes
+// after from, or a full resync if from is empty. It returns the first line of the reply to PSYNC.
 func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string, error) {
 	ask := func(words ...string) (string, error) {
 		if _, err := conn.Write(resp.AppendCommandStrings(nil, words...)); err != nil {
@@ -182,7 +186,8 @@ func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string
 			return "", fmt.Errorf("authenticate to the source for replication: %w", err)
 		}
 	}
-	// What these two are answered does not matter: old versions do not know them.
+	// The replies are ignored, since old versions do not know these options. Port 0 distinguishes the import from real
+	// replicas in the master's INFO.
 	for _, words := range [][]string{{"listening-port", "0"}, {"capa", "eof", "capa", "psync2"}} {
 		if _, err := ask(append([]string{"REPLCONF"}, words...)...); err != nil {
 			return "", err
@@ -190,17 +195,17 @@ func (f *replica) greet(conn io.Writer, in *bufio.Reader, from Position) (string
 	}
 	history, offset := "?", "-1"
 	if from.History != "" {
-		history, offset = from.History, fmt.Sprint(from.Offset+1)
+		history, offset = from.History, fmt.Sprint(from.Offset+1) // PSYNC names the first byte that is missing
 	}
 	return ask("PSYNC", history, offset)
 }
 
-// acknowledge tells the source regularly how far the cluster is. So WAIT of the source's clients, which counts
-// replicas, counts the cluster only for what it has.
+// acknowledge sends REPLCONF ACK to the source master regularly, with the offset up to which the target has all
+// changes. So a client's WAIT at the source counts the import as a replica only for writes that the target has.
 //
 // It reports one byte less, because FAILOVER elects any replica whose offset equals the master's. WAIT still succeeds:
 // its request for acknowledgements advances the offset. Only a master that is shutting down, and waits for equal
-// offsets, is told the exact one.
+// offsets, gets the exact one.
 func (f *replica) acknowledge(ctx context.Context, conn io.Writer) {
 	for {
 		f.mu.Lock()
@@ -218,8 +223,9 @@ func (f *replica) acknowledge(ctx context.Context, conn io.Writer) {
 	}
 }
 
-// read adds the keys that each command of the source changes to the queue. It moves the position only after that, so
-// that a restart misses none.
+// read consumes a Redis replication stream until it fails. For each command it queues the changed keys, with the
+// command itself if that can be replayed, or schedules a new copy of flushed databases. It advances the position only
+// after that, so that a resumed import misses no change.
 func (f *replica) read(ctx context.Context, commands *commandReader) error {
 	at := f.position()
 	for {
@@ -234,7 +240,7 @@ func (f *replica) read(ctx context.Context, commands *commandReader) error {
 			}
 			if e.unknown {
 				if e.keys, err = f.lookUp(ctx, at.Database, args); err != nil {
-					return err // what the source sent is asked for again
+					return err // the position has not advanced, so the next connection receives the command again
 				}
 			}
 			var kept *change
@@ -261,7 +267,8 @@ func (f *replica) read(ctx context.Context, commands *commandReader) error {
 	}
 }
 
-// lookUp asks the source for the keys of a command that this program does not know.
+// lookUp finds the keys of a replicated command that KataKV does not know, such as a module's, by COMMAND GETKEYS at
+// the source. It uses a separate connection, because the replication stream carries no replies.
 func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Key, error) {
 	if f.lookups == nil || f.lookups.Err() != nil {
 		conn, err := f.master.Dial(ctx)
@@ -271,7 +278,7 @@ func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Ke
 		f.lookups = conn
 	}
 	reply, err := f.lookups.Do(ctx, dump.AppendWords([]any{"COMMAND", "GETKEYS"}, args)...)
-	if remote.IsReply(err) { // most likely it has none
+	if remote.IsReply(err) { // most likely the command has no keys
 		return nil, nil
 	}
 	var keys []Key
@@ -281,7 +288,8 @@ func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Ke
 	return keys, err
 }
 
-// catchUp implements [follower]: it waits until all changes that the source has made by now are in the queue.
+// catchUp implements [follower]: it reads the master's current replication offset, and waits until all changes up
+// to it are queued. If the replication id changes meanwhile, that offset is meaningless, and it starts over.
 func (f *replica) catchUp(ctx context.Context) error {
 	conn, err := f.master.Dial(ctx)
 	if err != nil {
@@ -304,12 +312,16 @@ func (f *replica) catchUp(ctx context.Context) error {
 	}
 }
 
-// release keeps the master from waiting for this replica while it pauses its writers.
+// release keeps a Redis master from pausing its writers indefinitely because of this import, which acknowledges
+// one byte less than it has so that FAILOVER never elects it. info is the master's INFO. A master that is shutting down
+// gets exact acknowledgements from now on. A FAILOVER that has no real replica to wait for is aborted.
 func (f *replica) release(ctx context.Context, conn *remote.Conn, info remote.Info) {
 	f.mu.Lock()
 	f.mu.stopping = info["shutdown_in_milliseconds"] != ""
 	f.mu.Unlock()
-	if info["master_repl_offset"] == "0" { // no smaller offset can be acknowledged, so let WAIT advance it
+	// No offset below 0 can be acknowledged. A WAIT that times out after 1 ms advances the master's offset, by its
+	// request for acknowledgements.
+	if info["master_repl_offset"] == "0" {
 		_, _ = conn.Do(ctx, "WAIT", absentReplicas, 1)
 	}
 	if info["master_failover_state"] != "waiting-for-sync" || len(info.Replicas()) > 0 {
@@ -325,7 +337,8 @@ func (f *replica) release(ctx context.Context, conn *remote.Conn, info remote.In
 	f.run.config.OnNote("a FAILOVER of the source was aborted, since it has no replica besides this import")
 }
 
-// reach waits until the position has an offset. It returns false if the history has changed, which has other offsets.
+// reach waits until the master's changes up to a replication offset are queued. It returns false if the replication id
+// changes meanwhile, since offsets under another id are not comparable.
 func (f *replica) reach(ctx context.Context, offset int64) (bool, error) {
 	history := f.position().History
 	for {
@@ -346,12 +359,13 @@ func (f *replica) reach(ctx context.Context, offset int64) (bool, error) {
 	}
 }
 
-// finished implements [follower].
+// finished implements [follower]: it records that the target has all changes up to a position, as the offset to
+// acknowledge to the master.
 func (f *replica) finished(at Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.acked = at.Offset
-	if at.History != f.mu.position.History { // its offsets mean nothing in the present one
+	if at.History != f.mu.position.History { // an offset under an earlier replication id means nothing now
 		f.mu.acked = 0
 	}
 }

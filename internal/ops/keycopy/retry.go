@@ -23,7 +23,8 @@ var (
 	reconnectBackoff = backoff.Exponential{First: 10 * time.Millisecond, Max: retryBackoff.Max}
 )
 
-// insist calls do until it succeeds, or until nothing has succeeded for too long.
+// insist calls do until it succeeds, with exponential backoff. It gives up on a permanent error, on denied access, when
+// ctx ends, or when nothing in the whole run has succeeded for GiveUpAfter.
 func (r *run) insist(ctx context.Context, do func() error) error {
 	for pause := retryBackoff.First; ; pause = retryBackoff.Next(pause) {
 		err := do()
@@ -31,7 +32,9 @@ func (r *run) insist(ctx context.Context, do func() error) error {
 			r.succeeded()
 			return nil
 		}
-		if errors.Is(err, client.ErrUnknown) { // the late write must not overwrite the newer value of the retry
+		// A write of unknown outcome may still take effect. Wait that out, or it could overwrite the newer value that
+		// the retry writes.
+		if errors.Is(err, client.ErrUnknown) {
 			pause = max(pause, lateWrite)
 		}
 		if err := r.awaitRetry(ctx, err, pause); err != nil {
@@ -61,7 +64,8 @@ func (r *run) succeeded() {
 	r.mu.progress.Trouble = ""
 }
 
-// failed records the cause of a failure. It returns an error if a retry is useless.
+// failed records a failure for the progress report, and returns nil if the caller should retry. It returns an error if
+// the failure is permanent, access is denied, or nothing in the run has succeeded for GiveUpAfter.
 func (r *run) failed(err error) error {
 	if remote.IsPermanent(err) || remote.IsDenied(err) {
 		return err

@@ -17,17 +17,17 @@ import (
 const (
 	// DefaultGiveUpAfter is longer than the restart of either side, with all of its data to load.
 	DefaultGiveUpAfter = 10 * time.Minute
-	// lagInterval is the pause between two looks at how far the cluster is behind. Each costs the source two INFO.
+	// lagInterval is the pause between two measurements of the target's lag. Each costs the source two INFO commands.
 	lagInterval = 200 * time.Millisecond
-	// mastersInterval is the time between two looks at which servers are the masters of a cluster.
+	// mastersInterval is the time between two checks of which servers are the source's masters.
 	mastersInterval = 2 * time.Second
 	// maxDescribed bounds the keys that are named because they were refused or differed. All are counted.
 	maxDescribed = 100
-	// maxRefused is how many keys the cluster may refuse before the import ends: it would not be worth much.
+	// maxRefused is how many keys the target may reject before the run ends: such a copy would not be worth much.
 	maxRefused = 100000
 )
 
-// run is an import under way.
+// run is an import or export in progress.
 type run struct {
 	config     Config
 	queue      *queue
@@ -36,30 +36,30 @@ type run struct {
 	discovered *remote.Sentinels   // those of a master that was named by its address; belongs to switchOver
 	indexes    []searchindex.Index // as last read from the source; belongs to copyIndexes
 	reader     dump.Reader
-	closed     atomic.Bool // nobody writes to the source any more
+	closed     atomic.Bool // the cutover has blocked writes to the source, or its writers have stopped
 	// lacksModuleEvents is set if a master's keyspace notifications do not cover documents.
 	lacksModuleEvents atomic.Bool
 	huge              hugePlaces
 	moreJobs          chan struct{}     // has an element when a job may have come
 	settling          sync.Mutex        // is held by settle, and taken before mu
-	savedAt           time.Time         // when the state was last saved; belongs to who holds settling
-	targets           map[string]string // see State.Targets; belongs to who holds settling
+	savedAt           time.Time         // when the state was last saved; guarded by settling
+	targets           map[string]string // see State.Targets; guarded by settling
 
 	mu struct {
 		sync.Mutex
 		progress    Progress
 		suspects    map[Key]suspect
 		losses      map[string]bool
-		refused     map[Key]string // why the target does not take them
+		refused     map[Key]string // why the target rejects each
 		differed    []KeyProblem   // at most maxDescribed
 		jobs        []job
 		processes   map[string]string // by master: its run_id, which cursors of jobs belong to
 		lastSuccess time.Time
-		settledAt   time.Time // a moment whose state of the source the target has
+		settledAt   time.Time // the target has all that the source had at this time
 	}
 }
 
-// follower adds the source's changes to the queue.
+// follower receives the changes of one source master, and adds them to the queue.
 type follower interface {
 	// follow runs until ctx ends, or until the run cannot continue. It calls started once changes are followed, and
 	// may call it again.
@@ -70,13 +70,14 @@ type follower interface {
 	reach(ctx context.Context, offset int64) (bool, error)
 	// position returns from where another import can follow the changes that are not in the queue yet.
 	position() Position
-	// finished tells that the cluster has all changes up to a position.
+	// finished reports that the target has all changes up to a position.
 	finished(at Position)
 }
 
-// Run copies all keys of the source, compares them, and then follows the source's changes until ctx ends, or until the
-// switch that config asks for. It returns nil only after a switch, or if no changes are followed. After
-// [ErrSourceChanged] it saves a state from which no later run continues.
+// Run copies all keys of the source to the target, compares them, and then replicates the source's changes until ctx
+// ends, or until the cutover that config.Switch requests. It restarts by itself when the source's masters change. It
+// returns nil only after a cutover, or with MethodNone. After [ErrSourceChanged] it saves a state from which no later
+// run continues.
 func Run(ctx context.Context, config Config) (Progress, error) {
 	if config.State.Stopped != "" {
 		return Progress{}, &changedError{config.State.Stopped}
@@ -85,11 +86,11 @@ func Run(ctx context.Context, config Config) (Progress, error) {
 	config.Method = cmp.Or(config.Method, MethodReplica)
 	save := config.Save
 	config.Save = func(s State) error {
-		config.State = s
+		config.State = s // a restart with new masters continues from the latest saved state
 		return save(s)
 	}
 	r, err := newRun(ctx, config)
-	if err == nil && !config.State.begun() { // so that an import that is killed now can go on
+	if err == nil && !config.State.begun() { // so that an import that is killed now can resume
 		err = r.config.Save(r.state())
 	}
 	for err == nil {
@@ -108,7 +109,9 @@ func Run(ctx context.Context, config Config) (Progress, error) {
 	return Progress{}, err
 }
 
-// again returns a run with the present masters of the source. Any of those before can name them.
+// again returns a new run after the source's masters have changed, as in a failover, and retries until it finds them.
+// why is the error that ended r. The old masters, and the server that reported the change, serve as hints for finding
+// the new ones.
 func (r *run) again(ctx context.Context, config Config, why error) (next *run, err error) {
 	var hints []string
 	if moved, ok := errors.AsType[*movedError](why); ok {
@@ -118,7 +121,7 @@ func (r *run) again(ctx context.Context, config Config, why error) (next *run, e
 		hints = append(hints, m.Addr)
 	}
 	if r.masters.standalone() {
-		r.replicas.add(r.masters.all[0].Addr) // it becomes a replica, and the switch must close it as well
+		r.replicas.add(r.masters.all[0].Addr) // it becomes a replica, whose writes the cutover must block too
 	}
 	_, config.State.Replicas = r.replicas.snapshot()
 	if config.Switch != nil {
@@ -132,8 +135,8 @@ func (r *run) again(ctx context.Context, config Config, why error) (next *run, e
 	return next, err
 }
 
-// run starts all components of an import, each in a goroutine, and waits for their end: followers of changes, workers,
-// then the jobs that pass over all keys, and the switch. The first error ends them all.
+// run starts all components of an import, each in a goroutine, and waits for their end: the change sources, the
+// workers, then the jobs that scan all keys, and the cutover. The first error ends them all; errDone means success.
 func (r *run) run(ctx context.Context) (Progress, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -158,7 +161,7 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 	start(func(ctx context.Context) error {
 		for range r.masters.all {
 			select {
-			case <-following: // changes from now on are followed, so a pass misses none
+			case <-following: // scans must start after replication, or a change in between would be lost
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
@@ -190,7 +193,8 @@ func (r *run) run(ctx context.Context) (Progress, error) {
 // errDone ends a run that has succeeded.
 var errDone = errors.New("done")
 
-// endAfterJobs ends a run that follows no changes.
+// endAfterJobs ends a one-time copy (MethodNone): it waits until all scans and their queued keys are finished, and
+// returns errDone, which stops the run successfully.
 func (r *run) endAfterJobs(ctx context.Context) error {
 	if err := r.waitForJobs(ctx); err != nil {
 		return err
@@ -201,8 +205,10 @@ func (r *run) endAfterJobs(ctx context.Context) error {
 	return errDone
 }
 
-// newRun connects to the source and decides which passes over all keys are left: those of the saved state, if the
-// source has missed none of its changes since, and otherwise all.
+// newRun connects to the source's masters, checks both sides, and creates a change source for each master. It also
+// decides which scans of all keys are needed. It resumes the saved jobs only if every master is the same process as
+// before and has a saved replication position. Otherwise changes may have been missed, and everything is copied and
+// compared. A first copy into empty databases skips the scan that deletes keys.
 func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 	found, err := locateMasters(ctx, &config.Source, &config.State, hints)
 	if err != nil {
@@ -214,7 +220,7 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 		moreJobs: make(chan struct{}, 1), huge: make(hugePlaces, hugeAtOnce),
 	}
 	r.queue.together = config.Method == MethodFeed
-	r.queue.rotateDirty()
+	r.queue.rotateDirty() // starts the tracking of dirty keys
 	r.mu.suspects, r.mu.refused = map[Key]suspect{}, map[Key]string{}
 	r.mu.lastSuccess, r.mu.settledAt = clock.Wall(), clock.Wall()
 	if !config.State.Until.IsZero() {
@@ -263,7 +269,9 @@ func newRun(ctx context.Context, config Config, hints ...string) (*run, error) {
 	return r, r.checkTarget(ctx)
 }
 
-// watchMasters ends the run when the source has other masters than before, or when another import has switched.
+// watchMasters checks the source every mastersInterval. It ends the run with errMoved when the masters have changed,
+// and with a permanent error when another import's cutover has blocked writes on them. It also keeps the slot map of a
+// Redis Cluster current.
 func (r *run) watchMasters(ctx context.Context) error {
 	for {
 		if err := clock.Sleep(ctx, mastersInterval); err != nil {
@@ -286,7 +294,7 @@ func (r *run) watchMasters(ctx context.Context) error {
 	}
 }
 
-// noChanges is a [follower] that hears of none.
+// noChanges is the [follower] of a one-time copy: it reports no changes.
 type noChanges struct{}
 
 func (noChanges) follow(_ context.Context, started func()) error {
@@ -300,8 +308,9 @@ func (noChanges) finished(Position)             {}
 
 func (noChanges) reach(context.Context, int64) (bool, error) { return false, nil }
 
-// checkDatabases refuses databases that the target does not have, and, at the beginning, one that is in use there. It
-// returns whether the import begins with empty ones.
+// checkDatabases rejects a source that has keys in a database number that KataKV lacks. For a new import it also
+// requires empty target databases, since keys that the source lacks would be deleted, unless Overwrite is set and
+// confirmed. It reports whether a new import begins with an empty target.
 func (r *run) checkDatabases(ctx context.Context) (empty bool, err error) {
 	for _, m := range r.masters.all {
 		for _, d := range m.info.Databases() {

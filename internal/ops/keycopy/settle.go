@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/base/clock"
 )
 
-// settlePause is short beside the second that a switch may take.
+// settlePause is the polling interval of waits for the workers. It is short compared with the second that a cutover may
+// take.
 const settlePause = 2 * time.Millisecond
 
 // saveInterval is the least time between two states that are saved, each of which is synced to disk.
@@ -48,7 +49,9 @@ func (s *State) Resync() State { return State{Processes: s.Processes} }
 // begun reports whether the state is that of an import that has begun.
 func (s *State) begun() bool { return len(s.Processes) > 0 }
 
-// state returns the state that is reached once all that is in the queue now is done.
+// state returns the state from which an interrupted run could resume: replication positions and remaining jobs. These
+// count keys as handled once they are queued, so the state may be saved only after the workers have finished all that
+// is in the queue now.
 func (r *run) state() State {
 	s := State{Positions: map[string]Position{}, Targets: r.targets}
 	for _, m := range r.masters.all {
@@ -64,17 +67,20 @@ func (r *run) state() State {
 	return s
 }
 
-// settle returns once the cluster has all changes that the source had made when it was called. Meanwhile both sides may
-// go away for a time. It judges differences that were found before.
+// settle is a barrier: it returns once the target has all changes that the source had made before the call. It retries
+// while either side is unavailable. It also decides which differences from before the call are real.
 func (r *run) settle(ctx context.Context) error {
 	return r.insist(ctx, func() error { return r.trySettle(ctx) })
 }
 
-// trySettle is one attempt of settle. It also saves how far the import is, at most once in saveInterval.
+// trySettle is one attempt of the barrier [run.settle]: it waits until the source's changes so far are queued, and then
+// until the workers have written them. Next it confirms or dismisses suspected differences, and lets the change sources
+// acknowledge their positions. It also saves the state for resuming, at most once in saveInterval.
 func (r *run) trySettle(ctx context.Context) error {
 	r.settling.Lock()
 	defer r.settling.Unlock()
 	began := clock.Wall()
+	// Only differences found by now can be judged: any change that explains one is queued by catchUp below.
 	r.mu.Lock()
 	suspects := maps.Clone(r.mu.suspects)
 	r.mu.Unlock()
@@ -83,6 +89,7 @@ func (r *run) trySettle(ctx context.Context) error {
 			return err
 		}
 	}
+	// Take the state before draining the queue, so that it claims nothing that the target lacks.
 	state := r.state()
 	if err := r.finishQueued(ctx); err != nil {
 		return err
@@ -123,8 +130,10 @@ func (r *run) finishQueued(ctx context.Context) error {
 	return nil
 }
 
-// settled records that the cluster has what the source had at a time, and counts differences that no change explains.
-// It returns the keys that are still to be copied for that.
+// settled records that the target has what the source had at a time, unless a copy is unfinished. It then judges the
+// suspected differences: one is real if its key has not changed since the comparison and its database is not being
+// copied. It returns the keys that the caller must still repair. There are such keys only with the CDC feed, where
+// comparisons do not write; see awaitsChange.
 func (r *run) settled(at time.Time, suspects map[Key]suspect) (differ []Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,7 +141,7 @@ func (r *run) settled(at time.Time, suspects map[Key]suspect) (differ []Key) {
 		r.mu.settledAt = at
 	}
 	for key, s := range suspects {
-		if r.mu.suspects[key] != s {
+		if r.mu.suspects[key] != s { // compared again meanwhile: a later call judges it
 			continue
 		}
 		delete(r.mu.suspects, key)
@@ -147,7 +156,8 @@ func (r *run) settled(at time.Time, suspects map[Key]suspect) (differ []Key) {
 	return differ
 }
 
-// reportLag looks again and again how far the cluster is behind.
+// reportLag runs the barrier [run.settle] every lagInterval until the run ends. That keeps the reported lag current,
+// judges differences, and saves the state for resuming.
 func (r *run) reportLag(ctx context.Context) error {
 	for {
 		if err := r.settle(ctx); err != nil {
@@ -159,7 +169,8 @@ func (r *run) reportLag(ctx context.Context) error {
 	}
 }
 
-// reportProgress calls OnProgress regularly.
+// reportProgress calls OnProgress every lagInterval until the run ends. A one-time copy (MethodNone) does not report
+// PhaseFollowing, because it ends when it has no jobs left.
 func (r *run) reportProgress(ctx context.Context) error {
 	for {
 		if p := r.progress(); r.config.Method != MethodNone || p.Phase != PhaseFollowing {

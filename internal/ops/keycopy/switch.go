@@ -16,45 +16,46 @@ import (
 )
 
 const (
-	// switchLag is how far the cluster may be behind when the source is closed.
+	// switchLag is the highest lag at which the cutover blocks writes on the source.
 	switchLag = time.Second
-	// fewChanged is how many keys can be compared while nobody can write, and compareRounds how often fewer are tried
-	// for.
+	// fewChanged is how many changed keys can be compared while writes are blocked. compareRounds bounds the rounds of
+	// comparisons before writes are blocked, and again afterwards.
 	fewChanged    = 1000
 	compareRounds = 8
-	// maxClosed is how long the source stays closed if the switch does not succeed.
+	// maxClosed is how long writes on the source stay blocked if the cutover does not succeed.
 	maxClosed = 15 * time.Second
-	// reopenTimeout is enough for a connection that was broken, and short for who waits for the source to open.
+	// reopenTimeout bounds the unblocking of writes after a failed cutover. It allows for a reconnect.
 	reopenTimeout = 5 * time.Second
 	reopenPause   = 100 * time.Millisecond
 	// maxNamed bounds the keys that an error names. The output names more.
 	maxNamed = 5
-	// absentReplicas are more than any server has.
+	// absentReplicas is more replicas than any server has. As min-slaves-to-write it blocks all writes.
 	absentReplicas = 1000000
 )
 
-// Switch says how to end an import.
+// Switch configures the cutover, which closes the source: it makes the source reject writes.
 type Switch struct {
 	// WritersStopped says that no client writes to the source any more, so that it need not be closed.
 	WritersStopped bool
-	// WithoutRefused lets clients go to the cluster though it does not take some keys.
+	// WithoutRefused allows the cutover although the target has rejected some keys.
 	WithoutRefused bool
 
-	// Closed is how long nobody could write, and Reopen the commands that let the source take writes again. Both are
+	// Closed is how long the cutover took with writes blocked, and Reopen has the commands that unblock them. Both are
 	// set by [Run].
 	Closed time.Duration
 	Reopen []Reopening
 }
 
-// Reopening is a command that lets a server take writes again.
+// Reopening is a command that lets a server accept writes again.
 type Reopening struct {
 	Addr  string   `json:"addr"`
 	Words []string `json:"words"`
 	TLS   bool     `json:"tls,omitempty"`
 }
 
-// switchOver waits until the cluster has nearly everything, closes the source for writes, and ends the import once the
-// cluster has all, compared.
+// switchOver performs the cutover. To keep the outage short, it first compares changed keys in rounds, until few are
+// left and the lag is low, or compareRounds is reached. Then cutOver blocks writes on the source and verifies the rest.
+// It returns errDone on success, and unblocks the source after a failure.
 func (r *run) switchOver(ctx context.Context) error {
 	for round := 0; ; round++ {
 		if err := r.waitForJobs(ctx); err != nil {
@@ -82,7 +83,7 @@ func (r *run) switchOver(ctx context.Context) error {
 	if err == nil {
 		return errDone
 	}
-	if len(r.config.Switch.Reopen) == 0 { // nothing was closed
+	if len(r.config.Switch.Reopen) == 0 { // no writes were blocked
 		return err
 	}
 	if failure := r.reopenSource(context.WithoutCancel(ctx)); failure != nil {
@@ -91,7 +92,9 @@ func (r *run) switchOver(ctx context.Context) error {
 	return fmt.Errorf("the cutover failed, and the source accepts writes again: %w", err)
 }
 
-// cutOver closes the source and copies its last changes. A failover at any time before its end makes it fail.
+// cutOver is the final step of a migration: it blocks writes on the source's replicas and masters, then copies and
+// verifies the last changes. It fails if writes stay blocked for maxClosed. The masters' roles are confirmed before and
+// after, because a failover at any time in between would let a new master accept writes that the target never gets.
 func (r *run) cutOver(ctx context.Context) error {
 	r.copyFunctions(ctx)
 	if err := r.checkRoles(ctx); err != nil {
@@ -121,7 +124,8 @@ func (r *run) cutOver(ctx context.Context) error {
 
 var errLate = fmt.Errorf("the last changes were not copied within %v", maxClosed)
 
-// checkRefused returns an error if clients would miss keys after the switch.
+// checkRefused prevents the cutover if the target has rejected keys, which clients would miss afterwards, unless the
+// user has allowed that. The error names the first few keys.
 func (r *run) checkRefused() error {
 	refused := r.progress().Refused
 	if refused == 0 || r.config.Switch.WithoutRefused {
@@ -138,17 +142,19 @@ func (r *run) checkRefused() error {
 		"them with --without-refused", r.config.Target.Name(), english.Count(refused, "key"), strings.Join(names, ", "))
 }
 
-// finish closes the source, brings the last changes to the cluster and compares them.
+// finish blocks writes on the source, waits until the target has the last changes, and compares the keys that have
+// changed. It repeats that, up to compareRounds times, until a round finds no difference and writes are still blocked
+// at its end.
 func (r *run) finish(ctx context.Context) error {
 	for round := range compareRounds {
-		if err := r.closeSource(ctx); err != nil { // again, since a restart would have opened it
+		if err := r.closeSource(ctx); err != nil { // in each round, since a restart of Redis unblocks writes
 			return err
 		}
 		if round == 0 && !r.config.Switch.WritersStopped {
 			r.config.OnNote("the source is closed for writes")
 		}
 		r.closed.Store(true)
-		if err := r.waitForJobs(ctx); err != nil { // a database may have been emptied last
+		if err := r.waitForJobs(ctx); err != nil { // one of the last writes may have flushed a database
 			return err
 		}
 		before := r.progress().Differed
@@ -165,14 +171,15 @@ func (r *run) finish(ctx context.Context) error {
 	return errors.New("keys still differ after they were copied again: stop other clients that write to the target")
 }
 
-// waitForJobs waits until no pass over all keys is left.
+// waitForJobs waits until all scans of the keys are finished and the target has caught up. Meanwhile it compares the
+// dirty (changed) keys whenever their set is half full, because an overflow would force another comparison of all keys.
 func (r *run) waitForJobs(ctx context.Context) error {
 	for r.progress().Phase != PhaseFollowing {
 		if r.queue.dirtyHalfFull() {
 			if _, _, err := r.recheckDirty(ctx); err != nil {
 				return err
 			}
-			for range 2 { // as checkChanged does
+			for range 2 { // the first waits for the comparisons, the second judges their differences
 				if err := r.settle(ctx); err != nil {
 					return err
 				}
@@ -185,8 +192,9 @@ func (r *run) waitForJobs(ctx context.Context) error {
 	return r.settle(ctx)
 }
 
-// checkChanged compares the keys that have changed since the last call, or since the passes began. It returns their
-// number, and whether all of them are known.
+// checkChanged compares the keys that have changed since the last call, or since the run began, and waits for the
+// verdicts. It returns their number, and false if the dirty set had overflowed. It needs two barriers, because
+// [run.settle] judges only differences that were found before its call.
 func (r *run) checkChanged(ctx context.Context) (checked int, complete bool, err error) {
 	if checked, complete, err = r.recheckDirty(ctx); err != nil {
 		return 0, false, err
@@ -197,8 +205,9 @@ func (r *run) checkChanged(ctx context.Context) (checked int, complete bool, err
 	return checked, complete, r.settle(ctx) // what differed is judged
 }
 
-// recheckDirty has the keys compared that have changed since the last call, and starts a new set of dirty keys. If the
-// previous set has overflowed, all keys are compared.
+// recheckDirty queues a comparison of each key that has changed since the last call, and starts a new set of dirty
+// keys. It returns their number. If the previous set has overflowed, it also schedules a comparison of all keys, and
+// returns false.
 func (r *run) recheckDirty(ctx context.Context) (checked int, complete bool, err error) {
 	r.settling.Lock()
 	changed, complete := r.queue.rotateDirty()
@@ -215,14 +224,15 @@ func (r *run) recheckDirty(ctx context.Context) (checked int, complete bool, err
 	return len(changed), complete, nil
 }
 
-// checkOpen returns an error if a switch has closed the source, unless this run is to switch as well. Clients may write
-// to the cluster since then, and the source's old values must not replace theirs.
+// checkOpen returns a permanent error if an earlier cutover has blocked writes on a Redis source, unless this run is a
+// cutover itself. Clients may have written to the target since then, and the source's old values must not replace
+// theirs.
 func (r *run) checkOpen(ctx context.Context) error {
 	if r.config.Switch != nil || r.config.Source.Nodes != nil {
 		return nil
 	}
 	for _, m := range r.masters.all {
-		if closed, err := m.isClosed(ctx); err == nil && closed { // some masters do not tell
+		if closed, err := m.isClosed(ctx); err == nil && closed { // some masters forbid CONFIG GET
 			return remote.Permanentf("%s was closed for writes by a cutover, so this import could overwrite newer "+
 				"data in the cluster. If clients still use the source, run CONFIG SET min-slaves-to-write 0 on it "+
 				"and its replicas, and start the import again", m.Addr)
@@ -231,13 +241,14 @@ func (r *run) checkOpen(ctx context.Context) error {
 	return nil
 }
 
-// isClosed reports whether a switch has closed a master.
+// isClosed reports whether a cutover has blocked writes on a master.
 func (m *master) isClosed(ctx context.Context) (bool, error) {
 	reply, err := m.Do(ctx, "CONFIG", "GET", "min-slaves-to-write")
 	return len(reply.Elems) == 2 && reply.Elems[1].Text() == strconv.Itoa(absentReplicas), err
 }
 
-// stillClosed reports whether no master takes writes since closeSource. One that was started again does.
+// stillClosed reports whether every Redis master still rejects writes, at the end of a cutover. A restart clears the
+// block, and the master may then have accepted writes that the target lacks.
 func (r *run) stillClosed(ctx context.Context) (closed bool, err error) {
 	if r.config.Switch.WritersStopped || r.config.Source.Nodes != nil {
 		return true, nil
@@ -251,8 +262,9 @@ func (r *run) stillClosed(ctx context.Context) (closed bool, err error) {
 	return true, nil
 }
 
-// closeSource makes all masters refuse writes, unless their writers have stopped. After an error some may do so:
-// reopenSource takes that back.
+// closeSource blocks writes on the source for the cutover, unless the user has stopped all writers. A KataKV cluster is
+// made read-only, and each Redis master goes through closeServer. After an error some masters may be blocked:
+// reopenSource undoes that.
 func (r *run) closeSource(ctx context.Context) error {
 	if r.config.Switch.WritersStopped {
 		return nil
@@ -268,8 +280,9 @@ func (r *run) closeSource(ctx context.Context) error {
 	return nil
 }
 
-// closeServer makes a server refuse writes, also those that it holds back at the moment, by asking for more replicas
-// than it has.
+// closeServer makes a Redis reject writes for the cutover, including those that it has paused, by setting
+// min-slaves-to-write to more replicas than it has. It records the commands that restore the previous settings in
+// Switch.Reopen. It is safe to repeat.
 func (r *run) closeServer(ctx context.Context, m remote.Server) error {
 	conn, err := m.Dial(ctx)
 	if err != nil {
@@ -281,7 +294,7 @@ func (r *run) closeServer(ctx context.Context, m remote.Server) error {
 		value   int
 		keep    func(string) bool
 	}{
-		{"min-slaves-max-lag", 10, func(now string) bool { return now != "0" }}, // 0 would switch the other one off
+		{"min-slaves-max-lag", 10, func(now string) bool { return now != "0" }}, // 0 disables the next setting
 		{"min-slaves-to-write", absentReplicas, func(string) bool { return false }},
 	}
 	for _, w := range wanted { // the old names work in all versions
@@ -290,7 +303,7 @@ func (r *run) closeServer(ctx context.Context, m remote.Server) error {
 			return cannotClose(err)
 		}
 		now := reply.Elems[1].Text()
-		if now == strconv.Itoa(absentReplicas) { // an earlier switch was killed
+		if now == strconv.Itoa(absentReplicas) { // left by an earlier cutover that was killed: do not restore it
 			now = "0"
 		}
 		if w.keep(now) {
@@ -298,14 +311,15 @@ func (r *run) closeServer(ctx context.Context, m remote.Server) error {
 		}
 		s := r.config.Switch
 		before := s.Reopen
-		// The command may take effect though its answer is lost. When this is tried again, now is another value.
+		// Record the undo command first, since CONFIG SET may take effect although its reply is lost. Record it only
+		// once: a retry would read the new value instead of the original one.
 		if !slices.ContainsFunc(before, func(o Reopening) bool { return o.Addr == m.Addr && o.Words[2] == w.setting }) {
 			s.Reopen = append(slices.Clone(before), Reopening{
 				Addr: m.Addr, Words: []string{"CONFIG", "SET", w.setting, now}, TLS: m.TLS != nil,
 			})
 		}
 		if _, err := conn.Do(ctx, "CONFIG", "SET", w.setting, w.value); err != nil {
-			if remote.IsReply(err) {
+			if remote.IsReply(err) { // rejected, so there is nothing to undo
 				s.Reopen = before
 			}
 			return cannotClose(err)
@@ -314,8 +328,9 @@ func (r *run) closeServer(ctx context.Context, m remote.Server) error {
 	return nil
 }
 
-// cannotClose returns the error for a master that does not let itself be closed for writes, unless only the connection
-// has failed.
+// cannotClose returns the error for a failed attempt to block writes on a Redis. A connection error is returned as it
+// is, for a retry. An error reply, or a missing setting (err is nil), becomes a permanent error that tells the user to
+// stop the writers instead.
 func cannotClose(err error) error {
 	if err != nil && !remote.IsReply(err) {
 		return err
@@ -328,7 +343,8 @@ func cannotClose(err error) error {
 		"stop all clients that write to it, then add --writers-stopped", why)
 }
 
-// reopenSource takes back what closeSource did, at all masters at once. Commands that fail stay in Reopen.
+// reopenSource unblocks writes on the source after a failed cutover: it runs the undo commands in Switch.Reopen, all in
+// parallel, within reopenTimeout. Commands that fail stay in Reopen, so that the user can run them.
 func (r *run) reopenSource(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reopenTimeout)
 	defer cancel()
@@ -349,7 +365,8 @@ func (r *run) reopenSource(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// reopen tries a command until it succeeds or ctx ends. The server need not be a master any more.
+// reopen unblocks writes on one source server after a failed cutover, and retries until ctx ends. It bypasses the
+// identity check of connections, because the server need not be a master any more.
 func (r *run) reopen(ctx context.Context, command Reopening) error {
 	server := r.config.Source.At(command.Addr)
 	open := func() error {

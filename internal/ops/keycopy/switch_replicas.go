@@ -9,8 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// closeReplicas makes the replicas of all masters refuse writes after a later promotion; replication is not affected.
-// A replica that cannot be closed is named in a note, since it may be down for good.
+// closeReplicas blocks writes on the replicas of all source masters before a cutover, so that a later failover cannot
+// produce a writable master. Replication is not affected. A replica that cannot be blocked only causes a warning, since
+// it may be down for good.
 func (r *run) closeReplicas(ctx context.Context) error {
 	if r.config.Switch.WritersStopped || r.config.Source.Nodes != nil {
 		return nil
@@ -31,7 +32,8 @@ func (r *run) closeReplicas(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// replicaTree inspects servers and, since replicas can be chained, all their replicas. It leaves out the master.
+// replicaTree returns the INFO of the servers at addrs and, since replicas can be chained, of all their replicas,
+// breadth first. It visits each address once, leaves out the master, and stops descending after maxRemembered servers.
 func (m *master) replicaTree(ctx context.Context, addrs []string) (peers []remote.Peer) {
 	seen := map[string]bool{m.Addr: true}
 	for len(addrs) > 0 && len(peers) < maxRemembered {
@@ -49,8 +51,9 @@ func (m *master) replicaTree(ctx context.Context, addrs []string) (peers []remot
 	return peers
 }
 
-// closeReplica closes a server only if it has the master's data: behind NAT, the address that the master reports may
-// lead to an unrelated Redis.
+// closeReplica blocks writes on one replica for the cutover, but only if it shares the master's replication history:
+// behind NAT, the address that the master reports may lead to an unrelated Redis. It skips the master itself under
+// another address.
 func (r *run) closeReplica(ctx context.Context, master remote.Info, p remote.Peer) error {
 	switch {
 	case p.Err != nil:

@@ -24,7 +24,7 @@ type Target interface {
 	Keys(ctx context.Context, database int) iter.Seq2[string, error]
 	// Count returns how many keys a database has.
 	Count(ctx context.Context, database int) (int64, error)
-	// ExactExpiry reports whether there is PEXPIRETIME.
+	// ExactExpiry reports whether the target has PEXPIRETIME, as Redis does since 7.0.
 	ExactExpiry() bool
 	// Name is how messages call the target.
 	Name() string
@@ -46,8 +46,9 @@ type Searchable interface {
 	Executor(database int) remote.Executor
 }
 
-// checkTarget schedules passes over all keys if the target has restarted since the last call. The caller holds
-// r.settling, so that a saved state has the new processes only together with these passes.
+// checkTarget detects a restart of the target since the last call, which may have lost keys. It then schedules a
+// comparison of all keys for a durable target, and a full copy for any other. The caller holds r.settling, so that a
+// saved state has the new run_ids only together with these jobs.
 func (r *run) checkTarget(ctx context.Context) error {
 	target, ok := r.config.Target.(Restartable)
 	if !ok {

@@ -11,10 +11,10 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// A KataKV cluster tells which changes took effect together, and the new values of most keys. What a transaction has
-// changed in one slot, or in one database other than 0, is written in one transaction, too: then nobody sees half of it
-// here, and no half is left if the source is lost. Values that the feed does not have are read from the source. They
-// may be newer than the transaction, and so show a part of a later one for a moment.
+// The CDC feed of a KataKV cluster reports which changes took effect together, and the new values of most keys. What a
+// transaction has changed in one slot, or in one database other than 0, is also written to the target in one
+// transaction. So no reader of the target sees half of it, and no half is left if the source is lost. Values that the
+// feed lacks are read from the source. They may be newer, and so briefly show a part of a later transaction.
 
 // written is the value that a transaction has given to a key.
 type written struct {
@@ -22,11 +22,12 @@ type written struct {
 	value dump.Value // without a payload, the key was deleted
 	known bool       // else the value must be read
 	added uint64     // the number of the change in the queue
-	// offset is that of the change, as in [followed].
+	// offset is the revision of the change, which is compared with the offset of a replayed key.
 	offset int64
 }
 
-// home is what a transaction may change: a database, or in database 0 one slot.
+// home is a transaction scope, the keys that are written to the target atomically: one slot of database 0, or the
+// whole of another database.
 type home struct {
 	database int
 	slot     katakv.Slot
@@ -39,13 +40,15 @@ func homeOf(key Key) home {
 	return home{slot: slot.Of([]byte(key.Name))}
 }
 
-// transaction collects what a transaction of the source has written, by home.
+// transaction collects the writes of one transaction of the source, by transaction scope.
 type transaction struct {
 	name      string
 	homes     []home
 	fragments map[home][]written
 }
 
+// add appends a write to the fragment of its transaction scope: its slot in database 0, or else its database. Fragments
+// keep the order in which they first appeared.
 func (t *transaction) add(database int, w written) {
 	at := homeOf(Key{database, w.key})
 	if t.fragments == nil {
@@ -57,7 +60,8 @@ func (t *transaction) add(database int, w written) {
 	t.fragments[at] = append(t.fragments[at], w)
 }
 
-// queue adds each fragment, the writes with one home, to that home's lane, and resets the transaction.
+// queue hands a source transaction to the workers, and resets t for the next one. Each fragment, the writes in one slot
+// or database, becomes a single queue entry, so that one worker writes it atomically.
 func (t *transaction) queue(ctx context.Context, q *queue) error {
 	for _, at := range t.homes {
 		fragment := t.fragments[at]
@@ -70,7 +74,8 @@ func (t *transaction) queue(ctx context.Context, q *queue) error {
 	return nil
 }
 
-// addWritten adds an entry with values to the lane. A key that changes again after that is read behind them.
+// addWritten queues a transaction's fragment, with its values, in a worker's lane, or returns false if that is full.
+// Each key gets its own sequence number, and is marked dirty.
 func (l *lane) addWritten(q *queue, e entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,6 +89,8 @@ func (l *lane) addWritten(q *queue, e entry) bool {
 		if i == 0 {
 			e.number = e.latest
 		}
+		// A later change must not be merged into a read that waits before this entry: this older value would then
+		// overwrite the result.
 		delete(l.mu.places, key)
 	}
 	l.mu.bytes += e.size()
@@ -97,7 +104,7 @@ func (e *entry) writes(key Key) bool {
 		slices.ContainsFunc(e.written, func(w written) bool { return w.key == key.Name })
 }
 
-// group has the latest values that transactions have written in one home.
+// group has the latest value of each key that a batch of transactions has written in one transaction scope.
 type group struct {
 	linked bool // some transaction has written several keys
 	places map[string]int
@@ -105,6 +112,8 @@ type group struct {
 	reads  []read // values to write, once all are known
 }
 
+// add merges the writes of one transaction into the group; a later value of a key replaces the earlier one. A
+// transaction with several keys marks the group as linked, so that it is written atomically.
 func (g *group) add(values []written) {
 	g.linked = g.linked || len(values) > 1
 	for _, v := range values {
@@ -117,7 +126,10 @@ func (g *group) add(values []written) {
 	}
 }
 
-// writeTogether writes what transactions have written: the latest value of each key, and all keys of one home together.
+// writeTogether applies a batch of transactions from the source's CDC feed to the target. It merges them by transaction
+// scope (a slot of database 0, or another database), and keeps the latest value of each key. A scope with a multi-key
+// transaction is written atomically, so that readers never see half of one. All other keys, and those of transactions
+// that the target rejects, are written individually.
 func (w *worker) writeTogether(ctx context.Context, batch []entry) error {
 	databases := map[int]map[home]*group{}
 	for _, e := range batch {
@@ -159,8 +171,9 @@ func (w *worker) writeTogether(ctx context.Context, batch []entry) error {
 	return nil
 }
 
-// complete reads the values that are not known, those of all groups of a database together: the source may be far away.
-// It leaves out keys that the target has in a later state, and large ones, which it writes alone.
+// complete fills each group's reads with the values to write to the target. Values that the CDC feed did not include
+// are read from the source, for all groups of the database together, since the source may be far away. It leaves out
+// large keys, which it copies by themselves, and replayed keys that the target already has in a later state.
 func (w *worker) complete(ctx context.Context, database int, groups map[home]*group) error {
 	var unknown []entry
 	for _, g := range groups {
@@ -170,7 +183,7 @@ func (w *worker) complete(ctx context.Context, database int, groups map[home]*gr
 			switch {
 			case state != nil && state.history != "" && state.offset >= v.offset:
 			case v.known:
-				w.lane.follow(e.key, false)
+				w.lane.follow(e.key, false) // the new value replaces the one that was being replayed
 				g.reads = append(g.reads, read{entry: e, value: v.value})
 			default:
 				unknown = append(unknown, e)
@@ -196,7 +209,9 @@ func (w *worker) complete(ctx context.Context, database int, groups map[home]*gr
 	return w.readLarge(ctx, large)
 }
 
-// writeTransactions writes the values of each transaction together. It returns those that the target refuses so.
+// writeTransactions writes each list of values to the target as one transaction. It returns the values of transactions
+// that were rejected or applied only in part. The caller writes those individually, so that one bad key does not block
+// the others.
 func (r *run) writeTransactions(ctx context.Context, database int, transactions [][]read) (refused []read, err error) {
 	commands := make([][][]any, len(transactions))
 	for i, values := range transactions {

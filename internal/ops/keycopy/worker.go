@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// Workers copy keys in parallel: some wait for the source and others for the cluster.
+	// Workers copy keys in parallel: some wait for the source and others for the target.
 	Workers = 16
 	// batchKeys is how many keys a worker writes at a time. More need less work for each key.
 	batchKeys = 512
@@ -25,15 +25,15 @@ type worker struct {
 	run     *run
 	lane    *lane
 	sources map[*master]*remote.Conn
-	// largest is about the size of the largest one of the latest values.
+	// largest estimates the size of the largest recent value, which limits the keys of a batch.
 	largest int
 	// lacksMemoryUsage is set once the source has refused MEMORY USAGE.
 	lacksMemoryUsage bool
 	warned           map[Key]bool // see warnOnce
 }
 
-// work processes the entries of a lane in batches, in order. A batch is repeated until it succeeds, so keys may be
-// copied twice.
+// work is a worker's loop: it processes the entries of its lane, a partition of the key queue, in batches and in order.
+// A batch is retried until it succeeds, so keys may be copied twice.
 func (w *worker) work(ctx context.Context) error {
 	w.sources = map[*master]*remote.Conn{}
 	defer w.disconnect()
@@ -56,8 +56,9 @@ func (w *worker) disconnect() {
 	}
 }
 
-// process copies or compares the keys of a batch: those of each master and database together. After an error the next
-// attempt connects to the source again, since this connection may be broken, or have replies that nobody took.
+// process copies or compares the keys of a batch. Transactions from the CDC feed and replayed keys take their own
+// paths. The other keys are grouped by source master and database, so that each group can be pipelined. After an error
+// it closes its connections to the source, which may be broken or have unread replies.
 func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 	defer func() {
 		if err != nil {
@@ -79,7 +80,7 @@ func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 		at := place{w.run.masters.of(e.key.Name), e.key.Database}
 		places[at] = append(places[at], e)
 	}
-	w.largest /= 2
+	w.largest /= 2 // decays, so that batches grow again after large values
 	for at, entries := range places {
 		conn, err := w.connect(ctx, at.master, at.database)
 		if err == nil {
@@ -95,7 +96,10 @@ func (w *worker) process(ctx context.Context, batch []entry) (err error) {
 	return nil
 }
 
-// withoutFollowed processes the keys that are followed, and leaves them out.
+// withoutFollowed processes the entries of replayed keys, and returns the other entries of the batch. A replayed key is
+// a large value whose changes are executed on the target as commands, instead of copying it again. Entries that the
+// replay makes redundant are dropped. Its recheck is postponed until the cutover has blocked writes. If replay fails,
+// the key is copied whole.
 func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, error) {
 	var left []entry
 	changes := map[Key][]entry{}
@@ -106,11 +110,11 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 		case !w.lane.follows(e.key):
 			left = append(left, e)
 		case e.task == taskRecheck && !w.run.closed.Load():
-			w.run.queue.markDirty(e.key) // for the comparison while nobody can write
+			w.run.queue.markDirty(e.key) // to be compared once writes are blocked
 		case e.task <= taskExtra, e.task == taskCopy && w.lane.state(e.key).history != "":
-			// its changes tell what becomes of it
+			// A scan has found the key, but replay already keeps it current.
 		case e.task == taskChanged && e.latest <= w.lane.state(e.key).read && w.lane.state(e.key).history != "":
-			// it was read since then
+			// The last full copy already includes this change.
 		case e.task == taskRecheck:
 			if err := w.glance(ctx, e); err != nil {
 				return nil, err
@@ -123,7 +127,7 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 	}
 	for key, entries := range changes {
 		state := w.lane.state(key)
-		if state == nil { // no longer followed
+		if state == nil { // replay has ended since these changes were queued
 			left = append(left, entry{key: key, task: taskChanged, number: entries[0].number})
 			continue
 		}
@@ -138,7 +142,8 @@ func (w *worker) withoutFollowed(ctx context.Context, batch []entry) ([]entry, e
 	return left, nil
 }
 
-// connect returns a connection to a master, with a database selected.
+// connect returns the worker's connection to a source master, with a database selected. It dials on first use, and
+// keeps the connection for later batches.
 func (w *worker) connect(ctx context.Context, m *master, database int) (*remote.Conn, error) {
 	conn := w.sources[m]
 	if conn == nil {
@@ -151,8 +156,9 @@ func (w *worker) connect(ctx context.Context, m *master, database int) (*remote.
 	return conn, conn.Select(ctx, database)
 }
 
-// processPlace copies or compares keys that are in one database of one master. It follows large ones that have changed,
-// or may change before they are written, instead of reading them again after each change; see readFollowed.
+// processPlace copies or compares keys that are in one database of one source master. It writes the values whenever
+// about batchBytes have been read, to bound memory. Large keys that change, or may change before they are written, come
+// last: they become replayed keys, whose changes are executed on the target; see readFollowed.
 func (w *worker) processPlace(ctx context.Context, conn *remote.Conn, database int, entries []entry) error {
 	entries, err := w.withoutPresent(ctx, conn, entries)
 	if err != nil {
@@ -168,7 +174,7 @@ func (w *worker) processPlace(ctx context.Context, conn *remote.Conn, database i
 		some, bytes = nil, 0
 		return err
 	}
-	large, err := w.read(ctx, conn, entries, func(v read) error { // written before much more than batchBytes is held
+	large, err := w.read(ctx, conn, entries, func(v read) error {
 		some = append(some, v)
 		if bytes += len(v.value.Payload); bytes >= batchBytes {
 			return write()
@@ -184,8 +190,10 @@ func (w *worker) processPlace(ctx context.Context, conn *remote.Conn, database i
 	return w.readLarge(ctx, large)
 }
 
-// read reads keys from the source, and calls take with each value. It returns the keys whose changes must be followed:
-// these are to be read together with their offset.
+// read reads the values of entries from the source by pipelined DUMPs, and calls take with each. Keys that are too
+// large for that, or have migrated to another master, are set apart and read individually. It returns the keys that
+// should become replayed keys, without calling take: the caller must read those together with their replication offset,
+// so that later commands on them can be executed on the target.
 func (w *worker) read(
 	ctx context.Context, conn *remote.Conn, entries []entry, take func(read) error,
 ) (large []Key, err error) {
@@ -276,7 +284,8 @@ func (w *worker) withoutLarge(
 	return small, apart, nil
 }
 
-// readApart reads a key by itself, and calls take with its value.
+// readApart reads one source key that is too large for a pipelined DUMP or has migrated, and calls take with its value.
+// It holds the semaphore for huge values until take returns, to bound memory.
 func (w *worker) readApart(ctx context.Context, e sized, take func(read) error) error {
 	leave, err := w.run.huge.enter(ctx, e.bytes)
 	if err != nil {
@@ -290,7 +299,8 @@ func (w *worker) readApart(ctx context.Context, e sized, take func(read) error) 
 	return take(read{entry: e.entry, value: v})
 }
 
-// readLarge copies keys whose changes are followed from now on.
+// readLarge copies large keys one at a time, each with its replication offset, so that their later changes are replayed
+// on the target as commands.
 func (w *worker) readLarge(ctx context.Context, keys []Key) error {
 	for _, key := range keys {
 		if err := w.readFollowed(ctx, key, taskChanged); err != nil {
@@ -303,7 +313,9 @@ func (w *worker) readLarge(ctx context.Context, keys []Key) error {
 // fitting returns how many keys to work on at a time, at most n: fewer while values are large.
 func (w *worker) fitting(n int) int { return max(1, min(n, batchBytes/max(w.largest, 1))) }
 
-// withoutPresent leaves out the entries of keys that only had to exist at the source, and do.
+// withoutPresent filters the entries from a scan of the target's keys (taskDelete, taskExtra), which only look for keys
+// that the source lacks. It drops those that EXISTS finds at the source, which saves reading their values. All other
+// entries stay.
 func (w *worker) withoutPresent(ctx context.Context, conn *remote.Conn, entries []entry) (left []entry, err error) {
 	var keys []string
 	for _, e := range entries {

@@ -15,7 +15,8 @@ import (
 
 const (
 	// maxPayloadBytes is the size up to which a value is written by one RESTORE. Larger collections are written in
-	// chunks: others wait while a shard takes some ten thousand elements, and none may be over the limit for a value.
+	// chunks: other clients wait while a shard applies some ten thousand elements, and no command may exceed the limit
+	// for a value.
 	maxPayloadBytes = 64 << 10
 	// chunksAtOnce is how many chunks of a value are written at a time, if their order does not matter.
 	chunksAtOnce = 8
@@ -40,8 +41,10 @@ func (v *read) restore() []any {
 	}
 }
 
-// write brings values of a database of the source to the target. Those that are to be compared are written only if they
-// differ.
+// write writes values that were read from one database of the source to the target; a value without a payload deletes
+// its key. Values that are to be compared are written only if they differ. Small values go in one pipeline of RESTOREs.
+// Large values, and those whose RESTORE is rejected, go through writeChunks. A key that the target still rejects is
+// recorded, and deleted there so that no stale value remains.
 func (r *run) write(ctx context.Context, database int, values []read) error {
 	r.count(values)
 	into := r.databaseFor(database)
@@ -49,7 +52,7 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 		if r.lacksModuleEvents.Load() && rdb.HoldsDocument(v.value.Payload) {
 			return errNoModuleEvents
 		}
-		if r.changesSilently(v.value) { // compared again before the switch
+		if r.changesSilently(v.value) { // so compare it again before the cutover
 			r.queue.markDirty(v.entry.key)
 		}
 	}
@@ -94,7 +97,8 @@ func (r *run) write(ctx context.Context, database int, values []read) error {
 	return remote.FirstError(r.writer().Run(ctx, into, left)) // rejected keys must not keep their earlier values
 }
 
-// changesSilently reports whether a value may change without an event: consumers take entries of a stream so.
+// changesSilently reports whether a value may change without a keyspace notification. A stream does when consumers read
+// its entries.
 func (r *run) changesSilently(v dump.Value) bool {
 	return r.config.Method == MethodEvents && rdb.HoldsStream(v.Payload)
 }
@@ -109,11 +113,14 @@ func (r *run) mayBeReconfigured(v dump.Value) bool {
 	return err == nil && parsed.Stream.Idempotency.Configured()
 }
 
-// awaitsChange reports whether a key that differs is left as it is for now. If its change is on its way together with
-// others, it must not come before them; if there is none, the key is copied once that is known, see [run.settled].
+// awaitsChange reports whether a comparison must leave a differing key unwritten for now. With the CDC feed, the
+// difference may be a transaction in flight, and writing one of its keys early would break its atomicity. If no change
+// arrives, the key is copied later; see [run.settled].
 func (r *run) awaitsChange() bool { return r.queue.together && !r.closed.Load() }
 
-// withoutEqual compares the values that are to be compared, and leaves out those that are equal at both sides.
+// withoutEqual returns the values that must be written to the target. Values with a comparison task are compared with
+// the target's, the result is recorded, and equal ones are left out. So are differing ones while awaitsChange holds.
+// Small values are read from the target in one pipeline, and large ones in pages.
 func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]read, error) {
 	var keys []string
 	for _, v := range values {
@@ -144,6 +151,7 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 		if text != "" && !r.awaitsChange() || r.mayBeReconfigured(v.value) {
 			left = append(left, v)
 		}
+		// A stream may differ because of a change that sent no notification. It is copied, but not reported.
 		if r.changesSilently(v.value) {
 			text = ""
 		}
@@ -152,8 +160,9 @@ func (r *run) withoutEqual(ctx context.Context, database int, values []read) ([]
 	return left, nil
 }
 
-// largeDifference compares a large collection. Reading all of it at once would hold up the target's other
-// commands, so it is read in pages; meanwhile nobody writes it.
+// largeDifference describes how a large key at the target differs from the source's value, or returns "". It reads a
+// collection in pages, since one DUMP would block the target's other clients. The pages are consistent, because only
+// the calling worker writes the key.
 func (r *run) largeDifference(ctx context.Context, database int, key string, source dump.Value) (string, error) {
 	if len(source.Payload) == 0 || source.Payload[0] == rdb.StringForm || rdb.HoldsDocument(source.Payload) {
 		here := r.readTarget(ctx, database, key)[0] // there is nothing to divide
@@ -167,7 +176,7 @@ func (r *run) largeDifference(ctx context.Context, database int, key string, sou
 	if err := errors.Join(answers[0].Err, answers[1].Err); err != nil {
 		return "", err
 	}
-	// With the source's payload only existence and expiry are compared.
+	// Pair the target's expiry with the source's own payload, so that this step compares only existence and expiry.
 	here := r.reader.Decode(client.Value{Bytes: source.Payload}, answers[1].Value)
 	if text := r.reader.Difference(source, here); text != "" || here.Payload == nil {
 		return text, nil
@@ -177,7 +186,7 @@ func (r *run) largeDifference(ctx context.Context, database int, key string, sou
 		return answer.Value, answer.Err
 	}
 	text, err := dump.DifferenceInPages(ctx, ask, key, &v, answers[0].Value.Text())
-	if dump.IsPast(here.Expires, clock.Wall()) { // it may have been gone before all was read
+	if dump.IsPast(here.Expires, clock.Wall()) { // it may have expired between two pages
 		return "", nil
 	}
 	return text, err
@@ -189,7 +198,8 @@ type targetValue struct {
 	err error
 }
 
-// readTarget reads whole values of the target.
+// readTarget reads the whole values and expiries of keys at the target, in one pipeline, for a comparison. JSON
+// documents in a version-specific binary encoding are read again by JSON.GET. Each result has its own error.
 func (r *run) readTarget(ctx context.Context, database int, keys ...string) []targetValue {
 	if len(keys) == 0 {
 		return nil
@@ -215,8 +225,9 @@ func (r *run) readTarget(ctx context.Context, database int, keys ...string) []ta
 	return values
 }
 
-// writeChunks replaces a key by a large value, atomically: a string by SET, a document by RESTORE, and a collection by
-// a [dump.Replacement].
+// writeChunks atomically replaces a key at the target by a value that is too large for one RESTORE, or whose RESTORE
+// was rejected. A string is written by SET, a JSON document by RESTORE, and a collection in chunks by a
+// [dump.Replacement].
 func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 	if rdb.HoldsDocument(v.value.Payload) {
 		return r.writer().Do(ctx, database, v.restore())
@@ -247,7 +258,8 @@ func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 	if parsed.Type != rdb.StreamType || !remote.IsRefusal(err) {
 		return err
 	}
-	// An older target may not take the first chunk.
+	// The first chunk of a stream is a RESTORE, whose format an older target may reject. Try again in the format of
+	// Redis 7.0, which has no idempotency ids: first in chunks, then as one RESTORE.
 	idempotent := parsed.Stream.Idempotency != nil
 	parsed.Stream = parsed.Stream.Older()
 	if err = write(); remote.IsRefusal(err) {
@@ -260,11 +272,12 @@ func (r *run) writeChunks(ctx context.Context, database int, v read) error {
 	return err
 }
 
-// writeChunk writes a chunk as a transaction. A repeatable chunk is retried until its outcome is known: after an error
-// all chunks are written again, and a busy cluster would never get to the end of a large value. Retries end before the
-// staging key can expire, since a retry could not tell that an earlier attempt had recreated it.
+// writeChunk writes one chunk of a large value to its staging key at the target, as a transaction. A repeatable chunk
+// is retried until its outcome is known: an error would restart the whole value, which might never finish on a busy
+// cluster. Retries end before the staging key can expire, since a retry could not detect that an earlier attempt had
+// recreated the key.
 func (r *run) writeChunk(ctx context.Context, database int, commands [][]any, repeatable bool) error {
-	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory takes only outside MULTI
+	if len(commands) == 1 { // a DEL, which a Redis at its maxmemory accepts only outside MULTI
 		return r.writer().Do(ctx, database, commands[0])
 	}
 	if !repeatable {

@@ -60,8 +60,10 @@ type checkpointFile struct {
 	Cluster string `json:"cluster,omitempty"`
 }
 
-// Begin reads the beginning of the input without consuming it and, unless restart is set, lets the load resume where
-// the file says. It returns an error if the file belongs to the load of another input, other keys or another cluster.
+// Begin prepares a bulk load for resuming: unless restart is set, it reads the progress file and sets Config.From to
+// the saved position. It peeks at the beginning of the input, whose hash identifies it. It returns an error if the file
+// belongs to a load with another input, format, key, prefix, database or cluster, since resuming would skip records
+// that were never written.
 func (s *Checkpoint) Begin(in *bufio.Reader, restart bool) error {
 	head, err := in.Peek(CheckpointHeadBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -116,7 +118,8 @@ func (s *Checkpoint) hash(n int64) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Save replaces the file atomically.
+// Save atomically replaces the progress file by the load's position, together with what Begin needs to recognize the
+// same load. If the id of the target cluster cannot be read yet, it saves nothing and returns nil.
 func (s *Checkpoint) Save(p Progress) error {
 	if s.path == "" {
 		return nil
@@ -168,6 +171,8 @@ func targetCluster(ctx context.Context, config *Config) (string, error) {
 	return "", failures
 }
 
+// clusterAt returns the id of the cluster at addr, which is part of every session token. A server without KATA SESSION,
+// such as Redis, gives noCluster.
 func clusterAt(ctx context.Context, addr string, config *Config) (string, error) {
 	options := config.Access
 	options.Timeout = config.Timeout

@@ -52,6 +52,9 @@ type column struct {
 	unnamed bool // the name is generated, and blank cells are omitted
 }
 
+// newCSVSource returns the record source for a CSV input with the detected header h. It names the columns, from
+// --columns or the header, and requires unique names and exactly one key column. It then skips to the first record, or
+// to the position at which an earlier load stopped.
 func newCSVSource(in *bufio.Reader, h header, config *Config, addNote func(Note)) (*csvSource, error) {
 	s := &csvSource{config: config, addNote: addNote, header: h, position: config.From, rows: rowReader{
 		in: in, delimiter: h.delimiter, noQuotes: config.CSV.NoQuotes, skipSpace: h.skipSpace,
@@ -91,6 +94,9 @@ func newCSVSource(in *bufio.Reader, h header, config *Config, addNote func(Note)
 
 func (s *csvSource) at() Position { return s.position }
 
+// next reads one CSV row, and returns it as a record. It returns false, and adds a note for the user, for a repeat of
+// the header and, with SkipTotals, for a spreadsheet's row of totals. An invalid row gives a [badRecord], which
+// --skip-bad can skip.
 func (s *csvSource) next() (record, bool, error) {
 	next, err := s.rows.next()
 	if err != nil {
@@ -118,6 +124,9 @@ func (s *csvSource) next() (record, bool, error) {
 	return r, true, nil
 }
 
+// parse validates a CSV row and converts it into a record: the key column gives the key, and the cells become hash
+// fields or a JSON object. Blank cells beyond the last column, and in unnamed columns, are ignored. A row that ends
+// before the last named column is an error unless PadRows is set.
 func (s *csvSource) parse(next row) (record, error) {
 	cells, width := next.cells, len(s.columns)
 	switch err := cmp.Or(checkEncoding([]byte(strings.Join(cells, ",")), s.config.Encoding), next.err); {
@@ -146,7 +155,8 @@ func (s *csvSource) parse(next row) (record, error) {
 	return r, checkKey(r.key)
 }
 
-// jsonObject encodes fields in their order.
+// jsonObject encodes the cells of a CSV row as a JSON object of strings. It keeps the column order, which marshaling a
+// map would lose. fields must not be empty.
 func jsonObject(fields []field) []byte {
 	out := bytes.NewBufferString("{")
 	encoder := json.NewEncoder(out)

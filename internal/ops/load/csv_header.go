@@ -33,8 +33,10 @@ type header struct {
 	rival     int64    // another line that could be the header, or 0
 }
 
-// findHeader detects the delimiter and the header from the beginning of the input. The header is the first row that
-// names the key column, and the delimiter is the one with which it does.
+// findHeader detects the delimiter and the header of a CSV input from a sample of its beginning. It tries each
+// candidate delimiter. The header is the earliest row that names the key column, split by the delimiter that gives it
+// the most cells. If another delimiter or row fits as well, it returns an error that names the flag to use, rather than
+// guess.
 func findHeader(sample []byte, config *Config) (header, error) {
 	delimiters, skip := usualDelimiters, config.CSV.HeaderLine-1
 	if sep := sepLine.FindSubmatch(sample); sep != nil {
@@ -81,7 +83,9 @@ func skipLines(sample []byte, n int64) *rowReader {
 	return r
 }
 
-// sampleHeaders returns the rows that may be the header, as split by one delimiter, and the error that ended them.
+// sampleHeaders splits the first rows of a CSV sample by one delimiter, after skip lines, and returns them as
+// candidates for the header. There is only one candidate if the user has given the header's line or the columns. The
+// error is the parse error that ended the rows, if any.
 func sampleHeaders(sample []byte, delimiter byte, skip int64, options CSV) (rows []header, err error) {
 	r := skipLines(sample, skip)
 	r.delimiter, r.noQuotes, r.skipSpace = delimiter, options.NoQuotes, delimiter != ' '
@@ -91,6 +95,7 @@ func sampleHeaders(sample []byte, delimiter byte, skip int64, options CSV) (rows
 		if h.end.Bytes == sampleBytes { // the row may continue after the sample
 			break
 		}
+		// Look one row ahead: a space belongs to the delimiter only if the first record has it too.
 		next, err = r.next()
 		h.skipSpace = h.spaced && !h.tight && !next.tight && len(options.Columns) == 0 // written like "a, b, c"
 		if rows = append(rows, h); options.HeaderLine > 0 || len(options.Columns) > 0 {
@@ -103,7 +108,9 @@ func sampleHeaders(sample []byte, delimiter byte, skip int64, options CSV) (rows
 	return rows, err
 }
 
-// chooseHeader returns the first row that names the key column, or has a cell for each of the given column names.
+// chooseHeader picks the CSV header among candidate rows: the first that names the key column, or has a cell for each
+// of the given column names. If a nearby row could be the header as well, its line is set as the rival, and the caller
+// reports the ambiguity.
 func chooseHeader(rows []header, config *Config) (header, bool) {
 	fits := func(h header) bool {
 		if n := len(config.CSV.Columns); n > 0 {
@@ -134,7 +141,8 @@ func chooseHeader(rows []header, config *Config) (header, bool) {
 	return h, true
 }
 
-// keyColumns returns the indexes of the names that match key. Case matters only if some name matches exactly.
+// keyColumns returns the indexes of the CSV column names that match key, ignoring surrounding spaces. Exact matches
+// win; without any, case is ignored.
 func keyColumns(names []string, key string) []int {
 	var exact, folded []int
 	key = strings.TrimSpace(key)
@@ -151,7 +159,9 @@ func keyColumns(names []string, key string) []int {
 	return folded
 }
 
-// explainNoHeader says what is wrong with the widest row, which is the most likely header.
+// explainNoHeader returns the error for a CSV input in which no row qualifies as the header. It describes what is wrong
+// with the widest row, which is the most likely header, and names the flags that help. unreadable is the parse error
+// that ended the sample, if any.
 func explainNoHeader(rows []header, unreadable error, config *Config) error {
 	if len(rows) == 0 {
 		return cmp.Or(unreadable, fmt.Errorf("no CSV header in the first %d bytes: check the file and --header-line",

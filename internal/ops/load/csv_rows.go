@@ -51,6 +51,9 @@ func (r *rowReader) next() (row, error) {
 	}
 }
 
+// readRow reads one CSV row, which may be blank or span lines, and advances the position; it returns io.EOF at the end.
+// A quoting error within one line is stored in the row, so that --skip-bad can skip it. It also records whether spaces
+// follow the delimiters, for the detection of the header.
 func (r *rowReader) readRow() (row, error) {
 	next := row{line: r.position.Lines + 1}
 	r.rowStart = r.position.Bytes
@@ -90,7 +93,8 @@ func (r *rowReader) readRow() (row, error) {
 	return next, nil
 }
 
-// readCell reads a cell into r.cell, and reports whether its quoting is valid.
+// readCell reads a CSV cell into r.cell, up to the next delimiter or line end. It returns false if anything other than
+// spaces follows the closing quote of a quoted cell.
 func (r *rowReader) readCell() (valid bool) {
 	r.cell = r.cell[:0]
 	quoted := !r.noQuotes && r.accept('"')
@@ -106,7 +110,8 @@ func (r *rowReader) readCell() (valid bool) {
 	return !quoted || len(r.cell) == length
 }
 
-// readQuoted reads through the closing quote. Two quotes in a row stand for one.
+// readQuoted reads the rest of a quoted CSV cell into r.cell, through the closing quote. Two quotes in a row stand for
+// one. Line breaks are kept and counted, CRLF as one. At the end of the input it sets errUnclosedQuote.
 func (r *rowReader) readQuoted() {
 	for previous := byte(0); ; {
 		afterQuote := r.accept('"')

@@ -22,13 +22,14 @@ type distributor struct {
 	filling []batch // by worker: the batch that is being filled
 	bytes   []int   // by worker: size of that batch
 	cancel  context.CancelCauseFunc
-	// incomplete says that the input was cut off after the last record, or is nil. The records before are processed all
-	// the same.
+	// incomplete is the error for an input that is truncated after its last record, or nil. The records before are
+	// still processed.
 	incomplete error
 }
 
-// distribute reads in and distributes its records to workers made by newWorker, which process their batches in order.
-// The first error ends the run. OnProgress is not called any more once distribute has returned.
+// distribute is the driver of [Write] and [Verify]. It parses the records of in on the calling goroutine, and hands
+// them in batches to one worker for each connection, made by newWorker. The first error cancels the run. OnProgress is
+// called once more at the end, and never after distribute has returned.
 func distribute(
 	ctx context.Context, in io.Reader, config Config, newWorker func(f *distributor, index int) worker,
 ) (Progress, error) {
@@ -102,7 +103,8 @@ func (f *distributor) reportProgress(stop <-chan struct{}) {
 	}
 }
 
-// read reads all records and adds them to batches.
+// read parses the input of a bulk load, and hands its records to the workers in batches. It reports duplicate keys, and
+// skips invalid records if SkipBad is set.
 func (f *distributor) read(ctx context.Context, in io.Reader) error {
 	records, err := openSource(in, &f.config, f.tracker.addNote)
 	if err != nil {
@@ -132,12 +134,15 @@ func (f *distributor) read(ctx context.Context, in io.Reader) error {
 		if err != nil {
 			return err
 		}
+		// Advance only after add has registered the record's batch, or a saved position could skip an unwritten record.
 		f.tracker.advance(records.at())
 	}
 	return context.Cause(ctx)
 }
 
-// finishInput sends the last batches. missing says that the input was cut off; with SkipBad it counts as one bad line.
+// finishInput sends the last partial batches at the end of the input. missing is the error for a truncated input, or
+// nil. With SkipBad it counts as one bad line. Otherwise it is kept for distribute to return at the end, so that it
+// does not cancel the records before it.
 func (f *distributor) finishInput(ctx context.Context, missing error) error {
 	if missing != nil && f.config.SkipBad {
 		f.tracker.skip(missing)
@@ -147,7 +152,9 @@ func (f *distributor) finishInput(ctx context.Context, missing error) error {
 	return f.flush(ctx)
 }
 
-// add puts a record into the batch of a worker. All records with the same key have the same worker.
+// add appends a record, which begins at a position of the input, to a worker's batch, and sends the batch when it is
+// full. The worker is chosen by the key's hash, so that records with the same key are written in order and the last one
+// wins.
 func (f *distributor) add(ctx context.Context, r record, at Position) error {
 	hash := fnv.New32a()
 	_, _ = hash.Write(r.key)

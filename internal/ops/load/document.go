@@ -20,8 +20,9 @@ type stream interface {
 // errUnclosed is returned at the end of an input that began with "[" and has no matching "]".
 var errUnclosed = errors.New(`the list that the input began with has no end: "]" is missing`)
 
-// newStream returns a stream that starts at a position, to which the caller then skips. If the input begins with "[",
-// or if its first line is only "{", it is JSON that may span lines. Any other input has one record on each line.
+// newStream returns the reader that splits a JSON input into records; the caller then skips the input to from. If the
+// input begins with "[", or if its first line is only "{", it is JSON that may span lines. Any other input has one
+// record on each line. A resumed list is already past its "[".
 func newStream(in *bufio.Reader, from Position) stream {
 	if list, document := looksLikeDocument(in); document {
 		return &documentReader{in: in, position: from, open: list && from.Bytes > 0}
@@ -29,8 +30,9 @@ func newStream(in *bufio.Reader, from Position) stream {
 	return &lineReader{in: in, position: from}
 }
 
-// looksLikeDocument reports whether the input is a JSON list, and whether its JSON may span lines. It reads no more
-// than it needs, since more may not have arrived yet.
+// looksLikeDocument peeks at the beginning of a JSON input. list reports that it begins with "[". document reports that
+// records may span lines: the input is a list, or its first line is only "{". It peeks one byte at a time, since more
+// may not have arrived yet on a pipe.
 func looksLikeDocument(in *bufio.Reader) (list, document bool) {
 	brace := false
 	for n := 1; ; n++ {
@@ -59,7 +61,7 @@ type documentReader struct {
 
 func (r *documentReader) at() Position { return r.position }
 
-// readByte returns the next byte and moves the position behind it.
+// readByte returns the next byte, and advances the position past it.
 func (r *documentReader) readByte() (byte, error) {
 	c, err := r.in.ReadByte()
 	if err == nil {
@@ -71,7 +73,9 @@ func (r *documentReader) readByte() (byte, error) {
 	return c, err
 }
 
-// next returns the next value of the list, or of the input. See [stream].
+// next returns the next JSON value of the input, compacted to one line, and the number of its first line. It skips
+// white space, commas and the brackets of a top-level list. An input that ends inside the list gives errUnclosed. See
+// [stream].
 func (r *documentReader) next() ([]byte, int64, error) {
 	for {
 		c, err := r.readByte()
@@ -96,8 +100,9 @@ func (r *documentReader) next() ([]byte, int64, error) {
 	}
 }
 
-// readValue reads the rest of a value that begins with c. If the input ends first, it returns the incomplete value,
-// which the parser will refuse.
+// readValue reads the rest of a JSON value that begins with c. It only finds the value's end, by tracking strings and
+// nesting, and leaves validation to the parser. If the input ends first, it returns the incomplete value, which the
+// parser will reject.
 func (r *documentReader) readValue(c byte) ([]byte, error) {
 	line := r.position.Lines + 1
 	text := []byte{c}
@@ -118,6 +123,7 @@ func (r *documentReader) readValue(c byte) ([]byte, error) {
 		if depth <= 0 && !quoted && (c == '}' || c == ']' || c == '"') {
 			return text, nil
 		}
+		// A number or literal has no closing character, and ends before the next separator.
 		if next, err := r.in.Peek(1); err != nil || depth == 0 && !quoted &&
 			bytes.IndexByte([]byte(" \t\r\n,]"), next[0]) >= 0 {
 			if errors.Is(err, io.EOF) {

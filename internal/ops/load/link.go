@@ -52,8 +52,8 @@ func (l *link) addr() string { return l.addrs[l.current] }
 // succeeded resets the pause and the time after which the run gives up.
 func (l *link) succeeded() { l.backoff, l.lastSuccess = 0, clock.Wall() }
 
-// failed closes the connection, waits, and chooses the next address. It returns an error if there was no success for
-// GiveUpAfter.
+// failed prepares a retry after the error cause: it closes the connection, moves to the next address, and sleeps with
+// exponential backoff. It returns an error instead if a retry is useless, or if nothing has succeeded for GiveUpAfter.
 func (l *link) failed(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -75,9 +75,10 @@ func isWrongAddress(err error) bool {
 	return errors.As(err, new(*resp.ForeignError)) || prefixOf(err) == "WRONGPASS" || prefixOf(err) == "NOAUTH"
 }
 
-// exchange sends the commands of each record, and calls handle with its reply or error reply, in order. Once handle
-// returns false, the other replies are dropped. handled is the number of replies for which it returned true. After an
-// error the connection is closed.
+// exchange pipelines a batch of records over the link, and connects first if necessary. send buffers the commands of
+// each record, and handle gets each record's reply or error reply, in order. Once handle returns false, the remaining
+// replies are read and dropped, so that the connection stays in step. handled counts the leading records that handle
+// accepted; the caller retries from there. After an error the connection is closed.
 func (l *link) exchange(
 	ctx context.Context, records []record, send func(*client.Conn, record) error,
 	handle func(record, client.Value, error) bool,

@@ -42,8 +42,9 @@ func errCollection(l *listingLine) error {
 		l.KeyBase64), *l.Elements, *l.Type)
 }
 
-// parseListingLine parses a line of a listing. It refuses unknown fields and lines without a revision, so that no other
-// JSON passes for a listing.
+// parseListingLine parses a line of a listing, the output of GET /v1/kv. A line is the end marker, or has a key, a
+// revision, and either a value or a collection's type and size. The check is strict and rejects unknown fields, because
+// it also detects the format: no other JSON may pass for a listing.
 func parseListingLine(text []byte) (*listingLine, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()

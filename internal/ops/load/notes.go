@@ -50,6 +50,8 @@ type duplicates struct {
 
 var keySeed = maphash.MakeSeed()
 
+// add remembers a record's key, and adds a note for the user if an earlier line had the same key, whose value the load
+// overwrites. To bound memory it stores only hashes, and no new keys beyond the limit, which it reports once.
 func (d *duplicates) add(r *record, addNote func(Note)) {
 	hash := maphash.Bytes(keySeed, r.key)
 	earlier, seen := d.lines[hash]
@@ -73,7 +75,8 @@ var totalLabel = regexp.MustCompile(`(?i)^((grand |sub-?|sous-)?tota(l|ls|le|al)
 // maxLabelBytes spares longer cells the regular expression.
 const maxLabelBytes = 32
 
-// totalIn returns the label of a row of totals, or "". It looks at the key and at the first cell with text.
+// totalIn returns the label, such as "Total", that marks a CSV row as a spreadsheet's row of totals, or "". It checks
+// the first cell with text, and the cell at index key. The row must not be blank.
 func totalIn(cells []string, key int) string {
 	for _, i := range []int{slices.IndexFunc(cells, func(cell string) bool { return !isBlank(cell) }), key} {
 		if i < len(cells) && len(cells[i]) <= maxLabelBytes && totalLabel.MatchString(strings.TrimSpace(cells[i])) {

@@ -27,7 +27,9 @@ type parser struct {
 	lastLine *listingLine
 }
 
-// parse returns the record of a text, or false if the text has none, like a blank line.
+// parse converts the text of one JSON value into a record, or returns false if it holds none, like a blank line. Until
+// a record has parsed successfully, it also detects whether the input is a listing (the output of GET /v1/kv), which
+// needs no key field.
 func (p *parser) parse(text []byte, line int64) (record, bool, error) {
 	text = bytes.TrimPrefix(text, byteOrderMark) // files that were joined have more than one
 	if len(bytes.TrimSpace(text)) == 0 {
@@ -50,7 +52,9 @@ func (p *parser) parse(text []byte, line int64) (record, bool, error) {
 	return r, found, err
 }
 
-// parseText parses a text in the format that the input has.
+// parseText parses one text in the input's format. An ordinary JSON object takes its key from the configured field, and
+// is itself the value. A line of a listing (GET /v1/kv) has its own key, value and expiry. The listing's end marker
+// yields no record, and is kept so that finish can detect truncation.
 func (p *parser) parseText(text []byte) (record, bool, error) {
 	if !p.isListing {
 		r, err := parseRecord(text, p.config.Key, p.config.Prefix)
@@ -82,7 +86,8 @@ func (p *parser) parseText(text []byte) (record, bool, error) {
 	return r, true, checkKey(r.key)
 }
 
-// finish returns an error if the input was cut off. Only a listing shows that, by its last line.
+// finish returns [ErrIncomplete] at the end of a truncated input. Only a listing (the output of GET /v1/kv) can show
+// that: its last line must be an end marker without an error.
 func (p *parser) finish() error {
 	switch {
 	case p.config.Key == "" && p.line == 0 && p.config.From.Bytes == 0:

@@ -45,7 +45,8 @@ type lineReader struct {
 
 func (r *lineReader) at() Position { return r.position }
 
-// next returns a line without its end ("\n" or "\r\n"). The last line may have no end.
+// next returns the next line without its end ("\n" or "\r\n"), and its number. The last line may have no end. The
+// length is checked as the line grows, so that an input without line breaks cannot exhaust memory.
 func (r *lineReader) next() ([]byte, int64, error) {
 	var line []byte
 	for {
@@ -68,7 +69,8 @@ func (r *lineReader) next() ([]byte, int64, error) {
 	return bytes.TrimSuffix(line, []byte("\r")), r.position.Lines, nil
 }
 
-// parseRecord returns the record of a line. Its value is the line itself, which the record keeps.
+// parseRecord parses a line that holds a JSON object. The record's key is prefix plus the object's member named field,
+// which must be a non-empty string or a number. The value is the line itself, which the record keeps.
 func parseRecord(line []byte, field, prefix string) (record, error) {
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(line, &object); err != nil {
@@ -104,7 +106,8 @@ func parseRecord(line []byte, field, prefix string) (record, error) {
 	return record{key: key, value: line}, checkKey(key)
 }
 
-// checkLength returns an error if a text, of which more may follow, is already longer than any record.
+// checkLength returns an error if a text, of which more may follow, is already longer than any record. A line of a
+// listing (GET /v1/kv) has a higher limit, because it holds its key and value with JSON escapes.
 func checkLength(text []byte) error {
 	limit := MaxLineBytes
 	if bytes.HasPrefix(text, []byte(`{"key`)) { // the beginning of a listing's lines

@@ -23,8 +23,9 @@ type badRecord struct{ error }
 
 func (b badRecord) Unwrap() error { return b.error }
 
-// openSource detects the format from the content, so that it does not depend on the file name, and skips to
-// config.From.
+// openSource returns the record source for a bulk load, positioned at config.From. It detects JSON or CSV from the
+// content, so that it does not depend on the file name. Any CSV option disables the detection of JSON. Without a key
+// field the input can only be a listing (GET /v1/kv), which is JSON.
 func openSource(text io.Reader, config *Config, addNote func(Note)) (source, error) {
 	in := bufio.NewReaderSize(text, sampleBytes)
 	detect := config.CSV.sameLayout(CSV{}) && !config.CSV.PadRows && !config.CSV.SkipTotals
@@ -48,7 +49,8 @@ func openSource(text io.Reader, config *Config, addNote func(Note)) (source, err
 	return nil, err
 }
 
-// beginsLikeJSON reads no more than it needs, since more may not have arrived yet.
+// beginsLikeJSON reports whether the first character after white space is "{" or "[", without consuming input. It peeks
+// one byte at a time, since more may not have arrived yet on a pipe.
 func beginsLikeJSON(in *bufio.Reader) bool {
 	for n := 1; ; n++ {
 		head, err := in.Peek(n)
@@ -61,7 +63,8 @@ func beginsLikeJSON(in *bufio.Reader) bool {
 	}
 }
 
-// hasJSONRecord reports whether a line is a JSON object with the key field. A CSV cell would have its quotes doubled.
+// hasJSONRecord reports whether any line of the sample is a JSON object with the key field, which identifies JSON input
+// that begins with other text. JSON inside a CSV cell does not match, because its quotes are doubled.
 func hasJSONRecord(sample []byte, key string) bool {
 	for line := range bytes.Lines(sample) {
 		if line = bytes.TrimLeft(line, " \t\r\ufeff"); !bytes.HasPrefix(line, []byte("{")) {
@@ -104,6 +107,9 @@ func (s *jsonSource) at() Position {
 	return s.stream.at()
 }
 
+// next returns the next record of a JSON input, or false for text that has none. An invalid record gives a [badRecord],
+// which --skip-bad can skip; errors of the configuration do not. At the end it returns io.EOF, unless the input is
+// truncated, or had no JSON record and failed as CSV too.
 func (s *jsonSource) next() (record, bool, error) {
 	text, line, err := s.stream.next()
 	switch {

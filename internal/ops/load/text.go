@@ -76,7 +76,9 @@ func lookupEncoding(name string) (encoding.Encoding, error) {
 
 const encodingExamples = "windows-1252 (Western Excel), windows-1251, macintosh, cp850, shift_jis or gbk"
 
-// checkEncoding returns an error if a record that [Text] has read was not valid in its encoding.
+// checkEncoding returns an error if a record that [Text] has converted was not valid in its original encoding. Decoders
+// replace invalid bytes by U+FFFD, so that character is an error unless the named encoding is UTF-8. For invalid UTF-8
+// the error names the first bad byte.
 func checkEncoding(text []byte, encodingName string) error {
 	if encodingName != "" && bytes.Contains(text, []byte("\ufffd")) { // what decoders substitute for invalid bytes
 		if named, _ := lookupEncoding(encodingName); named != unicode.UTF8 {

@@ -59,7 +59,8 @@ func (t *tracker) count(records int) {
 	t.mu.counts.Records += int64(records)
 }
 
-// addNote counts a note, and keeps it unless there are too many of its kind.
+// addNote counts a note for the user, such as a skipped line or a duplicate key, and keeps the first maxNotes of each
+// kind. The next one is replaced by a single note that more were omitted.
 func (t *tracker) addNote(n Note) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,7 +91,8 @@ func (t *tracker) retry(records int, cause error) {
 	t.mu.counts.Problem = cause.Error()
 }
 
-// progress returns the counts, and the position before which all records are finished.
+// progress returns the counts of a bulk load, and the position from which it can safely resume. Workers finish out of
+// order, so that is the start of the oldest unfinished batch, or the read position if there is none.
 func (t *tracker) progress() Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()

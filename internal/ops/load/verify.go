@@ -98,7 +98,9 @@ func (r *reader) process(ctx context.Context, records batch) error {
 	return nil
 }
 
-// readThrough compares all records through one address.
+// readThrough verifies a batch through one address: it reads each record's key, and compares the value. After a broken
+// connection or a temporary error it retries from the first record that has no answer. Any other error reply ends the
+// run with that record's line.
 func (r *reader) readThrough(ctx context.Context, l *link, records batch) error {
 	for len(records) > 0 {
 		var refused error
@@ -129,7 +131,8 @@ func (r *reader) readThrough(ctx context.Context, l *link, records batch) error 
 	return nil
 }
 
-// compare records a difference, if there is one. A key that has expired meanwhile is none.
+// compare compares the value that addr returned with the input's record. It counts a missing or different value in the
+// report, and describes the first maxDifferences. A missing key whose expiry has passed is no difference.
 func (v *verification) compare(addr string, r record, value client.Value) {
 	problem, missing := "", value.IsNull()
 	if r.fields != nil {

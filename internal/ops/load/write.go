@@ -28,6 +28,8 @@ type writer struct {
 
 var wordSet, wordExpireAt = []byte("SET"), []byte("PXAT")
 
+// send buffers the commands that store one record: a transaction for a hash or JSON document, and otherwise SET, with
+// the record's expiry if it has one.
 func send(conn *client.Conn, r record) error {
 	if r.fields != nil {
 		return sendHash(conn, r)
@@ -52,8 +54,9 @@ func sendDocument(conn *client.Conn, r record) error {
 
 func (w *writer) close() { w.link.close() }
 
-// process writes records in order. After a failure it sends all records again from the failed one on, so that of
-// several lines with the same key the last one wins.
+// process writes a batch of records in order, and retries until all are acknowledged. After a failure it resends the
+// failed record and all later ones to the next address, so that the last of several lines with the same key still wins.
+// A record that gets ERR maxRefusals times goes to giveUp. Any other permanent error ends the run.
 func (w *writer) process(ctx context.Context, records batch) error {
 	refusals := 0
 	for len(records) > 0 {
@@ -91,8 +94,8 @@ func (w *writer) process(ctx context.Context, records batch) error {
 	return nil
 }
 
-// giveUp ends the run or counts a bad line, for a record that servers refuse again and again, such as one with too
-// large a value.
+// giveUp handles a record that the servers have rejected repeatedly, such as one with too large a value. With SkipBad
+// it counts a bad line and returns nil. Otherwise its error ends the run.
 func (w *writer) giveUp(r record, refused error) error {
 	err := &LineError{Line: r.line, Err: explain(w.link.addr(), refused)}
 	if !w.distributor.config.SkipBad {

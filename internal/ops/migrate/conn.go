@@ -38,7 +38,7 @@ type Copy struct {
 	Replace bool
 }
 
-// slowestBytes is how many bytes a second must arrive at least. Less counts as no progress.
+// slowestBytes is the lowest transfer rate, in bytes per second, that the timeout of a request allows for.
 const slowestBytes = 1 << 20
 
 // Errors of a connection. They hide the reason: whoever may send MIGRATE would learn from it what is in this network.
@@ -48,10 +48,11 @@ var (
 	ErrSilent = errors.New("error or timeout reading from target instance")
 )
 
-// Connect connects to another server. A refusal is a [*client.ReplyError]. timeout is the longest time without
-// progress.
+// Connect opens the connection for a MIGRATE command: it dials the destination, authenticates, and selects the
+// database. An error reply is returned as a [*client.ReplyError]. Network errors hide their cause, so that MIGRATE
+// cannot be used to explore the network. timeout is the longest time without progress.
 func Connect(ctx context.Context, to Destination, timeout time.Duration) (*Conn, error) {
-	// Neither the path of a socket nor the name of a service is meant.
+	// The address comes from a client. Accept only a host and a numeric port, not a Unix socket or a service name.
 	if port, err := strconv.ParseUint(to.Port, 10, 16); err != nil || port == 0 || strings.HasPrefix(to.Host, "/") {
 		return nil, ErrConnecting
 	}
@@ -86,8 +87,9 @@ func (c *Conn) do(ctx context.Context, args ...any) error {
 	return c.execute(ctx, [][]any{args}, false)
 }
 
-// exchange sends commands with so many bytes of values together, and passes each reply to take. It returns the first
-// error of take, after all replies have arrived, or [ErrSilent].
+// exchange sends commands as one pipeline, and passes each reply or error reply to take. bytes is the size of their
+// values, which extends the timeout by a second for each slowestBytes. It returns the first error of take after all
+// replies have arrived, or [ErrSilent] if the connection fails.
 func (c *Conn) exchange(
 	ctx context.Context, bytes int, commands [][]any, take func(i int, reply client.Value, refusal error) error,
 ) error {
@@ -115,7 +117,9 @@ func (c *Conn) exchange(
 	return first
 }
 
-// Write writes keys, and returns for each whether the other server has acknowledged it.
+// Write sends keys to the destination of a MIGRATE by pipelined RESTOREs. It returns a result for each: nil if the key
+// was acknowledged, the server's error reply, or [ErrSilent] if the outcome is unknown. A collection whose RESTORE is
+// rejected is written again in chunks. JSON documents are sent only if the server is not known to lack JSON.
 func (c *Conn) Write(ctx context.Context, copies []Copy) []error {
 	var commands [][]any
 	var sent []int // index in copies of each command
@@ -172,7 +176,8 @@ func (c *Conn) writeChunks(ctx context.Context, key *Copy, v *rdb.Value) error {
 	return err
 }
 
-// execute sends the commands of a [dump.Replacement] as one pipeline.
+// execute sends commands as one pipeline, and returns the first error. It serves as Execute of a [dump.Replacement]. A
+// RENAMENX that finds an existing key becomes BUSYKEY, the error that RESTORE without REPLACE gives.
 func (c *Conn) execute(ctx context.Context, commands [][]any, _ bool) error {
 	bytes := 0
 	for _, command := range commands {

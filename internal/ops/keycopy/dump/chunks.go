@@ -14,7 +14,7 @@ const (
 	MaxChunkWords = 4000
 )
 
-// writers are the commands that add elements to a collection, by the order in which they take a name and its value.
+// writers are the commands that add elements to a collection, by its type.
 var writers = map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Hash: "HSET", rdb.SortedSet: "ZADD"}
 
 // Chunks yields the commands that build a collection under a key that does not exist yet. Execute the commands of a
@@ -26,9 +26,11 @@ func Chunks(key string, v *rdb.Value) iter.Seq[[][]any] {
 	return collectionChunks(key, v)
 }
 
-// collectionChunks is [Chunks] for a hash, list, set or sorted set.
+// collectionChunks yields the commands that build a hash, list, set or sorted set under key, in chunks that a shard
+// applies within milliseconds. Each chunk is one command that adds elements, followed for a hash by the expiries of
+// those fields.
 func collectionChunks(key string, v *rdb.Value) iter.Seq[[][]any] {
-	together := 2
+	together := 2 // strings in v.Elements for each element: a name and its value or score
 	if v.Type == rdb.List || v.Type == rdb.Set {
 		together = 1
 	}
@@ -64,7 +66,8 @@ func size(words [][]byte) (bytes int) {
 	return bytes
 }
 
-// fieldExpiries returns the commands that let fields of a hash expire. Neighbours with the same expiry share one.
+// fieldExpiries returns the HPEXPIREAT commands for the fields of a hash with indexes in [from, to). Adjacent fields
+// with the same expiry share one command, and fields without an expiry get none.
 func fieldExpiries(key string, v *rdb.Value, from, to int) (commands [][]any) {
 	if v.Times == nil {
 		return nil
@@ -82,7 +85,8 @@ func fieldExpiries(key string, v *rdb.Value, from, to int) (commands [][]any) {
 	return commands
 }
 
-// Encode returns a value in the form of DUMP.
+// Encode serializes a value as a DUMP payload, which RESTORE accepts. It is for values that do not come from a DUMP,
+// such as those from an RDB file or a paged read.
 func Encode(v *rdb.Value) []byte {
 	var e *rdb.Encoder
 	switch v.Type {
@@ -116,7 +120,8 @@ func Encode(v *rdb.Value) []byte {
 	return e.Payload()
 }
 
-// expiringPayload is [Encode] for a hash with fields that expire.
+// expiringPayload is [Encode] for a hash with fields that expire. The format begins with the earliest expiry, so that
+// is found first.
 func expiringPayload(v *rdb.Value) []byte {
 	first := int64(0)
 	for _, at := range v.Times {

@@ -17,7 +17,8 @@ const (
 	PageBytes    = 1 << 20
 )
 
-// DifferenceInPages compares a collection with the target's, for which TYPE has answered kind.
+// DifferenceInPages describes how the target's collection under key differs from v, the source's value, or returns "".
+// It reads the target in pages through do, so that a large key does not block it. kind is the target's reply to TYPE.
 func DifferenceInPages(ctx context.Context, do remote.Executor, key string, v *rdb.Value, kind string) (string, error) {
 	if kind != TypeNames[v.Type] {
 		return "is a " + TypeNames[v.Type] + " at the source, and a " + kind + " at the target", nil
@@ -32,7 +33,9 @@ func DifferenceInPages(ctx context.Context, do remote.Executor, key string, v *r
 	return differentElements(v.Type, elementsOf(v), elements, clock.Wall()), nil
 }
 
-// readElements reads a collection of the target that has the type of v.
+// readElements reads all elements of the target's collection under key in pages, for a comparison with v, which has the
+// same type. A list keeps its order. Other types are sorted by name and deduplicated, because a scan may return an
+// element twice. Field expiries are read only if v has some.
 func readElements(ctx context.Context, do remote.Executor, key string, v *rdb.Value) ([]element, error) {
 	var elements []element
 	if v.Type == rdb.List {
@@ -60,7 +63,9 @@ func readElements(ctx context.Context, do remote.Executor, key string, v *rdb.Va
 	return slices.CompactFunc(elements, func(a, b element) bool { return bytes.Equal(a.name, b.name) }), err
 }
 
-// pageOfElements returns how many elements to read at a time, if the next ones are as large as at the source.
+// pageOfElements returns how many elements to request from the target, so that a page stays near PageBytes and within
+// PageElements. It assumes that they are as large as next, the source's elements at that place. The result is at least
+// 1, to detect extra elements at the target.
 func pageOfElements[E any](next []E, size func(E) int) (n int) {
 	for bytes := 0; n < min(len(next), PageElements) && bytes < PageBytes; n++ {
 		bytes += size(next[n])
@@ -68,7 +73,8 @@ func pageOfElements[E any](next []E, size func(E) int) (n int) {
 	return max(n, 1)
 }
 
-// pageOf returns the elements in a page of a set, hash or sorted set.
+// pageOf parses a page of SSCAN, HSCAN or ZSCAN into elements. In a hash or sorted set, each name is followed by its
+// value or score.
 func pageOf(t rdb.Type, words []string) []element {
 	var elements []element
 	if t == rdb.Set {
@@ -89,7 +95,8 @@ func pageOf(t rdb.Type, words []string) []element {
 	return elements
 }
 
-// withExpiries reads when fields of a hash expire. It leaves out those that have expired since they were read.
+// withExpiries adds the expiry times to hash fields that were read from the target, by HPEXPIRETIME. It leaves out
+// fields that have expired since they were read.
 func withExpiries(ctx context.Context, do remote.Executor, key string, fields []element) ([]element, error) {
 	if len(fields) == 0 {
 		return nil, nil
@@ -102,7 +109,7 @@ func withExpiries(ctx context.Context, do remote.Executor, key string, fields []
 	var left []element
 	for i, at := range answer.Elems {
 		if at.Int != Absent {
-			fields[i].expires = max(at.Int, 0)
+			fields[i].expires = max(at.Int, 0) // -1 means no expiry
 			left = append(left, fields[i])
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// streamDifference compares two streams, or returns "".
+// streamDifference describes how the target's stream (here) differs from the source's, or returns "".
 func streamDifference(source, here *rdb.Stream) string {
 	if bytes.Equal(rdb.NewStream(essence(source)).Payload(), rdb.NewStream(essence(here)).Payload()) {
 		return ""
@@ -20,8 +20,9 @@ func streamDifference(source, here *rdb.Stream) string {
 		"at the target", len(source.Entries), len(source.Groups), len(here.Entries), len(here.Groups))
 }
 
-// essence returns a stream without what replicas do not learn, or older versions do not know: counts, when consumers
-// were seen, consumers without pending entries, and idempotency ids, which each side expires by itself.
+// essence reduces a stream to the part that source and target must agree on, with groups and consumers sorted by
+// name. It omits what is not replicated, or what older versions lack: counters, the times when consumers were seen,
+// consumers without pending entries, and idempotency ids, which each side expires by itself.
 func essence(s *rdb.Stream) *rdb.Stream {
 	reduced := &rdb.Stream{Entries: s.Entries, LastID: s.LastID}
 	for _, g := range s.Groups {
@@ -50,7 +51,8 @@ func (p *streamPages) ask(ctx context.Context, args ...any) ([]client.Value, err
 	return reply.Elems, err
 }
 
-// difference compares what [essence] has, but for the times at which pending entries were delivered.
+// difference describes the first difference between the target's stream and s, the source's, or returns "". It compares
+// the entries, and for each consumer group the last delivered id and the pending entries. Delivery times are ignored.
 func (p *streamPages) difference(ctx context.Context, s *rdb.Stream) (string, error) {
 	text, err := p.entriesDifference(ctx, s)
 	if text != "" || err != nil {
@@ -83,7 +85,8 @@ func (p *streamPages) difference(ctx context.Context, s *rdb.Stream) (string, er
 	return "", nil
 }
 
-// entriesDifference describes the first entry that differs, or returns "".
+// entriesDifference reads the target's stream in pages of XRANGE, and describes the first entry that differs from those
+// of s, the source's stream, or returns "". A short page marks the end of the target's stream.
 func (p *streamPages) entriesDifference(ctx context.Context, s *rdb.Stream) (string, error) {
 	for at, from := 0, "-"; ; {
 		n := pageOfElements(s.Entries[at:], func(e rdb.Entry) int { return size(e.Fields) })
@@ -126,7 +129,9 @@ func SameEntry(e *rdb.Entry, here client.Value) bool {
 			func(a []byte, b client.Value) bool { return bytes.Equal(a, b.Bytes) })
 }
 
-// samePending compares the pending entries of a group.
+// samePending reports whether a consumer group at the target has the same pending entries as g, the source's group: the
+// same ids, consumers and delivery counts. XPENDING pages through them by id across all consumers, so g's entries are
+// merged into that order first.
 func (p *streamPages) samePending(ctx context.Context, g *rdb.Group) (bool, error) {
 	type pending struct {
 		rdb.Pending

@@ -22,8 +22,8 @@ func (v Value) WithText(reply client.Value) Value {
 	return Value{Payload: rdb.NewDocument(reply.Bytes).Payload(), Expires: v.Expires}
 }
 
-// documentDifference compares the canonical forms of two documents, because servers spell numbers and escapes
-// differently.
+// documentDifference describes how the target's JSON document (here) differs from the source's, or returns "". It
+// compares canonical forms, because servers spell numbers and escapes differently.
 func documentDifference(source, here []byte) string {
 	source, err := value.Compact(source)
 	if err != nil {
@@ -41,7 +41,7 @@ func documentDifference(source, here []byte) string {
 var ErrNoDocuments = remote.ParseError("-ERR the target cannot store JSON documents: it needs Redis 8 with its " +
 	"modules, RedisJSON or valkey-json")
 
-// DocumentProbe is the command whose reply [LacksDocuments] takes.
+// DocumentProbe is the command whose reply [LacksDocuments] interprets.
 var DocumentProbe = []any{"COMMAND", "INFO", "json.set"}
 
 // LacksDocuments reports whether a server is known to have no JSON type.

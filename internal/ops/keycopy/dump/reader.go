@@ -31,7 +31,8 @@ func (r Reader) Send(conn *remote.Conn, key string) error {
 	return errors.Join(conn.Send("DUMP", key), conn.Send(r.ExpiryCommand(), key))
 }
 
-// Receive returns the value of the next key.
+// Receive reads the two replies to a Send for key, and returns the key's value and expiry. It consumes both even if the
+// first is an error, so that the pipeline stays in step.
 func (r Reader) Receive(ctx context.Context, conn *remote.Conn, key string) (Value, error) {
 	dumped, err := conn.Receive(ctx)
 	expires, expiryErr := conn.Receive(ctx)
@@ -41,10 +42,11 @@ func (r Reader) Receive(ctx context.Context, conn *remote.Conn, key string) (Val
 	return r.Decode(dumped, expires), nil
 }
 
-// Absent is what the commands that tell an expiry answer for a key or field that does not exist.
+// Absent is the reply of PTTL, PEXPIRETIME and HPEXPIRETIME for a key or field that does not exist.
 const Absent = -2
 
-// Decode makes a value of the replies to DUMP and ExpiryCommand. The key may have expired between the two.
+// Decode combines the replies to DUMP and ExpiryCommand into a value with an absolute expiry. It returns the zero
+// Value, a missing key, if the key expired between the two commands or the payload is an empty collection.
 func (r Reader) Decode(dumped, expires client.Value) Value {
 	if expires.Int == Absent || rdb.HoldsNothing(dumped.Bytes) {
 		return Value{}

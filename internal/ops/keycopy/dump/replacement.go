@@ -43,7 +43,11 @@ type Replacement struct {
 	Parallel int
 }
 
-// Write replaces the key. After an error the key has its old value, or the new one if the outcome is unknown.
+// Write replaces the key atomically by the collection. After an error the key has its old value, or the new one if the
+// outcome is unknown.
+//
+// A lost staging key is not a failure if expiry explains it. If the whole value has expired, the key is deleted, unless
+// KeepExisting is set. If only some hash fields have, the rest is written again.
 func (p *Replacement) Write(ctx context.Context) error {
 	err := p.attempt(ctx)
 	if !errors.Is(err, ErrStagingLost) {
@@ -62,7 +66,9 @@ func (p *Replacement) Write(ctx context.Context) error {
 	return err
 }
 
-// attempt assembles the value under a new staging key and publishes it.
+// attempt assembles the value under a new temporary staging key, and renames that to the real key. After a failure it
+// tries to delete the staging key, even if ctx has ended. It returns [ErrStagingLost] if a RENAME found that the
+// staging key had disappeared.
 func (p *Replacement) attempt(ctx context.Context) error {
 	name := stagingName(p.Key)
 	err := p.stage(ctx, name)
@@ -81,7 +87,9 @@ func (p *Replacement) attempt(ctx context.Context) error {
 	return err
 }
 
-// stage writes all chunks to the staging key. No chunk is in flight when it returns.
+// stage writes all chunks of the collection to the temporary staging key name. Each chunk renews that key's time to
+// live. Chunks of hashes, sets and sorted sets run in parallel, and those of lists and streams in order. No chunk is in
+// flight when it returns.
 func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
@@ -101,6 +109,7 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 			}
 			<-semaphore
 		})
+		// The first chunk runs alone too: it creates the key that the guard of the others requires.
 		if !repeatable || guard == nil {
 			group.Wait()
 		}
@@ -115,7 +124,8 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 // unordered are the commands that may add elements to a collection in any order, and more than once.
 var unordered = map[any]bool{"HSET": true, "SADD": true, "ZADD": true}
 
-// publication returns the commands that turn a complete staging key into the key.
+// publication returns the commands that turn the complete staging key into the real key: they replace its temporary
+// time to live by the value's expiry, and rename it.
 func (p *Replacement) publication(name string) [][]any {
 	expiry, rename := []any{"PERSIST", name}, "RENAME"
 	if p.Expires != 0 {

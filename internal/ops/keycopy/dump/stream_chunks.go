@@ -8,12 +8,15 @@ import (
 	"github.com/katakv/katakv/internal/store/rdb"
 )
 
-// StreamChunks is [Chunks] for a stream. RESTORE makes one without entries, XADD adds them, and XCLAIM those that are
-// pending, if they are many. Pending ones that the stream has no longer are left to RESTORE: XCLAIM would drop them.
+// StreamChunks yields the commands that build a stream under key, in chunks. A RESTORE creates the stream with its
+// consumer groups but without entries, and XADDs add those. Pending entries and idempotency ids go into the RESTORE if
+// they are few, and otherwise follow as commands. Those that refer to deleted entries always stay in the RESTORE:
+// XCLAIM would drop them.
 //
-// The stream has count entries, which are read once. s.Entries needs only the ids of those that are in [Referenced].
+// entries yields the count entries, and is read once. s.Entries needs only the ids of those in [Referenced].
 func StreamChunks(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.Entry]) iter.Seq[[][]any] {
 	begin := *s
+	// XADD accepts only ids above LastID, so XSETID restores that at the end.
 	begin.Entries, begin.LastID = nil, rdb.ID{}
 	begin.Added -= min(begin.Added, count) // XADD counts them
 	var later [][]any                      // commands that need the entries
@@ -40,7 +43,8 @@ func StreamChunks(key string, s *rdb.Stream, count uint64, entries iter.Seq[rdb.
 	}
 }
 
-// Referenced returns the ids of the entries that are pending or have an idempotency id.
+// Referenced returns the ids of the stream entries that are pending or have an idempotency id. A caller that does not
+// hold all entries in memory must keep these in s.Entries for [StreamChunks].
 func Referenced(s *rdb.Stream) map[rdb.ID]bool {
 	ids := map[rdb.ID]bool{}
 	for _, g := range s.Groups {
@@ -60,7 +64,8 @@ func Referenced(s *rdb.Stream) map[rdb.ID]bool {
 	return ids
 }
 
-// inChunks groups commands into chunks.
+// inChunks groups commands, in order, into chunks of about MaxChunkWords arguments or maxChunkBytes, so that a shard
+// applies each within milliseconds.
 func inChunks(commands iter.Seq[[]any]) iter.Seq[[][]any] {
 	return func(yield func([][]any) bool) {
 		var chunk [][]any
@@ -103,7 +108,9 @@ func has(s *rdb.Stream, id rdb.ID) bool {
 	return found
 }
 
-// withoutPending returns the groups of a stream, without the pending entries that the stream has.
+// withoutPending returns a copy of a stream's consumer groups for the RESTORE that begins a chunked copy. It removes
+// the pending and released entries that still exist in the stream, which XCLAIM and XNACK recreate later. Those of
+// deleted entries stay, since only RESTORE can write them.
 func withoutPending(s *rdb.Stream) []rdb.Group {
 	groups := slices.Clone(s.Groups)
 	for i := range groups {
@@ -119,8 +126,9 @@ func withoutPending(s *rdb.Stream) []rdb.Group {
 	return groups
 }
 
-// claimsOf yields the commands that make the pending entries that the stream has. Neighbours that were delivered
-// together share a command.
+// claimsOf yields the XCLAIM commands that recreate each consumer's pending entries in a copy of stream s, with their
+// delivery times and counts. Adjacent entries with the same time and count share a command. Entries that were deleted
+// from the stream are skipped, because XCLAIM would drop them.
 func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		for _, g := range s.Groups {
@@ -144,7 +152,9 @@ func claimsOf(key string, s *rdb.Stream) iter.Seq[[]any] {
 	}
 }
 
-// releasesOf returns the commands that make the released entries that the stream has, in their order.
+// releasesOf returns the XNACK commands that recreate the released entries in a copy of stream s: pending entries that
+// no consumer owns. They keep the order of their release. Entries that were deleted from the stream are left to
+// RESTORE.
 func releasesOf(key string, s *rdb.Stream) (commands [][]any) {
 	for _, g := range s.Groups {
 		for _, p := range g.Released {
@@ -159,8 +169,9 @@ func releasesOf(key string, s *rdb.Stream) (commands [][]any) {
 	return commands
 }
 
-// idempotencyRecords returns the commands that record the idempotency ids of the entries that the stream has, and the
-// rest, which only RESTORE can write.
+// idempotencyRecords splits a stream's idempotency ids for a chunked copy. Ids of existing entries become XIDMPRECORD
+// commands, which run after the entries are added. rest has the settings and the ids of deleted entries, which only
+// RESTORE can write.
 func idempotencyRecords(key string, s *rdb.Stream) (rest *rdb.Idempotency, commands [][]any) {
 	if s.Idempotency == nil {
 		return nil, nil

@@ -16,7 +16,7 @@ import (
 type Value struct {
 	Payload []byte // what DUMP returned; nil: the key does not exist
 	Expires int64  // in milliseconds since 1970; 0: never
-	// Refusal says why a value was not read: no target takes it. There is no payload then.
+	// Refusal says why a value was not read: no target would accept it. There is no payload then.
 	Refusal *katakv.Error
 }
 
@@ -33,7 +33,7 @@ func (v Value) isGone(now time.Time) bool {
 	return err == nil && len(parsed.Times) > 0 && !slices.ContainsFunc(parsed.Times, lives)
 }
 
-// expiryTolerance is how far expiries may be apart if the source only tells how long a key still lives.
+// expiryTolerance is how far expiries may differ if they are computed from PTTL.
 const expiryTolerance = time.Second
 
 // maxParsedBytes bounds a string within a value that is taken apart: any that a server sends.
@@ -57,9 +57,9 @@ var TypeNames = map[rdb.Type]string{
 // OnlyAtTarget is a difference that is mended by deleting the key.
 const OnlyAtTarget = "exists at the target only"
 
-// difference returns how the target's value differs from the source's, or "". now is a time after both were read. What
-// has expired by then does not count: the sides were read one after the other, and DUMP of Redis and Valkey has the
-// expired fields of a hash until the server removes them.
+// difference describes how the target's value (here) differs from the source's, or returns "". Expiry times may differ
+// by tolerance. now is a time after both were read. What has expired by then does not count: the sides were read one
+// after the other, and DUMP of Redis and Valkey has the expired fields of a hash until the server removes them.
 func difference(source, here Value, tolerance time.Duration, now time.Time) string {
 	switch {
 	case here.Payload == nil && source.isGone(now), source.Payload == nil && here.isGone(now):
@@ -88,7 +88,8 @@ func at(milliseconds int64) string {
 	return time.UnixMilli(milliseconds).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// differentValues compares payloads, which each server packs in its own way.
+// differentValues parses the source's and the target's (here) DUMP payloads, and describes how their contents differ,
+// or returns "". Equal values may have different payloads, because each server chooses its own encoding.
 func differentValues(source, here []byte, now time.Time) string {
 	a, errA := Parse(source)
 	b, errB := Parse(here)
@@ -110,7 +111,9 @@ func differentValues(source, here []byte, now time.Time) string {
 	return differentElements(a.Type, elementsOf(&a), elementsOf(&b), now)
 }
 
-// differentElements compares two collections of a type, without the elements that have expired.
+// differentElements describes the first difference between the source's and the target's (here) elements of a
+// collection, or returns "". Both must be in the order of elementsOf. Hash fields that have expired by now are ignored,
+// since one side may have removed them already.
 func differentElements(t rdb.Type, source, here []element, now time.Time) string {
 	expired := func(e element) bool { return IsPast(e.expires, now) }
 	source, here = slices.DeleteFunc(source, expired), slices.DeleteFunc(here, expired)
@@ -138,7 +141,8 @@ func (e *element) equal(other *element) bool {
 		e.score == other.score && e.expires == other.expires
 }
 
-// elementsOf returns the elements of a collection: those of a list in its order, others by name.
+// elementsOf returns the elements of a collection in a canonical order for comparison: a list in its own order, and
+// other types sorted by name, because servers store them in different orders.
 func elementsOf(v *rdb.Value) []element {
 	var elements []element
 	switch v.Type {

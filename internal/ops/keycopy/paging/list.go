@@ -33,6 +33,8 @@ func (l *listCollector) Next(n int) [][]any {
 	return [][]any{{"LLEN", l.key}, {"LRANGE", l.key, l.from, l.known + n + l.margin - 1}}
 }
 
+// Take stores the replies to LLEN and LRANGE in the list's cells, and reports whether all elements are known. The
+// changes so far have been applied to the cells, so another length means that one was missed, and gives ErrChanged.
 func (l *listCollector) Take(replies []client.Value) (complete bool, err error) {
 	if l.buffer == nil {
 		l.buffer = make([][]byte, replies[0].Int)
@@ -51,6 +53,8 @@ func (l *listCollector) Take(replies []client.Value) (complete bool, err error) 
 	if l.known == len(cells) {
 		return true, nil
 	}
+	// If the known prefix did not grow, pushes or pops shifted the list further than the page's margin. Double the
+	// margin then, and let it shrink slowly while pages make progress.
 	if l.known > before {
 		l.margin -= l.margin / 8
 	} else if l.margin = 2*l.margin + 1; l.margin > maxListMargin {
@@ -69,6 +73,9 @@ func knownCell(element []byte) []byte {
 
 func (l *listCollector) Value() *rdb.Value { return &rdb.Value{Type: rdb.List, Elements: l.cells()} }
 
+// Apply applies a replicated list command to the partly read list, so that its cells keep the same indexes as the
+// source's elements. args follow the key. It returns false for an unknown command, or if the effect depends on elements
+// that have not been read yet.
 func (l *listCollector) Apply(name string, args [][]byte) bool {
 	length := len(l.cells())
 	switch name {
@@ -122,6 +129,8 @@ func listIndex(index, length int) int {
 	return index
 }
 
+// pushLeft applies LPUSH to the partly read list; the new elements extend the known prefix. When the space before the
+// first cell runs out, it reallocates with headroom, so that repeated pushes take amortized constant time.
 func (l *listCollector) pushLeft(elements [][]byte) {
 	if l.head < len(elements) {
 		headroom := len(elements) + len(l.cells())/4
@@ -134,7 +143,8 @@ func (l *listCollector) pushLeft(elements [][]byte) {
 	l.known += len(elements)
 }
 
-// keep keeps the cells from one index up to another, which is excluded.
+// keep trims the partly read list to the cells in [from, to), for LPOP, RPOP and LTRIM. It clamps the bounds, and
+// adjusts the known prefix.
 func (l *listCollector) keep(from, to int) {
 	length := len(l.cells())
 	from = min(max(from, 0), length)
@@ -144,7 +154,9 @@ func (l *listCollector) keep(from, to int) {
 	l.known = max(min(l.known, to)-from, 0)
 }
 
-// remove applies LREM, if all elements that it removes lie among the known cells at the end where it begins.
+// remove applies LREM to the partly read list; a negative count removes from the tail. It returns false if an unread
+// cell comes before a match, since that cell might match too, or if there are too few matches. A count of 0 removes all
+// matches, and so always fails.
 func (l *listCollector) remove(count int, element []byte) bool {
 	for range max(count, -count) {
 		at := l.find(element, count < 0)
@@ -154,6 +166,7 @@ func (l *listCollector) remove(count int, element []byte) bool {
 		if at < l.known {
 			l.known--
 		}
+		// Shift the shorter side.
 		if cells := l.cells(); at < len(cells)/2 {
 			copy(cells[1:], cells[:at])
 			l.head++
@@ -164,7 +177,8 @@ func (l *listCollector) remove(count int, element []byte) bool {
 	return count != 0
 }
 
-// find returns the index of the first or last cell with an element, or -1 if an unknown cell comes before it.
+// find returns the index of the first cell that equals element, or of the last one if last is set. It returns -1 if
+// there is none, or if the search meets an unread cell first, which might hold the element.
 func (l *listCollector) find(element []byte, last bool) int {
 	order := slices.All(l.cells())
 	if last {

@@ -30,6 +30,9 @@ type mapElement struct {
 	expires int64
 }
 
+// Next returns the commands for the next page of a hash or set: an HSCAN or SSCAN of about n elements, unless the scan
+// is complete. HSCAN returns no expiries, so an HPEXPIRETIME for the fields of the previous page comes first, if the
+// server has field expiry.
 func (m *mapCollector) Next(n int) (commands [][]any) {
 	if len(m.untimed) > 0 {
 		args := []any{"HPEXPIRETIME", m.key, "FIELDS", len(m.untimed)}
@@ -47,6 +50,8 @@ func (m *mapCollector) Next(n int) (commands [][]any) {
 	return append(commands, []any{"HSCAN", m.key, m.cursor, "COUNT", n})
 }
 
+// Take stores the replies to Next: first the expiries of the previous page's fields, then the new page of the hash or
+// set. The collection is complete once the scan has ended and no field's expiry is still to be read.
 func (m *mapCollector) Take(replies []client.Value) (complete bool, err error) {
 	if len(m.untimed) > 0 {
 		if len(replies[0].Elems) != len(m.untimed) {
@@ -56,7 +61,7 @@ func (m *mapCollector) Take(replies []client.Value) (complete bool, err error) {
 			if at.Int == dump.Absent {
 				delete(m.elements, m.untimed[i])
 			} else {
-				m.expire(m.untimed[i], max(at.Int, 0))
+				m.expire(m.untimed[i], max(at.Int, 0)) // -1 means no expiry
 			}
 		}
 		m.untimed, replies = m.untimed[:0], replies[1:]
@@ -81,7 +86,7 @@ func (m *mapCollector) Take(replies []client.Value) (complete bool, err error) {
 	return m.cursor == "" && len(m.untimed) == 0, nil
 }
 
-// scanPage takes apart a reply to HSCAN, SSCAN or ZSCAN. The cursor is "" after the last page.
+// scanPage parses a reply to HSCAN, SSCAN or ZSCAN. The cursor is "" after the last page.
 func scanPage(reply client.Value) (cursor string, words []client.Value, err error) {
 	if len(reply.Elems) != 2 {
 		return "", nil, ErrChanged
@@ -99,6 +104,8 @@ func (m *mapCollector) expire(name string, at int64) {
 	}
 }
 
+// Value returns the assembled set or hash. Times is allocated only if some field expires, because a hash with Times is
+// encoded in a format that older servers lack.
 func (m *mapCollector) Value() *rdb.Value {
 	if m.isSet {
 		v := &rdb.Value{Type: rdb.Set, Elements: make([][]byte, 0, len(m.elements))}
@@ -120,7 +127,9 @@ func (m *mapCollector) Value() *rdb.Value {
 	return v
 }
 
-// Apply relies on the source to replicate a conditional write, such as HSETNX, only if its condition held.
+// Apply applies a replicated command to the partly read hash or set, and returns false if it cannot. args follow the
+// key. It relies on the source to replicate a conditional write, such as HSETNX, only if its condition held. HINCRBY of
+// a field that has not been read yet gives a wrong value, which the scan overwrites later.
 func (m *mapCollector) Apply(name string, args [][]byte) bool {
 	switch name {
 	case "sadd":
@@ -165,7 +174,9 @@ func splitFields(args [][]byte) (options []string, fields [][]byte) {
 	return options, nil
 }
 
-// expireFields applies HPEXPIREAT, or HPERSIST if at is 0.
+// expireFields applies a replicated HPEXPIREAT to the partly read hash, or HPERSIST if at is 0. It evaluates NX, XX, GT
+// and LT for each field, since the condition may have held for only some. It returns false for an unknown option or
+// without fields.
 func (m *mapCollector) expireFields(at int64, args [][]byte) bool {
 	options, fields := splitFields(args)
 	for _, name := range fields {
@@ -191,7 +202,8 @@ func (m *mapCollector) expireFields(at int64, args [][]byte) bool {
 	return len(fields) > 0
 }
 
-// setWithExpiry applies HSETEX.
+// setWithExpiry applies a replicated HSETEX to the partly read hash. It ignores conditions such as FNX, because the
+// source replicates the command only if they held. It returns false for any other option than these, PXAT and KEEPTTL.
 func (m *mapCollector) setWithExpiry(args [][]byte) bool {
 	options, pairs := splitFields(args)
 	at, keep := int64(0), false

@@ -37,6 +37,10 @@ type sortedCollector struct {
 	finishing int // steps since the scan
 }
 
+// Next returns the commands for the next step of reading a sorted set. They begin with ZCARD, which proves
+// completeness, and a ZSCORE for members whose scores are uncertain. During the scan a ZSCAN of about n members
+// follows. After the scan, if commands such as ZPOPMIN have removed unnamed members, both ends of the set are read,
+// twice as far in each step.
 func (s *sortedCollector) Next(n int) [][]any {
 	commands := [][]any{{"ZCARD", s.key}}
 	s.asked = s.asked[:0]
@@ -58,6 +62,9 @@ func (s *sortedCollector) Next(n int) [][]any {
 	return commands
 }
 
+// Take stores the replies to Next, and reports whether the sorted set is complete. If changes are tracked, that
+// requires after the scan that no score is uncertain and that the count equals ZCARD, which proves that no removed
+// member is left. It returns ErrChanged if maxFinishingSteps further reads do not achieve that.
 func (s *sortedCollector) Take(replies []client.Value) (complete bool, err error) {
 	for i, member := range s.asked {
 		if reply := replies[1+i]; reply.IsNull() {
@@ -110,8 +117,9 @@ func (s *sortedCollector) setAll(pairs []client.Value) {
 	}
 }
 
-// replaceEdges replaces both ends of the set by the source's lowest and highest members, each with its score and
-// beginning at its end.
+// replaceEdges drops the members that commands such as ZPOPMIN have removed at the source without naming them. lowest
+// and highest are the source's current ends, from ZRANGE and ZREVRANGE WITHSCORES. Every local member beyond the
+// innermost member of either reply is deleted, and then the members of the replies are stored.
 func (s *sortedCollector) replaceEdges(lowest, highest []client.Value) {
 	if len(lowest) < 2 || len(highest) < 2 {
 		return
@@ -134,6 +142,9 @@ func (s *sortedCollector) Value() *rdb.Value {
 	return v
 }
 
+// Apply applies a replicated command to the partly read sorted set, and returns false for an unknown one. args follow
+// the key. Pops and range removals do not name their members, so they only set surplus: the removed members are found
+// after the scan.
 func (s *sortedCollector) Apply(name string, args [][]byte) bool {
 	switch name {
 	case "zadd":
@@ -155,7 +166,8 @@ func (s *sortedCollector) Apply(name string, args [][]byte) bool {
 // zaddOptions are the options of ZADD that make its effect depend on the previous score.
 type zaddOptions struct{ nx, xx, gt, lt, incr bool }
 
-// add applies ZADD.
+// add applies a replicated ZADD to the partly read sorted set: it parses the options, and updates each member. CH is
+// accepted and ignored, since it affects only the reply.
 func (s *sortedCollector) add(args [][]byte) {
 	var o zaddOptions
 	flags := map[string]*bool{"nx": &o.nx, "xx": &o.xx, "gt": &o.gt, "lt": &o.lt, "incr": &o.incr, "ch": new(bool)}
@@ -174,9 +186,11 @@ func (s *sortedCollector) add(args [][]byte) {
 	}
 }
 
-// update applies ZADD to one member.
+// update applies ZADD or ZINCRBY to one member of the partly read sorted set. With any option the result depends on the
+// previous score. If that is not known for sure, the member is marked uncertain and read again later.
 func (s *sortedCollector) update(member string, score float64, o zaddOptions) {
 	before, exists := s.scores[member]
+	// A stored member may have been popped (surplus), and a missing one may not have been scanned yet.
 	if o != (zaddOptions{}) && (s.uncertain[member] || exists && s.surplus || !exists && s.cursor != "") {
 		s.uncertain[member] = true
 		return

@@ -25,6 +25,8 @@ type streamCollector struct {
 	finishing int // steps since the last page
 }
 
+// Next returns an XRANGE for the next n entries of the stream. Once a page has reached the end, XINFO STREAM FULL
+// precedes it, so that the consumer groups are read together with the last entries.
 func (s *streamCollector) Next(n int) [][]any {
 	from := "-"
 	if entries := s.stream.Entries; len(entries) > 0 {
@@ -38,7 +40,9 @@ func (s *streamCollector) Next(n int) [][]any {
 	return [][]any{{"XINFO", "STREAM", s.key, "FULL", "COUNT", s.described}, page}
 }
 
-// Apply only needs XDEL. If another command deletes entries between others, the stream's length reveals that.
+// Apply records the ids that a replicated XDEL has deleted, and accepts all other commands: later pages return new
+// entries, and the final XINFO shows trimming and consumer groups. If another command deletes entries in the middle,
+// the stream's length reveals that.
 func (s *streamCollector) Apply(name string, args [][]byte) bool {
 	if name != "xdel" {
 		return true
@@ -52,6 +56,9 @@ func (s *streamCollector) Apply(name string, args [][]byte) bool {
 	return true
 }
 
+// Take appends a page of entries, and reports whether the stream is complete. A short page marks the end of the
+// entries. Further steps then read XINFO STREAM FULL: first with COUNT 1 to learn how many entries are pending, and
+// then, if necessary, with a COUNT that covers them all. It returns ErrChanged after maxFinishingSteps.
 func (s *streamCollector) Take(replies []client.Value) (complete bool, err error) {
 	page := replies[len(replies)-1].Elems
 	for _, reply := range page {
@@ -81,7 +88,9 @@ func (s *streamCollector) Take(replies []client.Value) (complete bool, err error
 	return true, s.finish(replies[0])
 }
 
-// takeGroups takes the groups from XINFO. It returns the highest number of pending entries of a consumer.
+// takeGroups replaces the stream's consumer groups by those in a reply to XINFO STREAM FULL. That command truncates
+// each list of pending entries at its COUNT. So takeGroups returns the length of the longest list that it needs, and
+// the caller reads again if COUNT was lower.
 func (s *streamCollector) takeGroups(groups []client.Value) (most int) {
 	s.stream.Groups = nil
 	for _, group := range groups {
@@ -102,6 +111,7 @@ func (s *streamCollector) takeGroups(groups []client.Value) (most int) {
 			most = max(most, int(remote.Field(consumer, "pel-count").Int))
 			g.Consumers = append(g.Consumers, c)
 		}
+		// Entries released by XNACK have no consumer, and appear only in the group's own list.
 		if remote.Field(group, "nacked-count").Int > 0 {
 			most, g.Released = max(most, int(remote.Field(group, "pel-count").Int)), releasedOf(group)
 		}
@@ -120,7 +130,9 @@ func releasedOf(group client.Value) (released []rdb.Pending) {
 	return released
 }
 
-// finish keeps the entries that the stream has according to XINFO. It returns ErrChanged if they do not match that.
+// finish completes a stream that was read in pages, from the final reply to XINFO STREAM FULL. It copies the stream's
+// metadata, and drops the entries that were trimmed or deleted since their page was read. It returns ErrChanged if the
+// length or the first entry then disagrees with XINFO, which means that a change was missed.
 func (s *streamCollector) finish(info client.Value) error {
 	stream, length := &s.stream, remote.Field(info, "length").Int
 	stream.LastID = parseID(remote.Field(info, "last-generated-id").Text())

@@ -19,7 +19,7 @@ type Conn struct {
 	database int
 }
 
-// Select selects a database.
+// Select selects a database, unless the connection has it selected already.
 func (c *Conn) Select(ctx context.Context, database int) error {
 	if c.database == database {
 		return nil
@@ -38,7 +38,7 @@ type Result struct {
 }
 
 // Pipeline sends commands together and returns a result for each. The error is that of the connection. With asking,
-// ASKING precedes each command, as a master requires for a slot that it is importing.
+// ASKING precedes each command, as a Redis Cluster master requires for a slot that it is importing.
 func (c *Conn) Pipeline(ctx context.Context, asking bool, commands ...[]any) ([]Result, error) {
 	for _, args := range commands {
 		if asking {
@@ -82,7 +82,8 @@ func FirstError(results []Result) error {
 	return nil
 }
 
-// Field returns a field of a reply such as that of XINFO.
+// Field returns the value for name in a reply of alternating names and values, such as that of XINFO, or the zero
+// Value.
 func Field(reply client.Value, name string) client.Value {
 	for i := 0; i+1 < len(reply.Elems); i += 2 {
 		if reply.Elems[i].Text() == name {
@@ -130,8 +131,9 @@ func Scan(ctx context.Context, do Executor, command []any, count int, visit func
 	}
 }
 
-// DumpFunctions returns the reply to FUNCTION DUMP, or nil if the server has no libraries or does not show them. If it
-// may have some that the user must not read, it calls onNote with a warning.
+// DumpFunctions returns the server's function libraries as the payload of FUNCTION DUMP, or nil if it has none or
+// rejects the command. A rejection is no error, since servers before Redis 7.0 have no functions. If a newer server may
+// have libraries, it calls onNote with a warning that they are left out.
 func (c *Conn) DumpFunctions(ctx context.Context, onNote func(string)) ([]byte, error) {
 	reply, err := c.Do(ctx, "FUNCTION", "DUMP")
 	if refused, ok := errors.AsType[*client.ReplyError](err); ok {
@@ -145,7 +147,7 @@ func (c *Conn) DumpFunctions(ctx context.Context, onNote func(string)) ([]byte, 
 		return nil, fmt.Errorf("read the functions: %w", err)
 	}
 	payload := []byte(reply.Text())
-	if len(payload) <= len(rdb.SealFunctions(nil)) {
+	if len(payload) <= len(rdb.SealFunctions(nil)) { // the size of a payload without libraries
 		return nil, nil
 	}
 	return payload, nil
@@ -160,7 +162,8 @@ type Pool struct {
 // NewPool returns a pool that keeps up to size idle connections.
 func NewPool(s Server, size int) *Pool { return &Pool{s, make(chan *Conn, size)} }
 
-// Run executes commands in one pipeline, and returns a result for each.
+// Run executes commands in one pipeline on an idle or new connection, with a database selected, and returns a result
+// for each. If the commands cannot be sent, every result has that error.
 func (p *Pool) Run(ctx context.Context, database int, commands ...[]any) (results []Result) {
 	var conn *Conn
 	var err error
@@ -181,6 +184,7 @@ func (p *Pool) Run(ctx context.Context, database int, commands ...[]any) (result
 	return results
 }
 
+// release returns a connection to the pool, or closes it if it is broken or the pool is full.
 func (p *Pool) release(conn *Conn) {
 	if conn.Err() == nil {
 		select {

@@ -38,7 +38,8 @@ type Peer struct {
 	Err  error // why there is no info
 }
 
-// Inspect reads the INFO of servers, all at once.
+// Inspect reads the INFO of the servers at addrs in parallel, with the credentials of s, and returns a result for each
+// in order. All share one NodeTimeout, so that unreachable servers do not delay a failover check for long.
 func (s *Server) Inspect(ctx context.Context, addrs []string) []Peer {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
@@ -54,7 +55,8 @@ func (s *Server) Inspect(ctx context.Context, addrs []string) []Peer {
 	return peers
 }
 
-// ParseInfo parses a reply to INFO.
+// ParseInfo parses a reply to INFO into its fields. For a KataKV node it moves run_id to node_run_id, and sets run_id
+// to a constant. Callers discard their SCAN cursors when run_id changes, but a cluster's cursors are valid at any node.
 func ParseInfo(text string) Info {
 	info := Info{}
 	for line := range strings.Lines(text) {
@@ -62,7 +64,7 @@ func ParseInfo(text string) Info {
 			info[name] = value
 		}
 	}
-	if info.IsKataKV() { // cursors of SCAN hold at any node
+	if info.IsKataKV() {
 		info["node_run_id"], info["run_id"] = info["run_id"], "katakv"
 	}
 	return info
@@ -77,7 +79,8 @@ func (i Info) Number(name string) int64 {
 // IsKataKV reports whether the server is a KataKV node.
 func (i Info) IsKataKV() bool { return i["katakv_version"] != "" }
 
-// Incarnation changes whenever a server may have got other data: by a restart, or by a time as a replica.
+// Incarnation returns an id that changes whenever a server's data may have been replaced: by a restart, or by a period
+// as a replica.
 func (i Info) Incarnation() string {
 	return i["run_id"] + i["node_run_id"] + "/" + i.PreviousHistory()
 }

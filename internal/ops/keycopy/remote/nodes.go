@@ -32,7 +32,9 @@ func (s *Server) ClusterIDs(ctx context.Context) (ids []string) {
 	return ids
 }
 
-// dial connects to the nodes in turn.
+// dial connects to a node of the cluster. It tries each address at most once, in round-robin order across calls, and
+// returns the last error if all fail. With Strong set it selects strong reads, because a stale read could miss a change
+// that the CDC feed has already reported.
 func (n *Nodes) dial(ctx context.Context, options client.Options) (conn *client.Conn, err error) {
 	for range n.addrs {
 		addr := n.addrs[n.next.Add(1)%uint64(len(n.addrs))]

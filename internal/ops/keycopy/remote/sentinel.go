@@ -42,7 +42,8 @@ func parseSentinels(rest string) (s Server, err error) {
 	wrong := errors.New("invalid Sentinel URL: write redis+sentinel://HOST:PORT,HOST:PORT/NAME[/DATABASE]")
 	end := strings.IndexAny(rest+"/", "/?#")
 	start := strings.LastIndexByte(rest[:end], '@') + 1
-	u, err := url.Parse("redis://" + rest[:start] + "sentinels" + rest[end:]) // it rejects lists of hosts
+	// url.Parse rejects a list of hosts, so a placeholder replaces the list, which is parsed below.
+	u, err := url.Parse("redis://" + rest[:start] + "sentinels" + rest[end:])
 	if err != nil {
 		return s, wrong // the error of url.Parse repeats the password
 	}
@@ -98,7 +99,8 @@ func (v *SentinelView) Merge(other SentinelView) {
 	v.FailingOver = v.FailingOver || other.FailingOver
 }
 
-// AskSentinels asks all sentinels, since any one may have missed a failover. It fails if none answers.
+// AskSentinels queries all sentinels in parallel for the master and its replicas, and merges their answers. It needs
+// all, since any one may have missed a failover; the newest configuration epoch wins. It fails only if none answers.
 func (s *Server) AskSentinels(ctx context.Context, sentinels *Sentinels) (view SentinelView, err error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
@@ -122,7 +124,7 @@ func (s *Server) AskSentinels(ctx context.Context, sentinels *Sentinels) (view S
 	switch {
 	case !refused:
 		return view, fmt.Errorf("ask the sentinels for master %q: %w", sentinels.Name, err)
-	case IsDenied(reply): // not wrapped: it would be taken for a refusal by the master
+	case IsDenied(reply): // not wrapped: callers would mistake it for a denial by the master
 		return view, fmt.Errorf("%w: %s", ErrSentinelAccess, reply.Text)
 	}
 	return view, fmt.Errorf("ask the sentinels for master %q: %s", sentinels.Name, reply.Text)
@@ -131,6 +133,8 @@ func (s *Server) AskSentinels(ctx context.Context, sentinels *Sentinels) (view S
 // ErrSentinelAccess reports that the sentinels need other credentials.
 var ErrSentinelAccess = errors.New("the sentinels deny access")
 
+// askSentinel queries one sentinel about the master called name: its address, configuration epoch and replicas, and
+// whether a failover is in progress.
 func askSentinel(ctx context.Context, sentinel *Server, name string) (view SentinelView, err error) {
 	conn, err := sentinel.Dial(ctx)
 	if err != nil {
@@ -168,8 +172,11 @@ func fieldsOf(reply client.Value) Info {
 	return fields
 }
 
-// DiscoverSentinels listens to the announcements on a master that was named by its address. It returns the sentinels
-// and what they have announced, or nil if there are none or the master does not allow listening.
+// DiscoverSentinels finds the sentinels that monitor a master which the user named by its address, so that a cutover
+// can check for a failover. Each sentinel subscribes to the master's hello channel and announces itself there. So the
+// subscriber count says how many announcements to wait for, up to helloTimeout.
+//
+// It returns the sentinels and their merged view, or nil if there are none or the master forbids subscribing.
 func (s *Server) DiscoverSentinels(ctx context.Context) (found *Sentinels, view SentinelView, err error) {
 	conn, err := s.Dial(ctx)
 	if err != nil {
@@ -202,8 +209,9 @@ func (s *Server) DiscoverSentinels(ctx context.Context) (found *Sentinels, view 
 	return found, view, nil
 }
 
-// parseHello reads an announcement: the sentinel's host, port, id and epoch, then the master's name, host, port and
-// epoch.
+// parseHello parses a message on Sentinel's hello channel, and returns the sentinel's address, the master's name, and
+// the master's address and epoch. The message has eight fields: the sentinel's host, port, id and epoch, then the
+// master's name, host, port and epoch.
 func parseHello(message resp.Value) (sentinel, name string, view SentinelView, ok bool) {
 	if len(message.Elems) != 3 {
 		return "", "", view, false

@@ -20,7 +20,7 @@ import (
 const (
 	// LastDatabase is the highest number of a cluster's databases.
 	LastDatabase = 15
-	// silence is longer than a master is silent: it sends a PING every ten seconds.
+	// silence is how long a stream of changes may be idle. A Redis master sends a PING every ten seconds.
 	silence = time.Minute
 	// defaultRedisPort is used where a URL names none.
 	defaultRedisPort = "6379"
@@ -93,12 +93,13 @@ func ParseURL(text string) (Server, error) {
 	return s, nil
 }
 
-// At returns another server with the same credentials. Connections to it are not checked.
+// At returns the server at another address with the same credentials. Connections to it bypass Admit.
 func (s *Server) At(addr string) Server {
 	return Server{Addr: addr, User: s.User, Password: s.Password, TLS: s.TLS, Database: s.Database}
 }
 
-// Dial connects to the server, with database 0 selected.
+// Dial opens an authenticated connection to the server, or to any node of a KataKV cluster, with database 0 selected.
+// If Admit is set, the connection must pass that check, which a copy uses to verify the source's identity.
 func (s *Server) Dial(ctx context.Context) (conn *Conn, err error) {
 	conn = &Conn{}
 	options := client.Options{Timeout: sourceTimeout, TLS: s.TLS, User: s.User, Password: s.Password}
@@ -129,7 +130,7 @@ func (s *Server) Do(ctx context.Context, args ...any) (client.Value, error) {
 	return conn.Do(ctx, args...)
 }
 
-// AuthCommand returns the command that signs in.
+// AuthCommand returns the AUTH command for the server's credentials.
 func (s *Server) AuthCommand() []string {
 	if s.User == "" {
 		return []string{"AUTH", s.Password}
@@ -142,13 +143,15 @@ func (s *Server) Includes(database int) bool {
 	return s.Database == AllDatabases || s.Database == database
 }
 
-// DialStream connects for a stream of changes or messages, without authenticating.
+// DialStream opens a raw, unauthenticated connection for replication or a subscription. Its reads time out when the
+// server is idle for too long. The Admit check needs a client connection, so it runs on a second, temporary one.
 func (s *Server) DialStream(ctx context.Context) (net.Conn, error) {
 	conn, err := s.openPlain(ctx)
 	if err != nil {
 		return nil, err
 	}
-	checked, err := s.Dial(ctx) // second: if the server is replaced in between, conn is broken
+	// The check comes second: if the server is replaced in between, conn is broken rather than unchecked.
+	checked, err := s.Dial(ctx)
 	if err != nil {
 		_ = conn.Close()
 		return nil, err
@@ -157,6 +160,8 @@ func (s *Server) DialStream(ctx context.Context) (net.Conn, error) {
 	return IdleTimeoutConn{Conn: conn}, nil
 }
 
+// openPlain opens a raw TCP or Unix socket connection to the server, with TLS if that is configured. It sends no
+// command.
 func (s *Server) openPlain(ctx context.Context) (net.Conn, error) {
 	network := "tcp"
 	if strings.HasPrefix(s.Addr, "/") {
@@ -192,7 +197,9 @@ func (c IdleTimeoutConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// Listen subscribes, and calls receive with each reply and message until that or the connection fails.
+// Listen subscribes to a channel by command, SUBSCRIBE or PSUBSCRIBE, on a new connection. It calls receive with each
+// reply and message, until receive fails, the connection fails, the server sends an error, or ctx ends. receive also
+// gets the connection, so that the caller can send PING on it.
 func (s *Server) Listen(ctx context.Context, command, channel string, receive func(net.Conn, resp.Value) error) error {
 	conn, err := s.DialStream(ctx)
 	if err != nil {

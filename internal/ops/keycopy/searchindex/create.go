@@ -19,7 +19,9 @@ func Check(ix rdb.SearchIndex) error {
 	return err
 }
 
-// canonical returns a definition in a comparable form, without what Redis omits from FT.INFO.
+// canonical validates a search index definition, and returns its FT.CREATE arguments in a normal form for comparing
+// source and target. It clears the options that Redis omits from FT.INFO, and KataKV's TEXT_RULES, so that they never
+// count as a difference.
 func canonical(ix rdb.SearchIndex) ([][]byte, error) {
 	if ix.Unreadable != "" {
 		return nil, errors.New(ix.Unreadable)
@@ -40,8 +42,9 @@ func canonical(ix rdb.SearchIndex) ([][]byte, error) {
 	return parsed.Args(), nil
 }
 
-// Create gives the target an index and its aliases, and returns what it had to leave out. An existing index with
-// another definition is dropped only if replace is set. After an error, the call may be repeated.
+// Create creates a search index and its aliases at the target. What the target rejects or does not support is described
+// in leftOut, and is no error. An existing index with another definition is dropped only if replace is set. After an
+// error, the call may be repeated.
 func Create(ctx context.Context, target remote.Executor, ix Index, replace bool) (leftOut []string, err error) {
 	problem, err := define(ctx, target, &ix.SearchIndex, replace)
 	if err != nil {
@@ -63,7 +66,9 @@ func Create(ctx context.Context, target remote.Executor, ix Index, replace bool)
 	return leftOut, nil
 }
 
-// define creates an index, or returns why not. It adds the aliases of an index that it replaces to ix.
+// define runs FT.CREATE at the target. If that is rejected, it reads the existing index: an equal definition counts as
+// success, and another one is dropped and recreated if replace is set. The aliases of a dropped index are added to ix,
+// for the caller to restore. problem says why the index cannot be created; err is a failure that may be retried.
 func define(ctx context.Context, do remote.Executor, ix *rdb.SearchIndex, replace bool) (problem string, err error) {
 	want, invalid := canonical(*ix)
 	if invalid != nil { // a substitute that the user has created stays
@@ -81,7 +86,8 @@ func define(ctx context.Context, do remote.Executor, ix *rdb.SearchIndex, replac
 	switch have, _ := canonical(old); {
 	case err != nil, slices.EqualFunc(have, want, bytes.Equal):
 		return "", err
-	case old.Unreadable != "" && ix.Args[0] == textRules: // the target has only one version
+	// No such index exists, so the target may have rejected TEXT_RULES, which only KataKV has. Retry without it.
+	case old.Unreadable != "" && ix.Args[0] == textRules:
 		ix.Args = ix.Args[2:]
 		return define(ctx, do, ix, replace)
 	case old.Unreadable != "", old.Name != ix.Name: // there is no such index, or the name is an alias
@@ -93,10 +99,11 @@ func define(ctx context.Context, do remote.Executor, ix *rdb.SearchIndex, replac
 	if _, err := do(ctx, "FT.DROPINDEX", ix.Name); err != nil && !refused(err) {
 		return "", err
 	}
-	return define(ctx, do, ix, false)
+	return define(ctx, do, ix, false) // replace at most once
 }
 
-// Building reports whether the target is still adding existing keys to an index.
+// Building reports whether the target is still adding existing keys to a search index. RediSearch and valkey-search use
+// different fields of FT.INFO for that. An index that the target does not have is not building.
 func Building(ctx context.Context, target remote.Executor, name string) (bool, error) {
 	info, err := target(ctx, "FT.INFO", name)
 	if refused(err) {

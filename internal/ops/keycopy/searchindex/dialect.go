@@ -26,6 +26,8 @@ func CopyDialect(ctx context.Context, source remote.Server, target remote.Execut
 	return nil, err
 }
 
+// readDialect returns the default search query dialect of a server, or "" if it does not report one. valkey-search has
+// only one dialect. Other servers have it in CONFIG GET or, failing that, in FT.CONFIG GET.
 func readDialect(ctx context.Context, server remote.Server) (string, error) {
 	conn, info, err := connect(ctx, server)
 	if err != nil {

@@ -31,7 +31,9 @@ var spellings = map[string]string{
 // properties are those of an index or a field, by their names in FT.CREATE. A flag that is set has the value "1".
 type properties map[string]string
 
-// add reads a list of pairs and flags. valkey-search gives flags a value, and nests the parameters of vectors.
+// add parses a list from FT.INFO, which mixes name-value pairs with flags, into p. RediSearch lists a flag by its name
+// alone, whereas valkey-search follows it with 0 or 1. valkey-search also nests the parameters of vectors, which are
+// flattened here.
 func (p properties) add(list []client.Value) {
 	for len(list) > 0 {
 		name := strings.ToUpper(list[0].Text())
@@ -57,7 +59,9 @@ func (p properties) options(names ...string) (args []string) {
 	return args
 }
 
-// parseInfo derives a definition from a RESP2 reply to FT.INFO.
+// parseInfo reconstructs the FT.CREATE arguments of a search index from a RESP2 reply to FT.INFO of RediSearch,
+// valkey-search or KataKV. Options that cannot be recreated are listed in Lost. If the reply lacks essential parts,
+// Unreadable says so.
 func parseInfo(info client.Value) rdb.SearchIndex {
 	ix := rdb.SearchIndex{Name: remote.Field(info, "index_name").Text()}
 	definition, attributes := remote.Field(info, "index_definition"), remote.Field(info, "attributes")
@@ -68,7 +72,8 @@ func parseInfo(info client.Value) rdb.SearchIndex {
 	p := properties{"LANGUAGE": remote.Field(info, "language").Text()}
 	p.add(definition.Elems)
 	args := p.options("ON")
-	if !remote.Field(info, "pending_merges").IsNull() { // KataKV, whose earlier releases have only the first version
+	// Only KataKV reports pending_merges. Its earlier releases report no text_rules, and have version 1.
+	if !remote.Field(info, "pending_merges").IsNull() {
 		args = append([]string{textRules, cmp.Or(remote.Field(info, "text_rules").Text(), "1")}, args...)
 	}
 	if prefixes := texts(remote.Field(definition, "prefixes")); len(prefixes) > 0 {
@@ -87,7 +92,7 @@ func parseInfo(info client.Value) rdb.SearchIndex {
 	if marks := remote.Field(info, "punctuation"); !marks.IsNull() && marks.Text() != valkeyPunctuation {
 		ix.Lost = append(ix.Lost, "PUNCTUATION")
 	}
-	if size := remote.Field(info, "min_stem_size"); !size.IsNull() && size.Text() != "4" {
+	if size := remote.Field(info, "min_stem_size"); !size.IsNull() && size.Text() != "4" { // 4 is the default
 		ix.Lost = append(ix.Lost, "MINSTEMSIZE")
 	}
 	args = append(args, "SCHEMA")
@@ -104,6 +109,8 @@ func parseInfo(info client.Value) rdb.SearchIndex {
 	return ix
 }
 
+// fieldArgs returns the arguments that declare one field in the SCHEMA of FT.CREATE, from the field's properties in
+// FT.INFO.
 func (p properties) fieldArgs() []string {
 	args := []string{p["IDENTIFIER"]}
 	if p["ATTRIBUTE"] != p["IDENTIFIER"] {

@@ -24,7 +24,9 @@ func (ix Index) String() string {
 	return fmt.Sprintf("search index %.60q in database %d", ix.Name, ix.Database)
 }
 
-// Read returns the indexes in the selected databases of a server, which need not support search.
+// Read returns the search index definitions in the selected databases of a source server. A server without search has
+// none. If FT._LIST is rejected for another reason, such as permissions, the result ends with a nameless, unreadable
+// index that carries the reason for the user.
 func Read(ctx context.Context, server remote.Server) (all []Index, err error) {
 	conn, info, err := connect(ctx, server)
 	if err != nil {
@@ -88,7 +90,9 @@ func List(ctx context.Context, do remote.Executor) (all []rdb.SearchIndex, err e
 	return all, nil
 }
 
-// describe reads one definition. Not all servers can list aliases and synonyms.
+// describe reads the definition and aliases of one search index, and records synonyms as lost. Not all servers have
+// FT.ALIASLIST and FT.SYNDUMP, so a rejection of those is ignored. A rejected FT.INFO gives an index that is marked
+// Unreadable, not an error.
 func describe(ctx context.Context, do remote.Executor, name string) (rdb.SearchIndex, error) {
 	var replies [3]client.Value
 	for i, command := range []string{"FT.INFO", "FT.ALIASLIST", "FT.SYNDUMP"} {
