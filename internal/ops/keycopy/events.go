@@ -24,7 +24,7 @@ const (
 	moduleEvents = "d"
 )
 
-// events is the [follower] that subscribes to a master's keyspace notifications. Redis does not resend missed
+// events is the [changeSource] that subscribes to a master's keyspace notifications. Redis does not resend missed
 // notifications, so all keys are copied again after each broken connection. FLUSHDB, FLUSHALL and SWAPDB send none, and
 // are detected by the master's command statistics.
 type events struct {
@@ -47,7 +47,7 @@ func newEvents(r *run, m *master) *events {
 	return &events{run: r, master: m, moved: make(chan struct{}, 1), flushes: -1}
 }
 
-// follow implements [follower]: it subscribes to the source's keyspace notifications, and resubscribes after
+// follow implements [changeSource]: it subscribes to the source's keyspace notifications, and resubscribes after
 // each error, until the import ends.
 func (e *events) follow(ctx context.Context, started func()) error {
 	if err := e.run.insist(ctx, func() error { return e.checkSetting(ctx) }); err != nil {
@@ -154,7 +154,7 @@ func (e *events) use(conn net.Conn) {
 	signal(e.moved)
 }
 
-// catchUp implements [follower]: it returns once the keys of all earlier keyspace notifications are queued.
+// catchUp implements [changeSource]: it returns once the keys of all earlier keyspace notifications are queued.
 // Notifications have no offsets, so it sends a numbered PING on the subscribed connection as a barrier. The reply
 // arrives after every notification that the source had sent before.
 func (e *events) catchUp(ctx context.Context) error {

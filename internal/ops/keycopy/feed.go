@@ -22,7 +22,7 @@ import (
 // feedPause is the time between two polls for new changes.
 const feedPause = 100 * time.Millisecond
 
-// feed is the [follower] for a KataKV source: it polls the cluster's CDC feed over HTTP, at any node. It polls
+// feed is the [changeSource] for a KataKV source: it polls the cluster's CDC feed over HTTP, at any node. It polls
 // instead of streaming because the end of a response proves that it has caught up.
 type feed struct {
 	run    *run
@@ -57,7 +57,7 @@ func dialImpatiently(ctx context.Context, network, addr string) (net.Conn, error
 
 func (f *feed) finished(Position) {}
 
-// reach implements [follower]. Feed positions cannot be compared with the offset, a key's revision. But the offset
+// reach implements [changeSource]. Feed positions cannot be compared with the offset, a key's revision. But the offset
 // is that of a value that was read before the call, so catching up completely covers it.
 func (f *feed) reach(ctx context.Context, _ int64) (bool, error) {
 	err := f.catchUp(ctx)
@@ -76,7 +76,7 @@ func (f *feed) move(to string) {
 	f.mu.position = Position{History: to}
 }
 
-// follow implements [follower]: it polls the cluster's CDC feed and queues the changes, until ctx ends or
+// follow implements [changeSource]: it polls the cluster's CDC feed and queues the changes, until ctx ends or
 // retries are useless. It calls started after each successful poll.
 func (f *feed) follow(ctx context.Context, started func()) error {
 	defer f.http.CloseIdleConnections()
@@ -91,7 +91,7 @@ func (f *feed) follow(ctx context.Context, started func()) error {
 	}
 }
 
-// catchUp implements [follower]: it queues all changes that the cluster's CDC feed has after the current position.
+// catchUp implements [changeSource]: it queues all changes that the cluster's CDC feed has after the current position.
 // If there is no position yet, or the feed has trimmed it, it starts again at the present position.
 func (f *feed) catchUp(ctx context.Context) error {
 	return f.withNode(ctx, func() error {

@@ -32,7 +32,7 @@ type Position struct {
 	Database int `json:"database,omitempty"`
 }
 
-// replica is the [follower] that attaches to a Redis master as a replica, by PSYNC. It needs no RDB transfer: as
+// replica is the [changeSource] that attaches to a Redis master as a replica, by PSYNC. It needs no RDB transfer: as
 // soon as the master has announced the offset of a full resync, it reconnects and requests the changes after that
 // offset. The first such exchange costs the source a fork, as a new replica does.
 type replica struct {
@@ -76,7 +76,7 @@ func (f *replica) move(to Position) {
 	}
 }
 
-// follow implements [follower]: it receives the source's changes as a replica would, and connects again after each
+// follow implements [changeSource]: it receives the source's changes as a replica would, and connects again after each
 // error, until the import ends.
 func (f *replica) follow(ctx context.Context, started func()) error {
 	defer func() {
@@ -288,7 +288,7 @@ func (f *replica) lookUp(ctx context.Context, database int, args [][]byte) ([]Ke
 	return keys, err
 }
 
-// catchUp implements [follower]: it reads the master's current replication offset, and waits until all changes up
+// catchUp implements [changeSource]: it reads the master's current replication offset, and waits until all changes up
 // to it are queued. If the replication id changes meanwhile, that offset is meaningless, and it starts over.
 func (f *replica) catchUp(ctx context.Context) error {
 	conn, err := f.master.Dial(ctx)
@@ -359,7 +359,7 @@ func (f *replica) reach(ctx context.Context, offset int64) (bool, error) {
 	}
 }
 
-// finished implements [follower]: it records that the target has all changes up to a position, as the offset to
+// finished implements [changeSource]: it records that the target has all changes up to a position, as the offset to
 // acknowledge to the master.
 func (f *replica) finished(at Position) {
 	f.mu.Lock()

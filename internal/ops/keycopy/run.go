@@ -294,7 +294,7 @@ func (r *run) watchMasters(ctx context.Context) error {
 	}
 }
 
-// noChanges is the [follower] of a one-time copy: it reports no changes.
+// noChanges is the [changeSource] of a one-time copy: it reports no changes.
 type noChanges struct{}
 
 func (noChanges) follow(_ context.Context, started func()) error {
