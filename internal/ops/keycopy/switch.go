@@ -132,7 +132,8 @@ func (r *run) checkRefused() error {
 		return nil
 	}
 	var names []string
-	for _, p := range r.problems()[:min(refused, maxNamed)] { // refused keys come first
+	problems := r.problems() // refused keys come first; a worker may have cleared some since they were counted
+	for _, p := range problems[:min(refused, maxNamed, len(problems))] {
 		names = append(names, fmt.Sprintf("%.60q in database %d", p.Key, p.Database))
 	}
 	if refused > maxNamed {
