@@ -185,6 +185,9 @@ const (
 	// instead of to what its commands read. The encoding is unchanged, but an older leader could not apply a
 	// participant that was accepted that way.
 	ParticipantReplyLimit katakv.FeatureLevel = 13
+	// LinearJSONDecode lowers the memory that cjson.decode charges for strings with escapes. An older leader would
+	// exceed the limit when it executes a prepared script again.
+	LinearJSONDecode katakv.FeatureLevel = 13
 	// IndexTransfer lets a replica copy a search index from another replica instead of building it.
 	IndexTransfer katakv.FeatureLevel = 13
 	// IndexAudit adds to a replica's audit checksum whether its search indexes were damaged.

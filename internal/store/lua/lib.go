@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"maps"
 	"math"
 	"slices"
 )
@@ -21,13 +22,16 @@ func Libraries() (globals, stringMethods *Table) {
 	return globals, stringMethods
 }
 
-// Register adds native functions to a table. It inserts them in the order of their names, because the order of
-// insertion affects that of pairs, which must be the same on every node.
-func Register(t *Table, functions map[string]Native) {
-	for _, name := range sortedNames(functions) {
-		t.SetField(name, NewFunction(name, functions[name]))
+// SetFields sets a field of the table for each entry of a map. It inserts them in the order of their names, because the
+// order of insertion affects that of pairs, which must be the same on every node.
+func SetFields[T any](t *Table, fields map[string]T, value func(name string, field T) Value) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		t.SetField(name, value(name, fields[name]))
 	}
 }
+
+// Register adds native functions to a table.
+func Register(t *Table, functions map[string]Native) { SetFields(t, functions, NewFunction) }
 
 // Library creates a table of functions and makes it a global variable.
 func Library(globals *Table, name string, functions map[string]Native) *Table {
@@ -302,7 +306,7 @@ func basePairs(s *State, arguments []Value) []Value {
 }
 
 var ipairsFunction = Value{ref: &Function{name: "ipairs_aux", native: func(s *State, arguments []Value) []Value {
-	i := toInt(arguments[1].num) + 1
+	i := s.IntArgument(arguments, 2, "ipairs") + 1
 	v := s.TableArgument(arguments, 1, "ipairs").Index(i)
 	if v.IsNil() {
 		return nil

@@ -28,18 +28,18 @@ var mathFunctions = map[string]Native{
 
 // addMath adds the functions with one argument and one result, and the constants pi and huge, to Lua's math table.
 func addMath(t *Table) {
-	for name, f := range map[string]func(float64) float64{
+	SetFields(t, map[string]func(float64) float64{
 		"abs": math.Abs, "acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "ceil": math.Ceil,
 		"cos": math.Cos, "cosh": math.Cosh,
 		"exp": math.Exp, "floor": math.Floor, "log": math.Log, "log10": log10, "sin": math.Sin, "sinh": math.Sinh,
 		"sqrt": math.Sqrt, "tan": math.Tan, "tanh": math.Tanh,
 		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad": func(x float64) float64 { return x * (math.Pi / 180) },
-	} {
-		t.SetField(name, NewFunction(name, func(s *State, arguments []Value) []Value {
+	}, func(name string, f func(float64) float64) Value {
+		return NewFunction(name, func(s *State, arguments []Value) []Value {
 			return s.Return(Number(f(s.NumberArgument(arguments, 1, name))))
-		}))
-	}
+		})
+	})
 	t.SetField("pi", Number(math.Pi))
 	t.SetField("huge", Number(math.Inf(1)))
 }

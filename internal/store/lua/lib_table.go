@@ -2,18 +2,8 @@ package lua
 
 import (
 	"math"
-	"slices"
 	"strings"
 )
-
-func sortedNames(functions map[string]Native) []string {
-	names := make([]string, 0, len(functions))
-	for name := range functions {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
 
 // maxChunkName bounds how much of a source its chunk's name repeats.
 const maxChunkName = 63

@@ -93,6 +93,20 @@ func TestLanguage(t *testing.T) {
 	}
 }
 
+func TestIteratorOfIPairsNeedsAnIndex(t *testing.T) {
+	got := run(t, `return ipairs({})({})`, ample)
+	if want := "bad argument #2 to 'ipairs' (number expected, got no value)"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOrderOfMathFunctions(t *testing.T) {
+	const source = `local names = "" for name in pairs(math) do names = names .. name .. " " end return names`
+	if a, b := run(t, source, ample), run(t, source, ample); a != b {
+		t.Errorf("got two orders:\n%s\n%s", a, b)
+	}
+}
+
 // TestBrokenSources leaves out a part of each source: an error has to come of it, wherever it is met, or another script.
 func TestBrokenSources(t *testing.T) {
 	sources := []string{`return (function(a) return (function() return ... end)() end)(1)`, `for i = 1, 2 do local f = function() for x in = end end`}

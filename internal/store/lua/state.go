@@ -97,6 +97,8 @@ type sharedState struct {
 	// Host is what the native functions work for. Settings are values that libraries keep during the run.
 	Host     any
 	Settings map[string]float64
+	// LegacyCosts makes cjson.decode charge the rest of its input for each string with an escape, as older nodes do.
+	LegacyCosts bool
 }
 
 // stackPosition is a position on the stack.

@@ -22,10 +22,7 @@ func AddLibraries(globals *lua.Table) {
 	pack := lua.Library(globals, "cmsgpack", messageFunctions)
 	pack.SetField("_NAME", lua.String("cmsgpack"))
 	pack.SetField("_VERSION", lua.String("lua-cmsgpack 0.4.0"))
-	json := lua.Library(globals, "cjson", jsonModule("").functions())
-	for name, v := range jsonFields {
-		json.SetField(name, v)
-	}
+	addJSONFields(lua.Library(globals, "cjson", jsonModule("").functions()))
 }
 
 // argument returns the n-th argument, or nil if there are fewer; the first one is 1.

@@ -53,9 +53,7 @@ func newJSONModule(s *lua.State, _ []lua.Value) []lua.Value {
 	t := s.NewTable(0, len(functions)+len(jsonFields))
 	s.Alloc(len(functions) * functionBytes)
 	lua.Register(t, functions)
-	for name, v := range jsonFields {
-		t.SetField(name, v)
-	}
+	addJSONFields(t)
 	return s.Return(lua.TableValue(t))
 }
 
@@ -65,6 +63,10 @@ const functionBytes = 200
 // jsonFields are the constants of a module.
 var jsonFields = map[string]lua.Value{
 	"null": lua.MarkValue(Null), "_NAME": lua.Constant("cjson"), "_VERSION": lua.Constant("2.1.0"),
+}
+
+func addJSONFields(module *lua.Table) {
+	lua.SetFields(module, jsonFields, func(_ string, v lua.Value) lua.Value { return v })
 }
 
 // setting returns the value that the script has set, or the default.

@@ -215,11 +215,10 @@ func (d *jsonDecoder) string() jsonToken {
 			}
 			return jsonToken{jsonString, d.state.String(string(append(text, d.text[from:d.at-1]...))), begin}
 		case '\\':
-			if text == nil {
-				// The rest of the input bounds the string's length. The buffer counts toward the script's memory.
+			if text == nil && d.state.LegacyCosts {
 				d.state.Alloc(len(d.text) - begin)
-				text = make([]byte, 0, len(d.text)-begin)
 			}
+			// The buffer is shorter than the input, and the finished string counts toward the script's memory.
 			text = append(text, d.text[from:d.at]...)
 			var problem string
 			if text, problem = d.escape(text); problem != "" {

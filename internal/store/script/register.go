@@ -51,11 +51,9 @@ func newLibraryGlobals() *lua.Table {
 
 // AddConstants adds the constants that both scripts and libraries find in the table redis.
 func AddConstants(redis *lua.Table) {
-	for name, n := range map[string]int{
+	lua.SetFields(redis, map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3, "REDIS_VERSION_NUM": 0x00080800,
-	} {
-		redis.SetField(name, lua.Int(n))
-	}
+	}, func(_ string, n int) lua.Value { return lua.Int(n) })
 	redis.SetField("REDIS_VERSION", lua.String(RedisVersion))
 }
 

@@ -280,6 +280,33 @@ func TestScriptHasNoEffectWhenItFails(t *testing.T) {
 	}
 }
 
+// evalText runs a script without keys, and shows its reply.
+func evalText(t *testing.T, source string) string {
+	t.Helper()
+	op := command.New("eval", commandtest.List(source, "0")...)
+	return commandtest.Show(new(commandtest.NewStore(t).Run(&op)))
+}
+
+// TestManyEscapedStrings decodes 170 KB of URLs, whose slashes cjson.encode escapes.
+func TestManyEscapedStrings(t *testing.T) {
+	got := evalText(t, `local t = {} for i = 1, 5000 do t[i] = 'https://example.com/items/' .. i end
+		return #cjson.decode(cjson.encode(t))`)
+	if want := evalText(t, "return 5000"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestOrderOfLibraryFields needs the same order in every run, because another leader may execute a script again.
+func TestOrderOfLibraryFields(t *testing.T) {
+	const source = `local names = {} for name in pairs(cjson.new()) do names[#names + 1] = name end return names`
+	want := evalText(t, source)
+	for range 100 {
+		if got := evalText(t, source); got != want {
+			t.Fatalf("got %s, and before that %s", got, want)
+		}
+	}
+}
+
 // TestReadOnlyScriptsPublishNothing has scripts publish that may be sent again, because they only read.
 func TestReadOnlyScriptsPublishNothing(t *testing.T) {
 	const publish, refused = "return redis.pcall('publish', 'news', 'x').err", `"ERR Write commands are not allowed from read-only scripts."`

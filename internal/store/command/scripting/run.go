@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/lua"
 	"github.com/katakv/katakv/internal/store/script"
@@ -119,6 +120,7 @@ func runScript(tx command.Tx, args [][]byte, readOnly bool) command.Reply {
 	if r.attempt == nil {
 		r.attempt, r.random = r.execute, func() uint64 { return r.tx.Random() }
 	}
+	r.state.LegacyCosts = tx.FeatureLevel() < feature.LinearJSONDecode
 	reply := tx.Attempt(r.attempt)
 	r.end()
 	scriptStates.Put(pooled)
