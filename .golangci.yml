@@ -74,7 +74,7 @@ linters:
       - path: ^examples/
         linters: [forbidigo]
       # The owners of real clocks. Real faults take real time.
-      - path: ^(internal/base/clock|internal/lab/failover|internal/lab/localcluster|internal/base/require|internal/lab/faultnet|internal/lab/faultfs|internal/lab/powercut|cmd|client|test|bench)/
+      - path: ^(internal/base/clock|internal/lab/failover|internal/lab/localcluster|internal/base/require|internal/base/redisproc|internal/lab/faultnet|internal/lab/faultfs|internal/lab/powercut|cmd|client|test|bench)/
         linters: [forbidigo]
         text: clocks are read
 

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/katakv/katakv/client"
 )
@@ -44,11 +41,11 @@ func MeasureCaches(ctx context.Context, options CachesOptions) (table string, er
 		return "", err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	redis, stopRedis, err := startCacheRedis(ctx, dir)
+	redis, err := startRedis(ctx, "redis-server", "", dir, noCluster, 0)
 	if err != nil {
 		return "", err
 	}
-	defer stopRedis()
+	defer redis.stop()
 	katakv, err := startKataKV(ctx, options.Binary, dir)
 	if err != nil {
 		return "", err
@@ -57,7 +54,7 @@ func MeasureCaches(ctx context.Context, options CachesOptions) (table string, er
 	var b strings.Builder
 	b.WriteString("| policy | system | hits | keys |\n| --- | --- | --- | --- |\n")
 	for _, policy := range cachePolicies {
-		for _, system := range []struct{ name, addr string }{{"Redis", redis}, {"KataKV", katakv.plain[0]}} {
+		for _, system := range []struct{ name, addr string }{{"Redis", redis.addrs[0]}, {"KataKV", katakv.plain[0]}} {
 			r, err := options.measure(ctx, system.addr, policy)
 			if err != nil {
 				return "", fmt.Errorf("%s with %s: %w", system.name, policy, err)
@@ -66,30 +63,6 @@ func MeasureCaches(ctx context.Context, options CachesOptions) (table string, er
 		}
 	}
 	return b.String(), nil
-}
-
-// startCacheRedis starts a single Redis without files.
-func startCacheRedis(ctx context.Context, dir string) (addr string, stop func(), err error) {
-	server, err := exec.LookPath("redis-server")
-	if err != nil {
-		return "", nil, ErrNoRedis
-	}
-	ports, err := freePorts(1)
-	if err != nil {
-		return "", nil, err
-	}
-	p, err := start(exec.Command(server, "--port", fmt.Sprint(ports[0]), "--bind", "127.0.0.1", "--dir", dir,
-		"--save", "", "--daemonize", "no", "--logfile", filepath.Join(dir, "redis.log")))
-	if err != nil {
-		return "", nil, err
-	}
-	addr = fmt.Sprintf("127.0.0.1:%d", ports[0])
-	err = until(ctx, 20*time.Second, func() error { return redisSays(ctx, addr, []any{"PING"}, "PONG") })
-	if err != nil {
-		p.stop()
-		return "", nil, fmt.Errorf("start Redis: %w", err)
-	}
-	return addr, p.stop, nil
 }
 
 // measure empties a server, and uses it as a cache. Every server gets the same requests.

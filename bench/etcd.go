@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/katakv/katakv/internal/base/freeport"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
 
@@ -28,7 +29,7 @@ type Etcd struct{ Server, Loader string }
 
 // startEtcd starts three members with the settings that etcd has by default, apart from room: they sync every write.
 func startEtcd(ctx context.Context, binaries Etcd, dir string) (*system, error) {
-	ports, err := freePorts(2 * etcdMembers)
+	ports, err := freeport.Reserve(2 * etcdMembers)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/katakv/katakv/internal/base/freeport"
 )
 
 // postgres is a server, with a connection for each worker. Its pids are those of the connections' backends.
@@ -29,7 +31,7 @@ func (r *searchRun) startPostgres(ctx context.Context) (*postgres, error) {
 	if err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(1)
+	ports, err := freeport.Reserve(1)
 	if err != nil {
 		return nil, err
 	}

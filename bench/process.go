@@ -3,9 +3,7 @@ package bench
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,41 +49,6 @@ func (p *process) stop() {
 		<-p.done
 	}
 }
-
-// freePorts returns ports of loopback that nobody listens on now, each with its bus port 10000 above free too.
-func freePorts(n int) ([]int, error) {
-	var ports []int
-	var held []net.Listener
-	defer func() {
-		for _, listener := range held {
-			_ = listener.Close()
-		}
-	}()
-	for attempt := 0; len(ports) < n; attempt++ {
-		if attempt > 100*n {
-			return nil, errors.New("find free ports: too many attempts")
-		}
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, fmt.Errorf("find free ports: %w", err)
-		}
-		held = append(held, listener)
-		port := listener.Addr().(*net.TCPAddr).Port
-		if port+busOffset > 65535 {
-			continue
-		}
-		bus, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+busOffset))
-		if err != nil {
-			continue
-		}
-		held = append(held, bus)
-		ports = append(ports, port)
-	}
-	return ports, nil
-}
-
-// busOffset is the distance of Redis' cluster bus from the client port.
-const busOffset = 10000
 
 // until polls check until it returns nil, for at most limit; then its last error is returned.
 func until(ctx context.Context, limit time.Duration, check func() error) error {

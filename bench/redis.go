@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/katakv/katakv/client"
+	"github.com/katakv/katakv/internal/base/freeport"
+	"github.com/katakv/katakv/internal/base/redisproc"
 	"github.com/katakv/katakv/internal/lab/bench"
 )
 
@@ -41,74 +43,68 @@ type system struct {
 	exchange func(ctx context.Context, worker int, operations []bench.Operation) error
 }
 
-// startRedis starts masters * (1 + replicas) processes of a server and makes them a cluster. fsync is when they sync their files.
-func startRedis(ctx context.Context, server, fsync, dir string, masters, replicas int) (*system, error) {
-	server, err := exec.LookPath(server)
+// startRedis starts masters * (1 + replicas) processes of a server and makes them a cluster. fsync is when they sync their AOF; if it
+// is empty, they have none.
+func startRedis(ctx context.Context, program, fsync, dir string, masters, replicas int) (_ *system, err error) {
+	program, err = exec.LookPath(program)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoRedis, err)
 	}
-	cli, err := exec.LookPath("redis-cli")
-	if err != nil {
-		return nil, ErrNoRedis
-	}
 	count := max(masters, 1) * (1 + replicas)
-	ports, err := freePorts(count)
+	ports, err := freeport.Reserve(2 * count) // for clients, and for the cluster bus
 	if err != nil {
 		return nil, err
 	}
 	s := &system{dir: dir, standalone: masters == noCluster}
-	clustered := "yes"
-	if s.standalone {
-		clustered = "no"
-	}
 	if fsync == "always" {
 		s.wait = 1
 	}
-	var processes []*process
+	var servers []*redisproc.Server
 	s.stop = func() {
-		for _, p := range processes {
-			p.stop()
+		for _, server := range servers {
+			server.Stop(stopTimeout)
 		}
 	}
-	for _, port := range ports {
-		home := filepath.Join(dir, fmt.Sprint(port))
-		if err := os.MkdirAll(home, 0o755); err != nil {
-			s.stop()
-			return nil, fmt.Errorf("make a directory for Redis: %w", err)
-		}
-		p, err := start(exec.Command(server, "--port", fmt.Sprint(port), "--bind", "127.0.0.1", "--dir", home,
-			"--cluster-enabled", clustered, "--cluster-config-file", "nodes.conf", "--appendonly", "yes",
-			"--appendfsync", fsync, "--save", "", "--repl-diskless-sync-delay", "0", "--daemonize", "no", "--logfile", filepath.Join(home, "log")))
+	defer func() {
 		if err != nil {
 			s.stop()
+		}
+	}()
+	for i, port := range ports[:count] {
+		home := filepath.Join(dir, fmt.Sprint(port))
+		if err := os.MkdirAll(home, 0o755); err != nil {
+			return nil, fmt.Errorf("make a directory for Redis: %w", err)
+		}
+		args := []string{"--repl-diskless-sync-delay", "0"}
+		if fsync != "" {
+			args = append(args, "--appendonly", "yes", "--appendfsync", fsync)
+		}
+		if !s.standalone {
+			args = append(args, "--cluster-enabled", "yes", "--cluster-port", fmt.Sprint(ports[count+i]))
+		}
+		server, err := redisproc.Start(ctx, program, home, fmt.Sprint(port), args...)
+		if err != nil {
 			return nil, err
 		}
-		processes = append(processes, p)
-		s.addrs = append(s.addrs, fmt.Sprintf("127.0.0.1:%d", port))
-		s.pids = append(s.pids, p.pid())
+		servers, s.addrs, s.pids = append(servers, server), append(s.addrs, server.Addr), append(s.pids, server.Process.Pid)
 	}
 	if s.standalone {
 		err = formReplication(ctx, s.addrs)
 		s.addrs = s.addrs[:1]
 	} else {
-		err = formRedisCluster(ctx, cli, s.addrs, replicas)
+		err = formRedisCluster(ctx, s.addrs, replicas)
 	}
 	if err != nil {
-		err = fmt.Errorf("%w; the end of a server's log: %s", err, tailOf(filepath.Join(dir, fmt.Sprint(ports[0]), "log")))
-		s.stop()
-		return nil, err
+		return nil, fmt.Errorf("%w; the first server's log: %s", err, servers[0].Log())
 	}
 	return s, nil
 }
 
 // formRedisCluster joins the servers and waits until all agree and every replica is in sync.
-func formRedisCluster(ctx context.Context, cli string, addrs []string, replicas int) error {
-	for _, addr := range addrs {
-		if err := until(ctx, 20*time.Second, func() error {
-			return redisSays(ctx, addr, []any{"PING"}, "PONG")
-		}); err != nil {
-			return fmt.Errorf("start Redis: %w", err)
-		}
+func formRedisCluster(ctx context.Context, addrs []string, replicas int) error {
+	cli, err := exec.LookPath("redis-cli")
+	if err != nil {
+		return ErrNoRedis
 	}
 	args := append([]string{"--cluster", "create"}, addrs...)
 	args = append(args, "--cluster-replicas", fmt.Sprint(replicas), "--cluster-yes")

@@ -123,15 +123,12 @@ func (r *searchRun) startVectorSet(ctx context.Context, data images) (*searchNod
 	if err != nil {
 		return nil, err
 	}
-	s, err := startRedis(ctx, r.Redis, "no", dir, noCluster, 0)
+	s, err := startRedis(ctx, r.Redis, "", dir, noCluster, 0)
 	if err != nil {
 		return nil, err
 	}
 	redis, err := r.connect(ctx, s, s.addrs[0], searchClients)
 	if err != nil {
-		return nil, err
-	}
-	if _, err := redis.do(ctx, "CONFIG SET appendonly no"); err != nil {
 		return nil, err
 	}
 	return redis, r.timeLoad("Redis VADD, in memory", s, func() error {

@@ -29,7 +29,8 @@ var (
 	benchRounds = flag.Int("rounds", 3, "how often TestCommandBenchmark measures each row")
 )
 
-const redisBenchmark = "../../.bin/servers/redis/bin/redis-benchmark"
+// baselineDir has the programs of Redis 8.8, the baseline of all benchmarks.
+const baselineDir = "../../.bin/servers/redis/bin/"
 
 // commandRow is one run of redis-benchmark with 50 connections.
 type commandRow struct {
@@ -248,7 +249,7 @@ func (r *commandRow) measure(t *testing.T, to target) sample {
 
 // runRedisBenchmark returns the requests per second. The program exits with an error at the first error reply.
 func runRedisBenchmark(t *testing.T, to target, args string) float64 {
-	cmd := exec.Command(redisBenchmark, strings.Fields("--csv -u redis://"+to.plain[0]+" "+args)...)
+	cmd := exec.Command(baselineDir+"redis-benchmark", strings.Fields("--csv -u redis://"+to.plain[0]+" "+args)...)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
 	if err != nil {

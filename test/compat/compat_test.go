@@ -166,12 +166,12 @@ func startProcess(t *testing.T, cmd *exec.Cmd) {
 // redisTarget starts three Redis masters as a cluster, and one Redis without.
 func redisTarget(t *testing.T) target {
 	t.Helper()
-	server, cli := tool(t, "redis-server"), tool(t, "redis-cli")
+	cli := tool(t, "redis-cli")
 	to := target{masters: 3, redis: true}
 	for range 3 {
-		to.cluster = append(to.cluster, startRedis(t, server, "--cluster-enabled", "yes", "--cluster-port", require.FreePort(t)))
+		to.cluster = append(to.cluster, require.Redis(t, "--cluster-enabled", "yes", "--cluster-port", require.FreePort(t)))
 	}
-	to.plain = []string{startRedis(t, server)}
+	to.plain = []string{require.Redis(t)}
 	args := append(append([]string{"--cluster", "create"}, to.cluster...), "--cluster-yes")
 	if out, err := exec.Command(cli, args...).CombinedOutput(); err != nil {
 		t.Fatalf("create the Redis cluster: %v\n%s", err, out)
@@ -183,18 +183,6 @@ func redisTarget(t *testing.T) target {
 		})
 	}
 	return to
-}
-
-// startRedis starts one process, and returns its address.
-func startRedis(t *testing.T, server string, args ...string) string {
-	t.Helper()
-	port := require.FreePort(t)
-	startProcess(t, exec.Command(server, append([]string{
-		"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", "", "--logfile", "log",
-	}, args...)...))
-	addr := "127.0.0.1:" + port
-	waitFor(t, addr, func(client *redis.Client) bool { return client.Ping(t.Context()).Err() == nil })
-	return addr
 }
 
 func waitFor(t *testing.T, addr string, ready func(*redis.Client) bool) {

@@ -1,21 +1,24 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/katakv/katakv/internal/base/require"
 )
 
 // newerNode is where .ci/install puts Node.js if the system has none, or one that is too old.
 const newerNode = "../../.bin/nodejs/bin"
 
 // TestMain puts newerNode first in PATH, because npm and the programs that it starts look for node there.
+// All tests of this module are integration tests, so it enables them, or require.Redis would skip.
 func TestMain(m *testing.M) {
 	dir, err := filepath.Abs(newerNode)
-	if err == nil {
-		err = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-	}
+	err = errors.Join(err,
+		os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")), os.Setenv(require.IntegrationEnv, "1"))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

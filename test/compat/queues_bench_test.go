@@ -21,7 +21,7 @@ import (
 var (
 	benchApps      = flag.Bool("bench-apps", false, "run TestQueueBenchmark")
 	benchLibraries = flag.String("libraries", "", "the queue libraries to run, separated by commas (default all)")
-	benchRedis     = flag.Bool("redis", true, "also measure one Redis server with appendfsync always")
+	benchRedis     = flag.Bool("redis", true, "also measure one Redis 8.8 with appendfsync always")
 	benchKill      = flag.Bool("kill", true, "finally kill a node of each cluster, and check that no job is lost")
 	benchDuration  = flag.Duration("duration", 3*time.Second, "how long each combination is measured, in seven turns")
 	benchProfiles  = flag.String("profiles", "", "a directory for the CPU and allocation profiles of each node and combination")
@@ -85,8 +85,7 @@ func TestQueueBenchmark(t *testing.T) {
 	}
 	if *benchRedis {
 		t.Run("Redis", func(t *testing.T) {
-			address := startRedis(t, tool(t, "redis-server"), "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
-			b.run(t, target{redis: true, plain: []string{address}}, []int{0})
+			b.run(t, target{redis: true, plain: startBenchRedis(t, "always", 0).plain}, []int{0})
 		})
 	}
 	for _, nodes := range *benchNodes {

@@ -25,14 +25,14 @@ import (
 var sentinelRounds = flag.Int("sentinel-rounds", 0, "rounds of TestSentinelBenchmark")
 
 // startRedisSentinel starts a sentinel for a master, and returns its address.
-func startRedisSentinel(t *testing.T, master string, downAfter time.Duration) string {
+func startRedisSentinel(t *testing.T, program, master string, downAfter time.Duration) string {
 	address, dir := require.FreeAddr(t), t.TempDir()
 	config := fmt.Sprintf("bind 127.0.0.1\nport %d\ndir %s\nsentinel monitor mymaster 127.0.0.1 %d 2\nsentinel down-after-milliseconds mymaster %d\n"+
 		"sentinel failover-timeout mymaster 5000\n", split(t, address).Port, dir, split(t, master).Port, downAfter.Milliseconds())
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProcess(t, exec.Command(tool(t, "redis-sentinel"), filepath.Join(dir, "conf")))
+	startProcess(t, exec.Command(tool(t, program), filepath.Join(dir, "conf")))
 	return address
 }
 
@@ -61,9 +61,9 @@ func TestSentinelRepliesAsRedis(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	master := startRedis(t, tool(t, "redis-server"))
-	theirs := startRedisSentinel(t, master, time.Hour)
-	startRedisSentinel(t, master, time.Hour)
+	master := require.Redis(t)
+	theirs := startRedisSentinel(t, "redis-sentinel", master, time.Hour)
+	startRedisSentinel(t, "redis-sentinel", master, time.Hour)
 	to, _ := startKatakv(t, "--nodes", "2", "--shards", "1", "--replicas", "1")
 	for _, commands := range []string{
 		"SENTINEL SENTINELS mymaster", "SENTINEL MASTERS", "sentinel master mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster",
@@ -92,7 +92,7 @@ func TestSentinelACLAsRedis(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	theirs := startRedisSentinel(t, startRedis(t, tool(t, "redis-server")), time.Hour)
+	theirs := startRedisSentinel(t, "redis-sentinel", require.Redis(t), time.Hour)
 	waitUntil(t, "Redis's sentinel", func() bool { return converse(theirs, "PING") != "" })
 	to, _ := startKatakv(t, "--nodes", "1", "--shards", "1", "--serve-args", "--sentinel-auth")
 	refusals := regexp.MustCompile(`'sentinel\|\w+'|Unknown command|WRONGPASS`)
@@ -110,11 +110,11 @@ func TestSentinelACLAsRedis(t *testing.T) {
 	}
 }
 
-// redisWithSentinels starts a primary with two replicas, and three sentinels with the timeout of KataKV's failure detector.
+// redisWithSentinels starts a Redis 8.8 primary with two replicas, and three sentinels with the timeout of KataKV's failure detector.
 func redisWithSentinels(t *testing.T) (nodes []*localNode) {
 	args := []string{"--repl-diskless-sync-delay", "0"}
 	for i := range 3 {
-		n := &localNode{Plain: startRedis(t, tool(t, "redis-server"), args...)}
+		n := &localNode{Plain: require.LatestRedis(t, args...)}
 		waitFor(t, n.Plain, func(c *redis.Client) bool {
 			info := c.InfoMap(t.Context())
 			n.PID, _ = strconv.Atoi(info.Item("Server", "process_id"))
@@ -124,7 +124,7 @@ func redisWithSentinels(t *testing.T) (nodes []*localNode) {
 		args = []string{"--replicaof", "127.0.0.1", fmt.Sprint(split(t, nodes[0].Plain).Port)}
 	}
 	for _, n := range nodes {
-		n.Sentinel = startRedisSentinel(t, nodes[0].Plain, 900*time.Millisecond)
+		n.Sentinel = startRedisSentinel(t, baselineDir+"redis-sentinel", nodes[0].Plain, 900*time.Millisecond)
 	}
 	for _, n := range nodes {
 		waitUntil(t, "Redis's sentinels", func() bool { return strings.Contains(converse(n.Sentinel, "INFO"), "slaves=2,sentinels=3") })

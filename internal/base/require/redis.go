@@ -7,20 +7,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/katakv/katakv/internal/base/freeport"
+	"github.com/katakv/katakv/internal/base/redisproc"
 )
-
-// redisTimeout is how long Redis may take to start on a busy machine.
-const redisTimeout = time.Minute
 
 // Redis starts an empty redis-server without persistence on a free port of the loopback interface. It returns the
 // address once the server listens. The server ends with the test. args are added to its command line.
 func Redis(t testing.TB, args ...string) (addr string) {
 	t.Helper()
-	server := Tool(t, "redis-server")
-	return redis(t, server, func(port string) []string { return append([]string{"--port", port}, args...) })
+	return redis(t, Tool(t, "redis-server"), FreePort(t), args)
 }
 
 // LatestRedis is [Redis] with Redis 8.8, the reference for KataKV's commands.
@@ -42,7 +38,7 @@ func installed(t testing.TB, name string, args []string) (addr string) {
 	server := filepath.Join(".bin", "servers", name, "bin", name+"-server")
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if path, err := exec.LookPath(filepath.Join(dir, server)); err == nil {
-			return redis(t, path, func(port string) []string { return append([]string{"--port", port}, args...) })
+			return redis(t, path, FreePort(t), args)
 		}
 	}
 	missing(t, server+" is not installed: run .ci/install")
@@ -52,12 +48,11 @@ func installed(t testing.TB, name string, args []string) (addr string) {
 // RedisTLS is [Redis] with TLS only. The server uses a certificate in PEM files, and asks clients for none.
 func RedisTLS(t testing.TB, cert, key, ca string, args ...string) (addr string) {
 	t.Helper()
-	return redis(t, Tool(t, "redis-server"), func(port string) []string {
-		return append([]string{
-			"--port", "0", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca,
-			"--tls-auth-clients", "no",
-		}, args...)
-	})
+	port := FreePort(t)
+	return redis(t, Tool(t, "redis-server"), port, append([]string{
+		"--port", "0", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", ca,
+		"--tls-auth-clients", "no",
+	}, args...))
 }
 
 // FreePort returns a port of the loopback interface on which nothing listens, and which no other test gets.
@@ -76,33 +71,19 @@ func FreeAddr(t testing.TB) string {
 	return net.JoinHostPort("127.0.0.1", FreePort(t))
 }
 
-// redis starts the program server with the arguments that args returns for a port.
-func redis(t testing.TB, server string, args func(port string) []string) (addr string) {
+// redis runs a server until the test ends.
+func redis(t testing.TB, program, port string, args []string) (addr string) {
 	t.Helper()
-	host, port := "127.0.0.1", FreePort(t)
-	addr = net.JoinHostPort(host, port)
-	dir := t.TempDir()
-	log := filepath.Join(dir, "log")
-	cmd := exec.Command(server, append([]string{
-		"--bind", host, "--dir", dir, "--logfile", log, "--save", "",
-		"--hz", "500", // with the default each blocking command may take up to 100 ms longer
-	}, args(port)...)...)
-	if err := cmd.Start(); err != nil {
+	// With the default hz, each blocking command may take up to 100 ms longer.
+	server, err := redisproc.Start(t.Context(), program, t.TempDir(), port, append([]string{"--hz", "500"}, args...)...)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if text, err := os.ReadFile(log); err == nil && t.Failed() {
-			t.Logf("Redis's log:\n%s", text)
+		server.Stop(0)
+		if t.Failed() {
+			t.Logf("Redis's log:\n%s", server.Log())
 		}
 	})
-	Eventually(t, redisTimeout, func() error {
-		conn, err := net.Dial("tcp", addr)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err
-	})
-	return addr
+	return server.Addr
 }

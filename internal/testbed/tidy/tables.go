@@ -61,6 +61,7 @@ var Packages = map[string]Rule{
 	"internal/base/memnet":        {TestHelp: true},
 	"internal/base/pace":          {Pure: true},
 	"internal/base/panics":        {Goroutines: true},
+	"internal/base/redisproc":     {TestHelp: true, Goroutines: true},
 	"internal/base/requestid":     {Pure: true},
 	"internal/base/require":       {TestHelp: true},
 	"internal/base/resp/resptest": {TestHelp: true, Goroutines: true},
