@@ -142,17 +142,18 @@ bench-commands:
 bench-json:
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestJSONBenchmark . -bench-json -servers 1,3 $(ARGS)
 
-## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with durable Redis; ten minutes. ARGS selects, as in
+## bench-apps: job queue libraries in databases 0 and 1 on three and five nodes, compared with one Redis 8.8; ten minutes. ARGS selects, as in
 ## ARGS='-libraries BullMQ,RQ -nodes 3 -databases 0 -waiting 100 -in-flight 32 -duration 5s -redis=false -kill=false -profiles DIR'
 bench-apps:
 	$(GO) -C test/compat test -count=1 -v -timeout=0 -run TestQueueBenchmark . -bench-apps $(ARGS)
 
-# The benchmarks use the newest Redis and Valkey of conda-forge if micromamba installs them, and otherwise the redis-server in PATH.
-REDIS ?= $(shell ls $(BIN)/peers/redis/bin/redis-server 2>/dev/null)
-VALKEY ?= $(shell ls $(BIN)/peers/valkey/bin/valkey-server 2>/dev/null)
+# The baseline of all benchmarks is Redis 8.8. If micromamba cannot install it, bench/compare uses the redis-server in PATH.
+REDIS ?= $(shell ls $(BIN)/servers/redis/bin/redis-server 2>/dev/null)
+VALKEY ?= $(shell ls $(BIN)/servers/valkey/bin/valkey-server 2>/dev/null)
 PEERS = -katakv bin/katakv -redis '$(REDIS)' -valkey '$(VALKEY)' -rounds 5 -warmup 300ms -duration 1200ms
 peer-servers:
-	-for s in redis valkey; do test -e $(BIN)/peers/$$s/bin/$$s-server || micromamba create -y -q -p $(BIN)/peers/$$s -c conda-forge $$s-server; done
+	-test -e $(BIN)/servers/redis/bin/redis-server || micromamba create -y -q -p $(BIN)/servers/redis -c conda-forge redis-server=8.8
+bench-scale bench-collections bench-caches: export PATH := $(abspath $(BIN))/servers/redis/bin:$(PATH)
 
 ## bench-one-address: only the part of bench-peers that uses one plain port; four minutes
 bench-one-address: build peer-servers
@@ -161,13 +162,12 @@ bench-one-address: build peer-servers
 ## bench-search: search compared with pgvector, Redis 8.8 and SQLite FTS5; six minutes. Needs micromamba and Debian's dataset-fashion-mnist,
 ## dict-gcide and sqlite3. ARGS selects, as in ARGS='-search hnsw,text -fraction 0.1 -builds 1 -baseline OLD_KATAKV'
 PGVECTOR ?= $(BIN)/peers/pgvector
-bench-search: build
+bench-search: build peer-servers
 	-test -e $(PGVECTOR)/bin/postgres || micromamba create -y -q -p $(PGVECTOR) -c conda-forge postgresql pgvector
-	-test -e $(BIN)/servers/redis/bin/redis-server || micromamba create -y -q -p $(BIN)/servers/redis -c conda-forge redis-server=8.8
 	$(GO) run ./bench/compare -search hnsw,exact,text,tag,writes -katakv bin/katakv -postgres $(PGVECTOR)/bin \
 		-redis $(BIN)/servers/redis/bin/redis-server -rounds 5 -warmup 100ms -duration 800ms $(ARGS)
 
-## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel; two minutes
+## bench-sentinel: how soon all sentinels name a new master, compared with Redis Sentinel 8.8; two minutes
 bench-sentinel:
 	$(GO) -C test/compat test -count=1 -v -run TestSentinelBenchmark . -sentinel-rounds 5
 
@@ -175,15 +175,15 @@ bench-sentinel:
 bench-multi-key:
 	$(GO) test -count=1 -v -timeout=0 -run TestMultiKeyBenchmark ./test/e2e -baseline '$(abspath $(BASELINE))' $(ARGS)
 
-## bench-peers: KataKV compared with Redis, Valkey and etcd, through the cluster port and one plain port; ten minutes on a quiet machine
+## bench-peers: KataKV compared with Redis, etcd, and the Valkey that .ci/install installs, through the cluster port and one plain port; ten minutes on a quiet machine
 bench-peers: build peer-servers
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
 	$(GO) -C test/etcd build -trimpath -o $(CURDIR)/bin/etcd-load ./load
-	$(GO) run ./bench/compare -peers $(PEERS) -etcd bin/etcd,bin/etcd-load -svg docs/peers.svg
+	$(GO) run ./bench/compare -peers $(PEERS) -etcd bin/etcd,bin/etcd-load -svg bin/peers.svg
 
 ## bench-scale: KataKV beside durable Redis, with 1 to 3,000 clients and up to ten million keys, for which both may take 7.5 GiB; half an hour, 15 GB of disk
-bench-scale: build
-	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 600ms -duration 1400ms -svg docs/scale.svg
+bench-scale: build peer-servers
+	KATAKV_MEMORY=2560MiB $(GO) run ./bench/compare -scale -katakv bin/katakv -rounds 7 -warmup 600ms -duration 1400ms -svg bin/scale.svg
 
 ## bench-after-load: ten million keys are loaded, and at once read, written, and under a mixed load for ten minutes, second by second; twenty minutes
 bench-after-load: build
@@ -194,11 +194,11 @@ bench-beyond: build
 	$(GO) run ./bench/compare -beyond '$(CGROUP)' -katakv bin/katakv -rounds 9 -warmup 2s -duration 3s
 
 ## bench-collections: hashes, lists, sets, sorted sets, streams and a script beside durable Redis, with 10, 1,000 and 1,000,000 elements; ten minutes
-bench-collections: build
+bench-collections: build peer-servers
 	$(GO) run ./bench/compare -katakv bin/katakv -rounds 3 -warmup 100ms -duration 500ms -collections 10,1000,1000000
 
 ## bench-caches: how often a key is there, in caches of 16 MiB beside Redis with the same limit and policy; two minutes
-bench-caches: build
+bench-caches: build peer-servers
 	$(GO) run ./bench/compare -katakv bin/katakv -caches 16
 
 ## bench-churn: queues, a leaderboard and expiring cache entries on one node, minute by minute; half an hour.
