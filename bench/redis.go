@@ -12,8 +12,8 @@ import (
 
 	"github.com/katakv/katakv/client"
 	"github.com/katakv/katakv/internal/base/freeport"
-	"github.com/katakv/katakv/internal/base/redisproc"
 	"github.com/katakv/katakv/internal/lab/bench"
+	"github.com/katakv/katakv/internal/testbed/redisproc"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/client"
-	"github.com/katakv/katakv/internal/base/memnet"
 	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/base/session"
 	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/testbed/memnet"
 )
 
 const fakeID = katakv.ClusterID(0xfeed)
@@ -151,7 +151,7 @@ func (f *scripted) answer(i int, command string) string {
 	f.mu.Unlock()
 	if script != nil {
 		if answer := script(i, command); answer != "" {
-			f.note(i, command)
+			f.record(i, command)
 			return answer
 		}
 	}
@@ -167,11 +167,11 @@ func (f *scripted) answer(i int, command string) string {
 	case "PING":
 		return "+PONG\r\n"
 	}
-	f.note(i, command)
+	f.record(i, command)
 	return "+OK\r\n"
 }
 
-func (f *scripted) note(i int, command string) {
+func (f *scripted) record(i int, command string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !strings.HasPrefix(command, "CLUSTER") && command != "KATA SESSION" {
@@ -244,8 +244,8 @@ func (f *scripted) open(change func(*client.Config)) *client.Client {
 	return c
 }
 
-// once answers a list of answers in turn, each to the next command that begins so, and then the usual.
-func once(prefix string, answers ...string) func(int, string) string {
+// inSequence gives a list of answers in order, each to the next command that begins so, and then the usual.
+func inSequence(prefix string, answers ...string) func(int, string) string {
 	var mu sync.Mutex
 	return func(_ int, command string) string {
 		mu.Lock()

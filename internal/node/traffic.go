@@ -39,8 +39,9 @@ type latencies struct {
 	sum    atomic.Int64
 }
 
-// note adds the operations of a batch. Each counts with the time of the whole batch.
-func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration) {
+// record adds a client's batch to the latency histograms of reads and writes. Each operation counts with the latency of
+// the whole batch. Operations of cluster clients, which follow redirects, are also counted separately.
+func (t *traffic) record(mode router.Mode, calls []router.Call, took time.Duration) {
 	if mode == router.Redirect {
 		t.redirected.Add(uint64(len(calls)))
 	}
@@ -50,11 +51,13 @@ func (t *traffic) note(mode router.Mode, calls []router.Call, took time.Duration
 			writes++
 		}
 	}
-	t.reads.note(len(calls)-writes, took)
-	t.writes.note(writes, took)
+	t.reads.record(len(calls)-writes, took)
+	t.writes.record(writes, took)
 }
 
-func (l *latencies) note(operations int, took time.Duration) {
+// record adds a number of operations with the same latency to the histogram. The buckets' limits double, so the bucket
+// is the bit length of the latency in units of firstLatency.
+func (l *latencies) record(operations int, took time.Duration) {
 	if operations == 0 {
 		return
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // carryOut takes one planned move through all its steps.
@@ -124,20 +124,20 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		m := drawMap(t, rng, 9, 12)
 		var full []katakv.NodeID
-		roomy := map[string]bool{} // zones with a node that has room
+		hasSpace := map[string]bool{} // zones with a node that has disk space
 		for _, n := range m.Nodes {
 			if n.State != placement.NodeActive {
 				continue
 			} else if rng.IntN(4) == 0 {
 				full = append(full, n.ID)
 			} else {
-				roomy[n.Zone] = true
+				hasSpace[n.Zone] = true
 			}
 		}
 		if m.ActiveNodes() == 0 {
 			continue
 		}
-		enough := len(roomy) >= m.WantedVoters(katakv.MetaShard) // for every shard, in zones of their own
+		enough := len(hasSpace) >= m.WantedVoters(katakv.MetaShard) // for every shard, in zones of their own
 		moves := 0
 		for plan := placement.Plan(m, full...); len(plan) > 0; moves++ {
 			next := plan[rng.IntN(len(plan))]
@@ -154,7 +154,7 @@ func TestPlanSparesFullDisks(t *testing.T) {
 		}
 	}
 	if spared == 0 {
-		t.Error("no map had full disks and room beside them")
+		t.Error("no map had full disks and free ones beside them")
 	}
 }
 
@@ -257,7 +257,7 @@ func leave(t *testing.T, rng *rand.Rand, m *placement.Map, node katakv.NodeID) *
 	return apply(t, m, placement.Change{RemoveNode: &placement.RemoveNode{ID: node}})
 }
 
-// checkPlaced holds a settled map against what Plan promises.
+// checkPlaced holds a settled map against what Plan guarantees.
 func checkPlaced(t testing.TB, m *placement.Map) {
 	t.Helper()
 	for _, r := range newReferences(m) {

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/lab/localcluster"
 	"github.com/katakv/katakv/internal/lab/powercut"
 	"github.com/katakv/katakv/internal/ops/archive"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/logical"
+	"github.com/katakv/katakv/internal/testbed/require"
 	"github.com/katakv/katakv/test/harness"
 )
 
@@ -79,7 +79,7 @@ func TestRestoredMoments(t *testing.T) {
 	var numbers [][]int
 	harness.Eventually(t, func() error { // changes may reach the archive after the moment, and copies after the first ones
 		cuts = cuts[:0]
-		err := a.CutsBefore(t.Context(), time.Now().Add(time.Hour), func(cut *archive.Cut, _ *archive.Surroundings) bool {
+		err := a.CutsBefore(t.Context(), time.Now().Add(time.Hour), func(cut *archive.Cut, _ *archive.ClusterMetadata) bool {
 			cuts = append(cuts, *cut)
 			return true
 		})

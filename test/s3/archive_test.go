@@ -29,7 +29,7 @@ func put(ctx context.Context, a *archive.Archive, first, last katakv.Index) erro
 	for i := first; i <= last; i++ {
 		w.Add(i, fmt.Appendf(nil, "change %d", i))
 	}
-	return a.WriteChanges(ctx, &archive.Piece{Shard: 1, First: first, Last: last}, &w)
+	return a.WriteChanges(ctx, &archive.ChangeObject{Shard: 1, First: first, Last: last}, &w)
 }
 
 // check reads the changes of shard 1.
@@ -53,18 +53,18 @@ func TestArchive(t *testing.T) {
 	ctx := context.Background()
 	store := open(t, nil)
 	a := archive.New(store, 7, nil)
-	const pieces = 1100
-	for i := katakv.Index(0); i < pieces; i++ {
+	const objects = 1100
+	for i := katakv.Index(0); i < objects; i++ {
 		must(t, put(ctx, a, 1+10*i, 10+10*i))
 	}
-	must(t, check(ctx, a, 5, 10*pieces-5))
-	must(t, check(ctx, a, 10*pieces, 10*pieces))
+	must(t, check(ctx, a, 5, 10*objects-5))
+	must(t, check(ctx, a, 10*objects, 10*objects))
 
-	part := make([]byte, archive.CopyPartBytes)
-	rand.NewChaCha8([32]byte{}).Read(part) // does not compress
+	chunk := make([]byte, archive.CopyChunkBytes)
+	rand.NewChaCha8([32]byte{}).Read(chunk) // does not compress
 	copied := archive.Copy{Shard: 1, Index: 5, Slots: slot.Range{Last: 9}, Time: time.Unix(1, 0).UTC()}
-	must(t, a.WriteCopyPart(ctx, &copied, part))
-	must(t, a.WriteCopyPart(ctx, &copied, []byte("end")))
+	must(t, a.WriteCopyChunk(ctx, &copied, chunk))
+	must(t, a.WriteCopyChunk(ctx, &copied, []byte("end")))
 	must(t, a.FinishCopy(ctx, &copied))
 	found, err := a.Copies(ctx, 1)
 	if err != nil || len(found) != 1 || found[0] != 5 {
@@ -75,7 +75,7 @@ func TestArchive(t *testing.T) {
 		stream = append(stream, data...)
 		return nil
 	}))
-	if !bytes.Equal(stream, append(part, "end"...)) {
+	if !bytes.Equal(stream, append(chunk, "end"...)) {
 		t.Error("the copy has changed")
 	}
 	clusters, err := archive.Clusters(ctx, store)

@@ -10,13 +10,13 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 	"github.com/katakv/katakv/internal/node"
 	"github.com/katakv/katakv/internal/node/coordinator"
-	"github.com/katakv/katakv/internal/node/searches"
+	"github.com/katakv/katakv/internal/node/queries"
 	"github.com/katakv/katakv/internal/ops/usage"
 	"github.com/katakv/katakv/internal/raft/liveness"
 	"github.com/katakv/katakv/internal/store/engine"
 )
 
-// Source has the parts of a process that report metrics.
+// Source has the components of a process that report metrics.
 type Source struct {
 	Node        *node.Node
 	Redis       map[string]*server.Server // by the value of the label "port"
@@ -61,7 +61,7 @@ func (s *Source) Metrics() []admin.Metric {
 		replicaMetrics(m.Measured), peerMetrics(m), gapMetrics(m.Gaps), searchMetrics(s.Node.Search.Metrics()))
 }
 
-func searchMetrics(m searches.Metrics) []admin.Metric {
+func searchMetrics(m queries.Metrics) []admin.Metric {
 	return []admin.Metric{
 		gauge("katakv_search_indexes", "Search indexes that the node maintains.", m.Indexes),
 		gauge("katakv_search_indexes_building", "Search indexes that the node is still building.", m.Building),
@@ -77,7 +77,7 @@ func searchMetrics(m searches.Metrics) []admin.Metric {
 }
 
 // transactionMetrics returns the metrics of transactions over several slots.
-func transactionMetrics(f *coordinator.Figures) []admin.Metric {
+func transactionMetrics(f *coordinator.Stats) []admin.Metric {
 	return []admin.Metric{
 		counter("katakv_transactions_committed_total",
 			"Cross-slot transactions committed by this node.", f.Committed),

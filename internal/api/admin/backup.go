@@ -34,12 +34,12 @@ const (
 // backups serves the routes for backup and restore.
 type backups struct {
 	backend Backend
-	room    chan struct{}
+	permits chan struct{}
 	large   sync.Mutex // held while a large frame is restored
 }
 
 func newBackups(backend Backend) *backups {
-	return &backups{backend: backend, room: make(chan struct{}, adminapi.MaxRestores)}
+	return &backups{backend: backend, permits: make(chan struct{}, adminapi.MaxRestores)}
 }
 
 // send streams the shards in the format of backup.Send.
@@ -92,7 +92,7 @@ func liftDeadlines(w http.ResponseWriter) {
 	_ = controller.SetWriteDeadline(time.Time{})
 }
 
-// chunkWriter gives the client time for each piece instead of the whole answer.
+// chunkWriter sets a write deadline for each chunk instead of one for the whole response.
 type chunkWriter struct {
 	w       http.ResponseWriter
 	started bool
@@ -144,8 +144,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 			"send one backup frame per request")
 	}
 	select {
-	case b.room <- struct{}{}:
-		defer func() { <-b.room }()
+	case b.permits <- struct{}{}:
+		defer func() { <-b.permits }()
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -153,7 +153,7 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		b.large.Lock()
 		defer b.large.Unlock()
 	}
-	// The client's time begins now: waiting for its turn does not count.
+	// The read deadline starts only now, so that the time spent queued does not count against the client.
 	_ = http.NewResponseController(w).SetReadDeadline(clock.Wall().Add(adminapi.BackupStall))
 	began := clock.Monotonic()
 	frame, err := backup.ReadFrame(r.Body, nil)
@@ -233,21 +233,21 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 // count counts the keys of a database. A shard that was split meanwhile answers for fewer slots: the rest is then asked
 // for again.
 func (b *backups) count(ctx context.Context, t *router.Topology, database uint8) (keys int64, err error) {
-	var parts []slot.Range
+	var ranges []slot.Range
 	if database == 0 {
 		for i := range t.Map.Shards {
 			if slots := t.Map.Shards[i].Slots; slots != nil {
-				parts = append(parts, *slots)
+				ranges = append(ranges, *slots)
 			}
 		}
 	} else {
 		home := slot.In(database, nil)
-		parts = []slot.Range{{First: home, Last: home}}
+		ranges = []slot.Range{{First: home, Last: home}}
 	}
-	for len(parts) > 0 {
-		calls := make([]router.Call, len(parts))
-		for i := range parts {
-			calls[i].Operation = keyspace.CountRange(parts[i])
+	for len(ranges) > 0 {
+		calls := make([]router.Call, len(ranges))
+		for i := range ranges {
+			calls[i].Operation = keyspace.CountRange(ranges[i])
 			calls[i].Operation.DB = database
 		}
 		b.backend.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
@@ -261,11 +261,11 @@ func (b *backups) count(ctx context.Context, t *router.Topology, database uint8)
 				return 0, err
 			}
 			keys += page.Count
-			if page.Next <= uint64(parts[i].Last) {
-				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: parts[i].Last})
+			if page.Next <= uint64(ranges[i].Last) {
+				left = append(left, slot.Range{First: katakv.Slot(page.Next), Last: ranges[i].Last})
 			}
 		}
-		parts = left
+		ranges = left
 	}
 	return keys, nil
 }

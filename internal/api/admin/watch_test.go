@@ -13,8 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/api/admin"
 	"github.com/katakv/katakv/internal/api/adminapi"
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/memnet"
-	"github.com/katakv/katakv/internal/base/require"
+	"github.com/katakv/katakv/internal/testbed/memnet"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 func TestMain(m *testing.M) {
@@ -132,7 +132,7 @@ func TestWatchWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestWatchersAreBounded: those beyond are told, and there is room again when one leaves.
+// TestWatchersAreBounded: watchers beyond the limit are rejected, and a new one is accepted when another leaves.
 func TestWatchersAreBounded(t *testing.T) {
 	address := serve(t, &fakeBackend{})
 	for range 32 {

@@ -34,8 +34,9 @@ func (x *exchange) onlyParameters(known ...string) *Problem {
 	return nil
 }
 
-// executeOnIndexes executes an FT.* command, which checks the user's permissions. It adds the reply, which has the
-// shape of RESP3, to held.
+// executeOnIndexes executes an FT.* command for an HTTP search route, and sets the response headers. The search service
+// checks the user's permissions. The reply has the shape of RESP3. A large one is charged to held, the request's share
+// of the memory budget.
 func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply, *Problem) {
 	if x.api.config.Search == nil {
 		return nil, problemOf(errNoSearch)
@@ -44,7 +45,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 		return nil, problemOf(err)
 	}
 	call.Spec, call.Protocol = command.Named(string(call.Args[0])), resp.Protocol3
-	call.Database, call.User, call.AwaitRoom = x.database, x.user, x.awaitRoom
+	call.Database, call.User, call.AwaitCapacity = x.database, x.user, x.awaitCapacity
 	started := clock.Wall()
 	reply := x.api.config.Search.Execute(x.r.Context(), call)
 	x.recordActivity(command.Operation{Spec: call.Spec, Args: call.Args, DB: x.database}, &reply, started)
@@ -57,7 +58,7 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	case size > limit:
 		return nil, problemOf(katakv.Errorf(katakv.CodeTooLarge,
 			`the result exceeds %d MiB: use a smaller "limit", or "return" fewer fields`, limit>>20))
-	case size > pieceBytes && !held.grow(x.r.Context(), size):
+	case size > chunkBytes && !held.grow(x.r.Context(), size):
 		return nil, problemOf(errNoMemory)
 	}
 	h := x.w.Header()
@@ -68,11 +69,12 @@ func (x *exchange) executeOnIndexes(call *ft.Call, held *share) (*command.Reply,
 	return &reply, nil
 }
 
-// awaitRoom delays a query while the memory budget is exhausted. Otherwise replies that wait for it would pile up.
-func (x *exchange) awaitRoom() error {
+// awaitCapacity delays a query while the memory budget is exhausted. Otherwise replies that wait for memory would pile
+// up.
+func (x *exchange) awaitCapacity() error {
 	probe := share{memory: &x.api.memory}
 	defer probe.shrink(0)
-	if !probe.grow(x.r.Context(), pieceBytes) {
+	if !probe.grow(x.r.Context(), chunkBytes) {
 		return errNoMemory
 	}
 	return nil
@@ -93,7 +95,7 @@ func (x *exchange) sendJSON(v any) {
 	_, _ = connectionWriter{x.w, x.api}.Write(append(encode(v), '\n'))
 }
 
-// listIndexes answers GET indexesPath.
+// listIndexes answers GET /v1/indexes with the names of the database's search indexes.
 func (x *exchange) listIndexes() *Problem {
 	if problem := x.onlyParameters(); problem != nil {
 		return problem
@@ -148,7 +150,8 @@ type vectorBody struct {
 	Metric    string `json:"metric"`
 }
 
-// describeIndex answers GET indexPath.
+// describeIndex answers GET /v1/index with the definition and build progress of a search index, and its statistics once
+// it is built. The definition is taken from the index's schema, through OnIndex; the rest is from the reply to FT.INFO.
 func (x *exchange) describeIndex() *Problem {
 	if problem := x.onlyParameters(paramName); problem != nil {
 		return problem
@@ -175,6 +178,7 @@ func (x *exchange) describeIndex() *Problem {
 	return nil
 }
 
+// definitionOf converts the schema of a search index into its JSON description.
 func definitionOf(ix *schema.Index) indexBody {
 	body := indexBody{Name: argument(ix.Name), On: ix.On.String(), Filter: argument(ix.Filter)}
 	for _, prefix := range ix.Prefixes {
@@ -190,6 +194,8 @@ func definitionOf(ix *schema.Index) indexBody {
 	return body
 }
 
+// countsOf extracts the statistics of a search index from the reply to FT.INFO, with its size converted from MiB to
+// bytes.
 func countsOf(info *command.Reply) *indexCounts {
 	c := &indexCounts{
 		Documents: member(info, "num_docs").Int, Failures: member(info, "hash_indexing_failures").Int,

@@ -29,7 +29,7 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 			if bytes.Equal(call.Args[2], []byte("slow")) {
 				(<-meanwhile)()
 			}
-			if err, ok := errors.AsType[*katakv.Error](call.AwaitRoom()); ok {
+			if err, ok := errors.AsType[*katakv.Error](call.AwaitCapacity()); ok {
 				return command.ErrorReply(err)
 			}
 			for range call.Args[1] {
@@ -52,7 +52,7 @@ func TestSearchesShareTheMemoryBudget(t *testing.T) {
 	}
 	search("slow", 2, 0, 200)
 	// This body takes the whole budget, so the query must not start.
-	d.ask("POST", "/v1/search", `{"index":""}`+strings.Repeat(" ", 4<<20-12)).want(t, "a search without room", 503, "try-again")
+	d.ask("POST", "/v1/search", `{"index":""}`+strings.Repeat(" ", 4<<20-12)).want(t, "a search, no memory", 503, "try-again")
 	search("*", 0, 63, 200) // all memory was returned
 	search("*", 4, 0, 413)
 }

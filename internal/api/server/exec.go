@@ -48,20 +48,21 @@ func (r *request) abortExec(reason *katakv.Error) {
 
 // execOptions is what KATA ONCE and KATA JOURNEY before EXEC ask for.
 type execOptions struct {
-	once   *command.Once
-	traced bool
+	idempotent *command.Idempotent
+	traced     bool
 	// refusal is why the request id is invalid.
 	refusal *katakv.Error
 }
 
-// parseExec reports whether a command is EXEC, perhaps behind KATA ONCE and KATA JOURNEY.
+// parseExec reports whether a command is EXEC, possibly after the prefixes KATA ONCE (a request id) and KATA JOURNEY (a
+// request trace), and returns the options that those prefixes set.
 func parseExec(spec *command.Spec, args [][]byte) (options execOptions, ok bool) {
 	for spec.CommandAt > 0 {
 		switch spec.FullName() {
 		case "kata|journey":
 			options.traced = true
 		case "kata|once":
-			options.once, options.refusal = command.NewOnce(args[2])
+			options.idempotent, options.refusal = command.NewIdempotent(args[2])
 		default:
 			return options, false
 		}
@@ -81,12 +82,13 @@ func (c *conn) endsTransaction(spec *command.Spec, args [][]byte) bool {
 	return ok && c.transaction.open
 }
 
-// executeTransaction is EXEC within a transaction. The transaction ends, whatever the result.
+// executeTransaction answers EXEC: it checks the permissions for the queued commands again, executes them, and writes
+// their replies. The transaction ends, whatever the result.
 func (r *request) executeTransaction(options execOptions) {
 	if r.Topology.Map == nil && r.Spec != execSpec { // a bare EXEC may run commands that need no cluster
 		options.refusal = router.ErrNoCluster
 	}
-	if options.once != nil &&
+	if options.idempotent != nil &&
 		slices.ContainsFunc(r.transaction.commands, func(q queuedCommand) bool { return createsIndex(q.spec) }) {
 		options.refusal = errCreateWithRequestID
 	}
@@ -98,6 +100,7 @@ func (r *request) executeTransaction(options execOptions) {
 	if options.traced {
 		traced = journey.New()
 	}
+	// Hold back invalidations, so that none overtakes the reply to a read of this transaction.
 	if r.push.Tracking().On() {
 		r.push.Pin(true)
 		defer r.push.Pin(false)
@@ -115,8 +118,9 @@ func (r *request) executeTransaction(options execOptions) {
 			return
 		}
 	}
+	// Searches run first, because they must not see the transaction's writes.
 	r.searched = r.runQueuedSearches(commands)
-	call, err := r.runTransaction(options.once, traced)
+	call, err := r.runTransaction(options.idempotent, traced)
 	r.transaction.end()
 	topology := r.server.config.Backend.Topology()
 	if err == nil && call.Reply.Kind == command.ReplyError {
@@ -128,15 +132,16 @@ func (r *request) executeTransaction(options execOptions) {
 	}
 	r.recordTransaction(commands, &call)
 	if traced != nil {
-		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.once) })
+		r.writeJourney(traced, func() { r.writeExecuted(commands, &call.Reply, topology, options.idempotent) })
 		return
 	}
-	r.writeExecuted(commands, &call.Reply, topology, options.once)
+	r.writeExecuted(commands, &call.Reply, topology, options.idempotent)
 }
 
-// runTransaction sends the data commands of the transaction to their shard, which executes them if no watched key has
-// changed.
-func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (call router.Call, err *katakv.Error) {
+// runTransaction executes the data commands that MULTI has queued, unless a watched key has changed. A transaction
+// within one slot is a single operation of its shard. Any other needs the cross-shard coordinator, and is an error if
+// the connection may not use that. id is the request id and trace the request trace; both may be nil.
+func (r *request) runTransaction(id *command.Idempotent, trace *journey.Journey) (call router.Call, err *katakv.Error) {
 	all := r.collectTransaction()
 	if len(all.commands)+len(all.watched) == 0 {
 		call.Reply.Kind = command.ReplyArray
@@ -145,40 +150,43 @@ func (r *request) runTransaction(once *command.Once, traced *journey.Journey) (c
 	t, oneDatabase := all.inOneDatabase()
 	op, oneSlot := t.Operation()
 	switch flushes := all.flushesOtherShards(oneDatabase); {
-	case flushes && r.Topology.Map.FeatureLevel < feature.Level11:
-		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.Level11,
+	case flushes && r.Topology.Map.FeatureLevel < feature.CrossShardFlush:
+		return call, command.FeatureLevelError("a transaction that flushes several shards", feature.CrossShardFlush,
 			r.Topology.Map.FeatureLevel)
 	case oneDatabase && oneSlot && !flushes:
 	case oneDatabase && oneSlot, r.writesAnywhere(r.Topology):
-		return r.runSpread(all, once, traced)
+		return r.runSpread(all, id, trace)
 	case !oneDatabase:
 		return call, errDatabases
 	default:
 		return call, r.crossSlot()
 	}
 	if op.Writes() {
-		op.Once = once
+		op.Idempotent = id
 	}
 	if !r.awaitPause(op.Writes()) {
 		r.closing = true
 		return call, errStopping
 	}
+	// The user's permissions may have changed during a CLIENT PAUSE.
 	if err := r.recheckAccess(r.transaction.commands); err != nil {
 		return call, err
 	}
-	op.ScriptRules, op.Untraced = r.identity.scriptRules(&op), r.leavesNoTraces(r.Topology)
+	op.ScriptRules, op.NoTouch = r.identity.scriptRules(&op), r.skipsAccessStats(r.Topology)
 	calls := []router.Call{{Operation: op, Tracked: all.tracked, KeepsMessages: all.publishes}}
-	if traced != nil {
-		r.runTraced(calls, traced)
+	if trace != nil {
+		r.runTraced(calls, trace)
 	} else {
 		r.run(calls, []*withOptions{nil}, r.Topology)
 		r.holdReplies(calls, []*withOptions{nil}, r.Topology)
 	}
-	r.reads.noteServed(&calls[0])
+	r.reads.recordServed(&calls[0])
 	return calls[0], nil
 }
 
-// collectTransaction returns the watched keys and the data commands, each with its database.
+// collectTransaction returns the part of the open transaction that shards execute: the watched keys and the data
+// commands, each with its database. Queued SELECT and CLIENT CACHING commands run only afterwards, so their effects on
+// later commands are simulated here.
 func (r *request) collectTransaction() *spreadTransaction {
 	t, selected := &spreadTransaction{}, r.db.selected
 	tracks := r.push.TracksReads()
@@ -197,18 +205,17 @@ func (r *request) collectTransaction() *spreadTransaction {
 		t.publishes = t.publishes || q.spec.Name == "publish" || q.spec.Name == "spublish"
 		if q.runsOnShards() {
 			t.tracked = tracks
-			t.commands = append(t.commands, command.Operation{
-				Spec: q.spec, DB: r.db.internal(selected), Args: q.args,
-			})
+			t.commands = append(t.commands, command.Operation{Spec: q.spec, DB: r.db.internal(selected), Args: q.args})
 		}
 	}
 	return t
 }
 
-// writeExecuted writes the replies to all commands of a transaction. Commands that are not about data, such as PING,
-// are executed only now.
+// writeExecuted writes the reply to EXEC. It merges the shards' replies, which are in reply, with those of searches and
+// control commands, in the order of the queue. Control commands such as PING are executed only now. A nil reply means
+// that a watched key has changed.
 func (r *request) writeExecuted(
-	commands []queuedCommand, reply *command.Reply, topology *router.Topology, once *command.Once,
+	commands []queuedCommand, reply *command.Reply, topology *router.Topology, id *command.Idempotent,
 ) {
 	if reply.Kind == command.ReplyNil {
 		control.WriteNilArray(r.W)
@@ -218,14 +225,16 @@ func (r *request) writeExecuted(
 	answers, tracking := reply.Array, r.push.Tracking()
 	for _, q := range commands {
 		if q.runsOnShards() {
+			// A script's messages were kept in its reply, to stay in order with the transaction's PUBLISH commands.
 			answers[0].TakePublished(func(channel, data []byte, sharded bool) {
 				r.server.config.Backend.Publish(channels.ChannelKind(sharded), channel, data)
 			})
 			if isFlush(q.spec) && answers[0].Err == nil {
-				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", once), answers[0])
+				answers[0] = command.ReplyUnless(r.keyspace().FinishFlush(q.spec.Name == "flushall", id), answers[0])
 			}
 			control.WriteReply(r.W, topology, &answers[0])
 			answers = answers[1:]
+			// A queued CLIENT TRACKING took effect only after this command had run, so its reads were not tracked.
 			if r.push.Tracking() != tracking {
 				r.push.InvalidateReads(&command.Operation{Spec: q.spec, Args: q.args})
 			}

@@ -34,7 +34,10 @@ func (r *request) search() {
 	}
 }
 
+// executeSearch executes an FT.* command in a database, and returns its reply, which is charged to the port's budget
+// for unread replies. A denied permission is recorded in the ACL log.
 func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint8) *command.Reply {
+	// Search frameworks exit if a write fails, so the router retries this connection's writes from now on.
 	r.retryWrites = true
 	if r.server.config.Search == nil {
 		return new(command.ErrorReply(errNoSearch))
@@ -42,7 +45,7 @@ func (r *request) executeSearch(spec *command.Spec, args [][]byte, database uint
 	call := ft.Call{
 		Spec: spec, Args: args, Database: database, Protocol: r.W.ModuleProtocol(),
 		User: r.identity.user, Client: r.net,
-		AwaitRoom: func() error {
+		AwaitCapacity: func() error {
 			if r.replies.taken == 0 && !r.replies.awaitBudget() { // a transaction must not wait for its own share
 				return errUnread
 			}
@@ -65,11 +68,12 @@ func isGlide(library string) bool { return strings.HasPrefix(library, "Glide") }
 func (r *request) writeSearch(reply *command.Reply) {
 	defer r.W.SetProtocol(r.W.Protocol())
 	r.W.SetProtocol(r.W.ModuleProtocol())
-	r.writeInParts(reply)
+	r.writeChunked(reply)
 }
 
-// writeInParts sends a long reply in parts, instead of holding a second copy.
-func (r *request) writeInParts(reply *command.Reply) {
+// writeChunked encodes the reply to an FT.* command recursively, and flushes between elements, so that a long reply
+// needs no second, encoded copy. It stops if the connection fails.
+func (r *request) writeChunked(reply *command.Reply) {
 	switch {
 	case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeInvalid:
 		r.W.Error(reply.Err.Message) // Redis's search errors have no prefix, and clients compare their texts
@@ -85,13 +89,15 @@ func (r *request) writeInParts(reply *command.Reply) {
 		if r.W.Len() >= control.FlushBytes && (r.closing || !r.SendPartial()) {
 			return
 		}
-		r.writeInParts(&reply.Array[i])
+		r.writeChunked(&reply.Array[i])
 	}
 }
 
 func createsIndex(spec *command.Spec) bool { return spec.Name == "ft.create" }
 
-// checkQueuedSearch is checkQueued for an FT.* command.
+// checkQueuedSearch returns an error if an FT.* command cannot be queued in MULTI. Searches run before the
+// transaction's other commands, so one that follows a write is rejected: it would not see that write. Of the commands
+// that change indexes, only FT.CREATE is allowed.
 func (r *request) checkQueuedSearch() *katakv.Error {
 	switch level := r.Topology.Map.FeatureLevel; {
 	case level < r.Spec.FeatureLevel:

@@ -7,8 +7,10 @@ import (
 // A batch with writes waits for the disk, but its connection's goroutine does not: it submits the batch and goes back
 // to waiting for input. One goroutine of the node then calls replySubmitted for all connections of a log entry.
 //
-// From the submission until its token is received, the connection's state belongs to that call. The goroutine only
-// reads the socket into the parser, which replySubmitted does not use.
+// From the submission until a token arrives in submitted.ended, the connection's state belongs to that call. The
+// goroutine only reads the socket into the parser, which replySubmitted does not use. In particular it parses no
+// further command, so a connection has at most one batch in flight. That is what keeps its effects and replies in
+// order.
 
 // submitted is a connection's batch that runs without its goroutine.
 type submitted struct {
@@ -20,9 +22,12 @@ type submitted struct {
 	reply func()
 }
 
-// trySubmit starts a batch with writes. It returns false if the batch must be executed by the connection's goroutine.
+// trySubmit starts a batch with writes without waiting for it. A goroutine of the node later sends the replies, in
+// replySubmitted. It returns false, and has executed nothing, if the connection's own goroutine must execute the batch.
 func (c *conn) trySubmit(w *workspace) bool {
-	// A connection that holds a large buffer leaves the receive callback to account for it.
+	// A submission bypasses execute, and its replies are written by a goroutine that must not block. So it is refused
+	// for all that needs execute or may wait: a PUBLISH inside MULTI, a large buffer that read must account for, writes
+	// to refuse after a failed one, invalidations to hold back, an exceeded reply budget, or a cross-shard transaction.
 	if w.publishes || c.hasLargeBuffer() || !c.interruptedUntil.IsZero() || c.push.Tracking().On() ||
 		c.replies.budget.exceeded.Load() || len(w.calls) == 1 && isSpreadTransaction(&w.calls[0].Operation) {
 		return false
@@ -36,7 +41,10 @@ func (c *conn) trySubmit(w *workspace) bool {
 	if s.reply == nil {
 		s.ended, s.reply = make(chan struct{}, 1), c.replySubmitted
 	}
-	c.answering.Store(true) // both before the checks, as in awaitResume and awaitPause
+	// Suspend and CLIENT PAUSE publish their state and then wait for these flags; here the flags are set and then that
+	// state is read. So at least one side sees the other. In the opposite order, a write could start after a pause had
+	// been acknowledged. s.batch is set first too, because the reply may come before TrySubmit returns.
+	c.answering.Store(true)
 	c.writing.Store(true)
 	s.batch = w
 	if c.server.suspended.Load() != nil || c.server.pauses.current.Load() != nil ||
@@ -49,10 +57,12 @@ func (c *conn) trySubmit(w *workspace) bool {
 	return true
 }
 
-// replySubmitted sends the replies of the submitted batch if that takes no waiting. Otherwise it leaves them to the
-// connection's goroutine in pendingBatch.
+// replySubmitted finishes a batch of writes that trySubmit has started. It runs on a goroutine of the node that serves
+// many connections, so it sends the replies only if that needs no waiting. Otherwise it leaves them in pendingBatch,
+// and wakes the connection's goroutine.
 func (c *conn) replySubmitted() {
 	s := &c.submitted
+	// The token hands the connection back to its goroutine, so it must be sent last, even after a panic.
 	defer func() { s.ended <- struct{}{} }()
 	defer panics.Recover("Redis connection", func() {
 		c.closing = true
@@ -61,17 +71,22 @@ func (c *conn) replySubmitted() {
 	w := s.batch
 	c.writing.Store(false)
 	if c.server.clustered() {
-		c.redirected.note(w.calls, w.callOptions, w.topology)
+		c.redirected.record(w.calls, w.callOptions, w.topology)
 	}
-	c.noteFailures(w.calls, w.topology)
+	c.recordFailures(w.calls, w.topology)
 	w.topology = c.server.config.Backend.Topology() // replies may redirect to nodes that only a newer one knows
 	c.countBatch(w)
 	w.executed = true
+	// After a failed write or a dismissal, the connection's goroutine has decisions to make before the replies leave:
+	// see endInterruption and answerWhenResumed.
 	if c.interruptedUntil.IsZero() && !c.dismissed() && c.sendNow(w) {
 		w.release()
 		c.answering.Store(false)
 		return
 	}
+	// w keeps the replies that are not sent, and executed keeps the writes from running twice. answer finishes
+	// pendingBatch before it parses anything else, so no later reply can overtake these. answering stays set, so that
+	// Suspend waits for them.
 	c.pendingBatch = w
 	c.net.wake()
 }
@@ -84,7 +99,8 @@ func (c *conn) awaitSubmitted() {
 	}
 }
 
-// pollSubmitted is awaitSubmitted without waiting. It returns false if the batch still runs.
+// pollSubmitted reports whether no submitted batch of writes is running, without waiting. If one has just ended, the
+// connection's goroutine takes its state back from replySubmitted.
 func (c *conn) pollSubmitted() bool {
 	if c.submitted.batch == nil {
 		return true
@@ -98,13 +114,15 @@ func (c *conn) pollSubmitted() bool {
 	}
 }
 
+// endSubmitted takes the connection's state back after replySubmitted has finished a batch of writes. If that has left
+// replies in pendingBatch, it prepares the batch for [conn.answer].
 func (c *conn) endSubmitted() {
 	c.submitted.batch = nil
 	if c.pendingBatch == nil {
 		return
 	}
 	c.hasReadDeadline = true // wake has set one
-	if c.parser.Pending() {  // more commands have arrived meanwhile, so answer must go on after this batch
+	if c.parser.Pending() {  // more commands have arrived meanwhile, so answer must continue after this batch
 		c.pendingBatch.endReason = nil
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/katakv/katakv/internal/node/router"
 )
 
-// TestLargeRepliesWaitForRoom lets two clients ask for large values without reading them: each has half of the budget,
-// though its replies take more than all of it. Those of a third are read once one of them has taken its own; small
-// replies do not wait.
-func TestLargeRepliesWaitForRoom(t *testing.T) {
+// TestLargeRepliesWaitForCapacity lets two clients ask for large values without reading them: each has half of the
+// budget, though its replies take more than all of it. Those of a third are read once one of them has taken its own;
+// small replies do not wait.
+func TestLargeRepliesWaitForCapacity(t *testing.T) {
 	const values, half = 20, 6 << 20 // far more values than the sockets hold
 	large := strings.Repeat("x", 1<<20)
 	for name, request := range map[string]struct {
@@ -68,9 +68,9 @@ func TestLargeRepliesWaitForRoom(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForRoomThatOthersExceed has clients change large values that they get in return, and take none. Once the replies exceed the budget, no
-// more begin, whatever the command; small replies do not wait.
-func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
+// TestWritesWaitForCapacityThatOthersExceed has clients send writes that return large values, and read no reply. Once
+// the replies exceed the budget, no more such writes begin, whatever the command; small replies do not wait.
+func TestWritesWaitForCapacityThatOthersExceed(t *testing.T) {
 	const values, half = 20, 6 << 20
 	for name, request := range map[string]struct {
 		text    string
@@ -121,8 +121,8 @@ func TestWritesWaitForRoomThatOthersExceed(t *testing.T) {
 	}
 }
 
-// TestWaitingClientsHoldNoRoom has a client take a large reply, and then wait for an element.
-func TestWaitingClientsHoldNoRoom(t *testing.T) {
+// TestWaitingClientsHoldNoCapacity has a client take a large reply, and then wait for an element.
+func TestWaitingClientsHoldNoCapacity(t *testing.T) {
 	var waits atomic.Bool
 	n := startNode(t, router.Forward, func(_ *server.Config, b *fakeBackend) {
 		b.before = func(ctx context.Context, calls int) {
@@ -145,12 +145,12 @@ func TestWaitingClientsHoldNoRoom(t *testing.T) {
 		clients = string(other.value("INFO", "clients").Bytes)
 	}
 	if !strings.Contains(clients, "large_reply_bytes:0") {
-		t.Errorf("a client that waits holds room for large replies: %s", clients)
+		t.Errorf("a client that waits holds capacity for large replies: %s", clients)
 	}
 }
 
-// TestSentRepliesNeedNoRoom has a client take the first of many large replies.
-func TestSentRepliesNeedNoRoom(t *testing.T) {
+// TestSentRepliesNeedNoCapacity has a client take the first of many large replies.
+func TestSentRepliesNeedNoCapacity(t *testing.T) {
 	const values = 20 // far more than the sockets hold
 	n := startNode(t, router.Forward, nil)
 	reader, other := connect(t, n.address()), connect(t, n.address())
@@ -167,12 +167,12 @@ func TestSentRepliesNeedNoRoom(t *testing.T) {
 	}
 }
 
-// TestRepeatedReadsWaitForRoom has several clients read more than a node fetches at a time, and more than there is room
-// for.
-func TestRepeatedReadsWaitForRoom(t *testing.T) {
+// TestRepeatedReadsWaitForCapacity has several clients read more than a node fetches at a time, and more than the
+// budget holds.
+func TestRepeatedReadsWaitForCapacity(t *testing.T) {
 	const values, size = 20, 1 << 20
 	n := startNode(t, router.Forward, func(config *server.Config, b *fakeBackend) {
-		config.MaxUnreadBytes, b.room = 6*size, 4
+		config.MaxUnreadBytes, b.capacity = 6*size, 4
 	})
 	connect(t, n.address()).do("SET", "large", strings.Repeat("x", size))
 	clients := []*testClient{connect(t, n.address()), connect(t, n.address()), connect(t, n.address())}

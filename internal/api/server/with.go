@@ -28,7 +28,9 @@ type withOptions struct {
 	session session.Session
 }
 
-// parseWith returns the options of KATA WITH for the next call: those of the call before it if they are equal.
+// parseWith parses the options of KATA WITH (consistency level and session token) for the next call of the batch. If
+// they equal those of the previous call, it returns the same pointer, so that both calls run as one batch and share a
+// session.
 func (w *workspace) parseWith(args [][]byte, topology *router.Topology) (*withOptions, *katakv.Error) {
 	parsed, err := kata.ParseWith(args)
 	if err != nil {
@@ -73,10 +75,10 @@ func writeAnswer(w *resp.Writer, topology *router.Topology, call *router.Call, o
 	}
 	w.ArrayHeader(3)
 	control.WriteReply(w, topology, &call.Reply)
-	parts := call.Parts
+	served := call.ServedByShard
 	if call.Served.Index != 0 {
-		parts = []katakv.Served{call.Served}
+		served = []katakv.Served{call.Served}
 	}
-	writeServed(w, parts)
+	writeServed(w, served)
 	w.Int(int64(topology.Map.Epoch))
 }

@@ -18,13 +18,13 @@ import (
 
 const (
 	// lastingDelay is the duration of each sync or round trip of a node that stays slow.
-	lastingDelay = mostSyncDelay * time.Millisecond
+	lastingDelay = maxSyncDelay * time.Millisecond
 	// avoidLimit is how long the cluster may take to work around that node: twice the documented time, because one
 	// machine runs all nodes and the clients.
 	avoidLimit = time.Minute
 )
 
-// slowDown makes a part of a node slow, and returns the function that repairs it.
+// slowDown makes a node's disk or links slow, and returns the function that repairs it.
 type slowDown func(h *injector, node int) (repair func() error, err error)
 
 func delaySyncs(h *injector, node int) (repair func() error, err error) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/slot"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 // Client identifies a connection.
@@ -48,7 +48,8 @@ func RequestBytes(args [][]byte) int {
 	return size
 }
 
-// ReplyBytes returns the approximate size of a reply in RESP2.
+// ReplyBytes estimates the size of a reply in RESP2 without encoding it, for the traffic statistics of keys and
+// clients. A reply without an integer, a string or elements counts as +OK.
 func ReplyBytes(r *command.Reply) int {
 	switch {
 	case r.Kind == command.ReplyInt:
@@ -74,7 +75,8 @@ func lineBytes(n int64) int {
 	return size
 }
 
-// key identifies a key in a table. The slot tells most keys apart whose names are the same after shortening.
+// key identifies a key in a table. Long names are truncated, and the slot distinguishes most keys whose truncated names
+// are equal.
 type key struct {
 	DB   uint8
 	Slot katakv.Slot
@@ -82,21 +84,24 @@ type key struct {
 }
 
 func newKey(db uint8, name []byte) key {
-	return key{DB: db, Slot: slot.In(db, name), Name: census.ShortName(name)}
+	return key{DB: db, Slot: slot.In(db, name), Name: keycounts.ShortName(name)}
 }
 
-// ShortName returns as much of a name as a summary shows.
+// ShortName truncates a name for the statistics. It keeps one byte more than a summary shows, which marks the name as
+// truncated.
 func ShortName(name string) string {
-	if len(name) <= census.MaxNameBytes {
+	if len(name) <= keycounts.MaxNameBytes {
 		return name
 	}
-	return strings.Clone(name[:census.MaxNameBytes+1])
+	return strings.Clone(name[:keycounts.MaxNameBytes+1])
 }
 
 // maxCountedKeys bounds the work for a command with many keys.
 const maxCountedKeys = 4
 
-// sampledKeys yields up to limit evenly spaced keys of an operation, each with the number of keys that it stands for.
+// sampledKeys yields up to limit evenly spaced keys of an operation, each with the number of keys that it represents.
+// That bounds the cost of counting a command with many keys. The first position is random, so that every key has the
+// same chance. Internal staging keys are left out.
 func sampledKeys(op *command.Operation, limit int, dice *Dice) iter.Seq2[key, int64] {
 	return func(yield func(key, int64) bool) {
 		n := op.NumKeys()
@@ -117,9 +122,10 @@ type Viewer interface {
 	MaySubscribe(channel []byte, pattern bool) bool
 }
 
-// sees reports whether a viewer may see the key with a shortened name. Key patterns cannot be applied to a cut name.
+// sees reports whether a viewer's ACL allows it to see a key. ACL patterns cannot be matched against a truncated name,
+// so such a key requires access to all keys.
 func sees(v Viewer, name string) bool {
-	return v.SeesAllKeys() || len(name) <= census.MaxNameBytes && v.SeesKey([]byte(name))
+	return v.SeesAllKeys() || len(name) <= keycounts.MaxNameBytes && v.SeesKey([]byte(name))
 }
 
 // maxSubjectKeys bounds the keys that are kept with a command to check permissions.
@@ -133,6 +139,9 @@ type Subject struct {
 	Channel *string
 }
 
+// subjectOf returns the channel or keys for which a user needs ACL permissions to see a command in MONITOR or among the
+// slow commands. For a command that contains other commands, or has more than maxSubjectKeys keys, it returns no keys.
+// Only users with access to all keys can see such a command.
 func subjectOf(op *command.Operation) (s Subject) {
 	if name := op.Spec.Name; name == "publish" || name == "spublish" {
 		channel := string(op.Args[1][:min(len(op.Args[1]), katakv.MaxKeyBytes)])
@@ -142,12 +151,12 @@ func subjectOf(op *command.Operation) (s Subject) {
 		return s
 	}
 	for i := range op.NumKeys() {
-		s.Keys = append(s.Keys, census.ShortName(op.Key(i)))
+		s.Keys = append(s.Keys, keycounts.ShortName(op.Key(i)))
 	}
 	return s
 }
 
-// VisibleTo reports whether a viewer has the permissions.
+// VisibleTo reports whether a viewer's ACL allows it to see the command's arguments.
 func (s *Subject) VisibleTo(v Viewer) bool {
 	if s.Channel != nil {
 		return v.MaySubscribe([]byte(*s.Channel), false)
@@ -158,8 +167,8 @@ func (s *Subject) VisibleTo(v Viewer) bool {
 
 // withEllipsis marks a name that was cut.
 func withEllipsis(name string) string {
-	if len(name) > census.MaxNameBytes {
-		return name[:census.MaxNameBytes] + "..."
+	if len(name) > keycounts.MaxNameBytes {
+		return name[:keycounts.MaxNameBytes] + "..."
 	}
 	return name
 }

@@ -1,9 +1,9 @@
 // Package activity shows what clients do, in the whole cluster: hot keys, big keys, the busiest clients, slow commands,
-// cross-shard scripts, HOTKEYS sessions and MONITOR. It also relays reads of search cursors to their nodes.
+// cross-shard scripts, HOTKEYS sessions and MONITOR.
 //
 // Each node has a [Hub]. The client ports ask [Hub.Pick] about every command, and pass the chosen ones to [Hub.Record]
 // once they have replies. A command is recorded only at the node that received it. Nodes exchange nothing until
-// somebody asks: the asked node then queries the others and merges their responses. All tables have fixed bounds.
+// a user requests a report: that user's node then queries the others and merges their responses. Tables are bounded.
 //
 // # Concurrency
 //
@@ -12,6 +12,6 @@
 //	goroutine  owner      receives                     ends
 //	responder  Config.Go  one query of another node    with the response
 //	query      its caller one node's response          with that, or the timeout
-//	census     Config.Go  the shards' key counts       with those
+//	counter    Config.Go  the shards' key counts       with those
 //	relay      Monitor    one other node's commands    with the monitor's context
 package activity

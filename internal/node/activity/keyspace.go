@@ -12,30 +12,33 @@ import (
 	"github.com/katakv/katakv/internal/base/feature"
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/node/router"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/keycounts"
 )
 
 const (
-	// Counts that nobody has explicitly asked for get a small share of one core. Each record that they read, and each
-	// request to a shard, delays the next one by about ten times its CPU time. They may be countBurst ahead.
+	// Key counts that no client has explicitly requested are throttled to a small share of one CPU. Each record that
+	// they read, and each request to a shard, delays the next count by about ten times its CPU time. Counts may run
+	// ahead of that budget by countBurst.
 	restPerRecord, restPerRequest, countBurst = 4 * time.Microsecond, time.Millisecond, 10 * time.Second
 	// recentWait and currentWait are how long after the start of a count its callers settle for the previous one. INFO
 	// must answer while a shard is down, and many clients send it when they connect. firstWait applies while there is
 	// no previous count.
 	recentWait, firstWait, currentWait = 250 * time.Millisecond, time.Second, 4 * time.Second
-	// partsAtOnce bounds the requests of a batch, each of which holds a snapshot of the engine.
-	partsAtOnce = 64
+	// rangesPerBatch bounds the requests of a batch, each of which holds a snapshot of the engine.
+	rangesPerBatch = 64
 )
 
-// Part is a database's slots in one shard.
-type Part struct {
+// ShardRange is a database's slots in one shard.
+type ShardRange struct {
 	DB    uint8
 	Slots slot.Range
 }
 
-// Parts divides a database by shard. If onlyLed is set, it leaves out the shards that other nodes lead.
-func Parts(t *router.Topology, db uint8, onlyLed bool) (parts []Part) {
+// ShardRanges returns the slots of a database, divided into one range for each shard. Internal database 0 is sharded
+// over all slots, and every other database has a single slot. If onlyLed is set, it leaves out the shards that other
+// nodes lead.
+func ShardRanges(t *router.Topology, db uint8, onlyLed bool) (ranges []ShardRange) {
 	slots := slot.All
 	if db != 0 {
 		slots = slot.Range{First: slot.In(db, nil), Last: slot.In(db, nil)}
@@ -44,23 +47,23 @@ func Parts(t *router.Topology, db uint8, onlyLed bool) (parts []Part) {
 		shard, leader := t.ShardAt(first)
 		last := min(shard.Slots.Last, slots.Last)
 		if !onlyLed || leader == t.Self {
-			parts = append(parts, Part{db, slot.Range{First: first, Last: last}})
+			ranges = append(ranges, ShardRange{db, slot.Range{First: first, Last: last}})
 		}
 		first = last + 1
 	}
-	return parts
+	return ranges
 }
 
-func allParts(t *router.Topology) (parts []Part) {
+func allShardRanges(t *router.Topology) (ranges []ShardRange) {
 	for db := range uint8(slot.Single + 1) {
-		parts = append(parts, Parts(t, db, false)...)
+		ranges = append(ranges, ShardRanges(t, db, false)...)
 	}
-	return parts
+	return ranges
 }
 
 // Count is the number of keys in each database, as clients number them.
 type Count struct {
-	Databases [slot.Single]census.Totals
+	Databases [slot.Single]keycounts.Totals
 
 	big     []bigKey // the biggest first
 	started time.Duration
@@ -68,23 +71,23 @@ type Count struct {
 }
 
 type bigKey struct {
-	census.BigKey
+	keycounts.BigKey
 	db    uint8
 	shard katakv.ShardID
 }
 
-// Keyspace counts the keys of some parts. Concurrent callers share a count.
+// Keyspace counts the keys of some shard ranges. Concurrent callers share a count.
 type Keyspace struct {
-	hub   *Hub
-	parts func(*router.Topology) []Part
+	hub    *Hub
+	ranges func(*router.Topology) []ShardRange
 
 	mu        sync.Mutex
 	latest    Count
 	running   *runningCount // nil: none
 	restUntil time.Duration
 
-	// results has each part's last result, which stands in while its shard is down. It belongs to the running count.
-	results map[Part]census.Result
+	// results has each range's last result, which stands in while its shard is down. It belongs to the running count.
+	results map[ShardRange]keycounts.Result
 }
 
 type runningCount struct {
@@ -92,9 +95,9 @@ type runningCount struct {
 	done    chan struct{}
 }
 
-// NewKeyspace returns a keyspace. parts is called for each count, with a topology that has a map.
-func (h *Hub) NewKeyspace(parts func(*router.Topology) []Part) *Keyspace {
-	return &Keyspace{hub: h, parts: parts}
+// NewKeyspace returns a keyspace. ranges is called for each count, with a topology that has a map.
+func (h *Hub) NewKeyspace(ranges func(*router.Topology) []ShardRange) *Keyspace {
+	return &Keyspace{hub: h, ranges: ranges}
 }
 
 // Current returns a count that has started after the call, or the previous one if counting takes over currentWait.
@@ -103,7 +106,11 @@ func (k *Keyspace) Current(ctx context.Context) Count { return k.get(ctx, true, 
 // Recent is like Current, but waits less, and returns the previous count while counting has used up its CPU budget.
 func (k *Keyspace) Recent(ctx context.Context) Count { return k.get(ctx, false, recentWait) }
 
+// get returns the databases' key counts, from a count that has started after the call if possible. It falls back to the
+// previous count when wait has passed or ctx ends, so that INFO answers even while a shard is down. force ignores the
+// CPU budget for counting.
 func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Count {
+	// A count that was already running may miss the caller's writes. The next iteration then starts a new one.
 	for asked := clock.Monotonic(); ; {
 		latest, running := k.start(asked, force)
 		if running == nil {
@@ -114,6 +121,7 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 		}
 		select {
 		case <-running.done:
+		// The wait counts from the start of an older count, so that callers do not each wait for one that is stuck.
 		case <-clock.After(min(asked, running.started) + wait - clock.Monotonic()):
 			return latest
 		case <-ctx.Done():
@@ -122,7 +130,9 @@ func (k *Keyspace) get(ctx context.Context, force bool, wait time.Duration) Coun
 	}
 }
 
-// start returns the latest count, and the one to wait for if that is too old.
+// start returns the latest key count, and the running count to wait for if the latest one began before the time asked.
+// It starts a count unless one is running, so concurrent callers share it. It returns no count to wait for while the
+// node has no cluster, or while counting is throttled and force is not set.
 func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -139,13 +149,16 @@ func (k *Keyspace) start(asked time.Duration, force bool) (Count, *runningCount)
 	return k.latest, k.running
 }
 
+// run performs one count in the background: it queries the shards, sums their key counts by database, ranks their
+// biggest keys, and publishes the result to the waiting callers. Unless the count was forced or is the first, its cost
+// is charged to k.restUntil, which throttles later counts.
 func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount, forced bool) {
 	rest := k.askShards(ctx, t)
 	count := Count{started: r.started, known: true}
-	for part, result := range k.results {
-		db := part.DB % slot.Single
+	for shardRange, result := range k.results {
+		db := shardRange.DB % slot.Single
 		count.Databases[db].Add(result.Totals)
-		shard, _ := t.ShardAt(part.Slots.First)
+		shard, _ := t.ShardAt(shardRange.Slots.First)
 		for _, big := range result.Big {
 			count.big = append(count.big, bigKey{big, db, shard.ID})
 		}
@@ -162,32 +175,34 @@ func (k *Keyspace) run(ctx context.Context, t *router.Topology, r *runningCount,
 	close(r.done)
 }
 
-// askShards renews k.results, and returns how long to rest afterwards.
+// askShards fetches the key counts of all ranges from their shards into k.results, rangesPerBatch at a time. A range
+// whose shard fails keeps its previous result. It returns the delay by which this work should throttle the next count.
 func (k *Keyspace) askShards(ctx context.Context, t *router.Topology) (rest time.Duration) {
-	operation := keyspace.CensusRange
-	if t.Map.FeatureLevel < feature.Level11 {
+	operation := keyspace.KeyCountsRange
+	if t.Map.FeatureLevel < feature.KeyCounts {
 		operation = keyspace.CountRange
 	}
-	results := make(map[Part]census.Result)
-	for parts := k.parts(t); len(parts) > 0; {
-		calls := make([]router.Call, min(len(parts), partsAtOnce))
+	results := make(map[ShardRange]keycounts.Result)
+	for ranges := k.ranges(t); len(ranges) > 0; {
+		calls := make([]router.Call, min(len(ranges), rangesPerBatch))
 		for i := range calls {
-			calls[i].Operation = operation(parts[i].Slots)
-			calls[i].Operation.DB = parts[i].DB
+			calls[i].Operation = operation(ranges[i].Slots)
+			calls[i].Operation.DB = ranges[i].DB
 		}
 		k.hub.cfg.Shards.Run(ctx, router.Batch{Mode: router.Forward, Calls: calls})
-		for i, part := range parts[:len(calls)] {
-			result, next, err := keyspace.DecodeCensus(&calls[i].Reply)
+		for i, r := range ranges[:len(calls)] {
+			result, next, err := keyspace.DecodeKeyCounts(&calls[i].Reply)
 			rest += restPerRequest + time.Duration(result.Read)*restPerRecord
-			if err != nil || next <= int(part.Slots.First) {
-				result = k.results[part]
-			} else if next <= int(part.Slots.Last) { // the shard was split
-				parts = append(parts, Part{part.DB, slot.Range{First: katakv.Slot(next), Last: part.Slots.Last}})
-				part.Slots.Last = katakv.Slot(next - 1)
+			if err != nil || next <= int(r.Slots.First) {
+				result = k.results[r]
+			} else if next <= int(r.Slots.Last) { // the shard was split
+				// The reply covers only the slots before next. The others are queried in a later batch.
+				ranges = append(ranges, ShardRange{r.DB, slot.Range{First: katakv.Slot(next), Last: r.Slots.Last}})
+				r.Slots.Last = katakv.Slot(next - 1)
 			}
-			results[part] = result
+			results[r] = result
 		}
-		parts = parts[len(calls):]
+		ranges = ranges[len(calls):]
 	}
 	k.results = results
 	return rest

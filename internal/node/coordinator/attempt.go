@@ -18,16 +18,17 @@ type attempt struct {
 	locking []*Transaction
 	// size is the number of transactions that share the attempt.
 	size uint64
-	// parts are those of all shards, the anchor first.
-	parts []part
-	// began is when the parts were sent, by the clock that also runs while the machine is suspended.
+	// participants has one element for each shard, the primary first.
+	participants []participant
+	// began is when the prepares were sent, by the clock that also runs while the machine is suspended.
 	began time.Duration
 
 	// takenOver is set if another coordinator has begun the attempt: see takeover.go.
 	takenOver bool
-	// answered is set if the client was told that the transaction is committed, before the anchor has logged it.
+	// answered is set if the client was told that the transaction is committed, before the primary has logged it.
 	answered bool
-	// appliedEarly is set if the other shards do not wait for that. followed is [Transaction.Followed].
+	// appliedEarly is set if the other participants apply their writes without waiting for the primary's decision.
+	// followed is [Transaction.Followed].
 	appliedEarly, followed bool
 	// steps are those that the shards have to take in this phase; see finish.go. They are sent again at retryAt.
 	phase   phase
@@ -36,29 +37,31 @@ type attempt struct {
 	retries int // in all phases
 }
 
-// part is what the coordinator knows of a shard's part.
-type part struct {
+// participant is what the coordinator knows of one shard's prepare.
+type participant struct {
 	slot  katakv.Slot
-	state partState
-	// replies are those of the trial, or of the earlier attempt that the slot remembers.
+	state participantState
+	// replies come from the trial execution of the commands during the prepare, or are the stored replies of an earlier
+	// attempt with the same request id.
 	replies []command.Reply
 }
 
-type partState uint8
+type participantState uint8
 
 const (
-	// partDoubtful means that the part is logged, or may be some time.
-	partDoubtful partState = iota
-	partLogged
-	// partAbsent means that the shard has not logged the part, and never will.
-	partAbsent
+	// participantInDoubt means that the prepare has no definite answer: the shard may have logged it, or may still do
+	// so.
+	participantInDoubt participantState = iota
+	participantLogged
+	// participantAbsent means that the shard has not logged the prepare, and never will.
+	participantAbsent
 )
 
-// begin begins the next attempt of a transaction, or lets it wait for a group. It divides the transaction anew, since
-// a shard may have been split.
+// begin starts the next two-phase commit attempt of a transaction, or queues the transaction to share an attempt with
+// others (group commit). It divides the commands among the shards for every attempt, since a shard may have been split.
 func (c *Coordinator) begin(t *Transaction) {
 	t.place.waits = false
-	if t.Deadline <= c.now { // Tick has yet to answer it, and the parts would be sent for nobody
+	if t.Deadline <= c.now { // Tick has yet to notice the timeout; prepares would lock keys in vain
 		c.fail(t, errContended)
 		return
 	}
@@ -71,42 +74,49 @@ func (c *Coordinator) begin(t *Transaction) {
 		c.refused(t, err)
 		return
 	}
+	// A command with keys in several slots and invalid arguments goes to no shard. If all commands are like that, their
+	// errors are the whole result.
 	if len(t.shares) == 0 {
 		t.Replies = t.join(nil)
 		c.answer(t)
 		return
 	}
-	c.sendParts(t)
+	c.sendPrepares(t)
 }
 
-// sendParts begins an attempt with the shares of a transaction.
-func (c *Coordinator) sendParts(t *Transaction) {
+// sendPrepares starts phase one of a two-phase commit: it creates an attempt, and emits one request with a prepare for
+// each shard of the transaction. The shard of the first share is the primary participant.
+func (c *Coordinator) sendPrepares(t *Transaction) {
 	locking := t.Clients()
 	for _, m := range locking {
 		m.place.locking++
 	}
 	if len(t.Members) > 0 {
-		c.preferLocalAnchor(t.shares)
+		c.preferLocalPrimary(t.shares)
 	}
+	// Every attempt has a new id. Shards remember the refusals of an aborted id, and its delayed prepares and steps
+	// must not be mistaken for those of the next attempt.
 	c.number++
-	c.figures.Unfinished++
+	c.stats.Unfinished++
 	a := &attempt{
 		id: txn.ID{Node: c.self, Number: c.number}, size: uint64(len(locking)),
-		transaction: t, locking: locking, began: c.boot, parts: make([]part, len(t.shares)),
+		transaction: t, locking: locking, began: c.boot, participants: make([]participant, len(t.shares)),
 	}
 	r := &Request{Transaction: t, attempt: a, Operations: make([]command.Operation, len(t.shares))}
 	slots := make([]katakv.Slot, len(t.shares))
 	for i := range t.shares {
-		slots[i], a.parts[i].slot = t.shares[i].slot, t.shares[i].slot
+		slots[i], a.participants[i].slot = t.shares[i].slot, t.shares[i].slot
 	}
 	priority, rules, writers := c.priority(t), t.scriptRules(), c.writers(t)
 	for i := range t.shares {
 		s := &t.shares[i]
-		p := txn.Part{
-			Transaction: a.id, Slot: s.slot, Repeats: priority, Anchor: slots[0], Once: t.Once,
+		p := txn.Participant{
+			Transaction: a.id, Slot: s.slot, Repeats: priority, Primary: slots[0], Idempotent: t.Idempotent,
 			ScriptRules: rules, Watched: s.watched, Commands: s.commands,
 		}
 		if i == 0 {
+			// The list is logged with the primary's prepare. From it, a takeover learns which prepares must exist for
+			// the transaction to be committed.
 			p.Slots = slots
 		}
 		if writers > 1 && s.writes() {
@@ -118,7 +128,8 @@ func (c *Coordinator) sendParts(t *Transaction) {
 	c.out.Requests = append(c.out.Requests, r)
 }
 
-// writers returns the number of shares with write commands, or zero if they are not counted.
+// writers returns how many shards of a transaction have write commands. CDC uses that number to link the changes of one
+// transaction. It is zero unless CountsWriters is set.
 func (c *Coordinator) writers(t *Transaction) (n int) {
 	for i := range t.shares {
 		if c.CountsWriters && t.shares[i].writes() {
@@ -132,8 +143,8 @@ func (sh *share) writes() bool {
 	return slices.ContainsFunc(sh.commands, func(op command.Operation) bool { return op.WritesKeys() })
 }
 
-// scriptRules returns the access rules for scripts. They are those of the user, and so the same for all commands that
-// have some.
+// scriptRules returns the ACL rules that the transaction's scripts must obey, or nil. The rules belong to the user, so
+// the first command that has some speaks for all.
 func (t *Transaction) scriptRules() []byte {
 	for i := range t.Commands {
 		if rules := t.Commands[i].ScriptRules; len(rules) > 0 {
@@ -152,63 +163,73 @@ func (c *Coordinator) Answered(r *Request, replies []command.Reply) {
 	c.finish(r.attempt, replies)
 }
 
-// votes count the answers to the parts of an attempt.
+// votes count the answers to the prepares of an attempt.
 type votes struct {
 	absent, doubtful, changed int
-	// recalled and executed count the parts with commands: those of which the slot remembers an earlier attempt, and
-	// those that are logged now.
+	// recalled and executed count only participants with commands. recalled are those that have stored replies for the
+	// request id, and executed are those that have logged their prepare in this attempt.
 	recalled, executed int
 	err                *katakv.Error
-	// released is set if a shard has rejected the request id, because the client has gone on to a later request.
+	// released is set if a shard has rejected the request id, because the client has already sent a later request.
 	released bool
 	// locked are the answers that name a key which another transaction has locked.
-	locked []txn.PartAnswer
+	locked []txn.ParticipantAnswer
 	// outranked counts those of them that also give the priority of the lock, and highest is the highest one.
 	outranked int
 	highest   uint64
 }
 
-// count counts the answers to the parts of an attempt, and records what they say of each.
+// count tallies the shards' answers to the prepares of an attempt. It also records for each participant whether its
+// prepare is logged, definitely not logged (absent), or in doubt.
 func (a *attempt) count(replies []command.Reply) (v votes) {
-	for i := range a.parts {
-		p, reply := &a.parts[i], &replies[i]
-		answer, malformed := txn.DecodePartAnswer(reply)
+	for i := range a.participants {
+		p, reply := &a.participants[i], &replies[i]
+		answer, malformed := txn.DecodeParticipantAnswer(reply)
 		p.replies = answer.Replies
 		switch {
 		case reply.Kind == command.ReplyError && reply.Err.Code.Outcome() == katakv.OutcomeNotApplied:
-			p.state, v.err = partAbsent, reply.Err
+			// A participant is absent only if the answer proves that its prepare is not logged; it is never sent again.
+			// After a timeout or a lost leader it is in doubt: counted as absent, it would let the client hear "not
+			// applied" of a transaction that a takeover then commits.
+			p.state, v.err = participantAbsent, reply.Err
 		case reply.Kind == command.ReplyError && command.IsReleasedRequest(reply.Err):
-			p.state, v.released = partAbsent, true
+			p.state, v.released = participantAbsent, true
 		case malformed != nil:
-			p.state = partDoubtful
+			p.state = participantInDoubt
 			v.doubtful++
-		case answer.Outcome == txn.PartLogged:
-			p.state = partLogged
+		case answer.Outcome == txn.ParticipantLogged:
+			p.state = participantLogged
+			// A participant that only checks watched keys has no replies, and is not counted.
 			v.executed += min(len(answer.Replies), 1)
 		default:
-			p.state = partAbsent
+			p.state = participantAbsent
 		}
-		if p.state == partAbsent {
+		if p.state == participantAbsent {
 			v.absent++
 		}
 		switch answer.Outcome {
-		case txn.PartConflict:
+		case txn.ParticipantConflict:
 			if len(answer.Key) > 0 {
 				v.locked = append(v.locked, answer)
 			}
 			if answer.HasPriority {
 				v.outranked, v.highest = v.outranked+1, max(v.highest, answer.Priority)
 			}
-		case txn.PartChanged:
+		case txn.ParticipantChanged:
 			v.changed++
-		case txn.PartRecalled:
+		case txn.ParticipantRecalled:
 			v.recalled += min(len(answer.Replies), 1)
 		}
 	}
 	return v
 }
 
-// judge decides an attempt once there is an answer for each part.
+// judge ends phase one of a two-phase commit, once each prepare has an answer or an error. It commits the attempt if
+// all participants have logged their prepares, and otherwise aborts it. A takeover is another node finishing the same
+// attempt because this coordinator seems lost.
+//
+// Invariant: a takeover commits the attempt if and only if every participant has logged its prepare, unless the primary
+// has logged an abort first. What the coordinator tells its client must hold whether or not a takeover is running.
 func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	v, t := a.count(replies), a.transaction
 	for _, answer := range v.locked {
@@ -229,15 +250,17 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 		if t != nil {
 			c.judgeAbsent(t, a, v)
 		}
-	case v.doubtful > 0 || t == nil: // only the anchor can tell whether it is committed
+	case v.doubtful > 0 || t == nil: // only the primary can tell whether it is committed
+		// All prepares may be logged, so a takeover may commit the attempt. Neither unlock keys nor retry before the
+		// primary has answered: its first decision stands, and a retry after a commit would execute the commands twice.
 		c.decide(a, txn.StepAbort)
 	case (c.AppliesEarly && len(t.Merged) == 0 || t.onlyReads()) && c.boot-a.began <= finishTime:
-		// Merged writers wait for the anchor instead. That round lets their clients join the next merged transaction,
+		// Merged writers wait for the primary instead. That round lets their clients join the next merged transaction,
 		// which would otherwise be half as large.
 		c.release(a)
 	default:
-		// The transaction is committed. But after a long time somebody may have aborted it, and all shards may have
-		// forgotten that. Then the client has to wait for the decision.
+		// The transaction is committed. But after finishTime a takeover may have aborted it, and all shards may have
+		// forgotten that abort. Then the client has to wait for the primary's decision.
 		if c.boot-a.began <= finishTime {
 			a.answered = true
 			c.committed(a)
@@ -246,7 +269,8 @@ func (c *Coordinator) judge(a *attempt, replies []command.Reply) {
 	}
 }
 
-// judgeAbsent goes on with a transaction after an attempt of which some part will never be logged.
+// judgeAbsent answers or retries a transaction whose attempt cannot commit, because some participant will never log its
+// prepare. The votes give the reason: a known request id, a changed watched key, an error, or a lock conflict.
 func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 	if v.released {
 		c.fail(t, command.ErrReleasedRequest)
@@ -258,11 +282,13 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		case v.recalled == t.sharesWithCommands():
 			c.reply(t, a)
 			return
+		// Some shards have stored replies for the request id, but others have none. The original result is incomplete,
+		// and committing the commands of those shards would apply them twice.
 		case v.executed > 0:
 			c.fail(t, ErrLostReply)
 			return
 		}
-		c.repeat(t) // some shards have not applied their parts yet
+		c.repeat(t) // some participants have not applied its writes yet
 		return
 	}
 	switch {
@@ -271,6 +297,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 		c.answer(t)
 	case v.err != nil:
 		c.refused(t, v.err)
+	// Every refusal names the priority of a lock, so the next attempt can exceed it and wait for that lock.
 	case v.outranked == v.absent:
 		c.lostTo(t, v.highest)
 	default:
@@ -280,7 +307,7 @@ func (c *Coordinator) judgeAbsent(t *Transaction, a *attempt, v votes) {
 
 // onlyReads reports whether it makes no difference to a transaction's keys whether it is committed or aborted.
 func (t *Transaction) onlyReads() bool {
-	return t.Once == nil && !slices.ContainsFunc(t.Commands, func(op command.Operation) bool { return op.Writes() })
+	return t.Idempotent == nil && !slices.ContainsFunc(t.Commands, func(c command.Operation) bool { return c.Writes() })
 }
 
 func (t *Transaction) sharesWithCommands() int {
@@ -291,14 +318,18 @@ func (t *Transaction) sharesWithCommands() int {
 	return n
 }
 
-// committed answers the client of a committed attempt.
+// committed delivers the result of a committed attempt to its client, unless the client has been answered already. If
+// replies were lost and the transaction has a request id, it starts another attempt to fetch them.
 func (c *Coordinator) committed(a *attempt) {
 	t := a.transaction
 	a.transaction = nil
 	if t == nil {
 		return
 	}
-	if t.Once != nil && slices.ContainsFunc(a.parts, func(p part) bool { return p.state == partDoubtful }) {
+	// The replies came with the answers to the prepares, and are lost for a participant in doubt. Only a request id
+	// makes another attempt safe: it recalls the stored replies instead of executing the commands.
+	inDoubt := func(p participant) bool { return p.state == participantInDoubt }
+	if t.Idempotent != nil && slices.ContainsFunc(a.participants, inDoubt) {
 		t.doubtful = true
 		c.repeat(t) // another node has committed it, and the slots remember the replies
 		return
@@ -306,18 +337,19 @@ func (c *Coordinator) committed(a *attempt) {
 	c.reply(t, a)
 }
 
-// reply answers a client with the replies of all parts.
+// reply answers the client of a committed transaction with the combined replies of all participants. If the replies of
+// a participant were lost, the client gets ErrLostReply.
 func (c *Coordinator) reply(t *Transaction, a *attempt) {
-	replies := make([][]command.Reply, len(a.parts))
-	for i := range a.parts {
-		if replies[i] = a.parts[i].replies; len(replies[i]) == len(t.shares[i].commands) {
+	replies := make([][]command.Reply, len(a.participants))
+	for i := range a.participants {
+		if replies[i] = a.participants[i].replies; len(replies[i]) == len(t.shares[i].commands) {
 			continue
 		}
 		if len(t.Members) == 0 {
 			c.fail(t, ErrLostReply)
 			return
 		}
-		// Members without commands in this part still get their replies.
+		// In a group of transactions, only the members with commands on this shard get the error.
 		replies[i] = slices.Repeat([]command.Reply{command.ErrorReply(ErrLostReply)}, len(t.shares[i].commands))
 	}
 	t.Replies = t.join(replies)
@@ -338,6 +370,9 @@ func (c *Coordinator) repeat(t *Transaction) {
 	c.repeatAfter(t, min(time.Duration(t.repeats)*pauseStep, maxPause))
 }
 
+// repeatAfter schedules the next attempt of an aborted transaction: at once if pause is zero, and otherwise through
+// Tick. The transaction fails with a retryable error if that attempt would begin too late. A group is never retried as
+// a whole: it fails, which makes its members retry individually.
 func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	if len(t.Members) > 0 {
 		c.fail(t, errContended) // dissolves the group
@@ -345,7 +380,8 @@ func (c *Coordinator) repeatAfter(t *Transaction, pause time.Duration) {
 	}
 	t.attempt, t.repeatAt = nil, c.now+pause
 	t.repeats++
-	c.figures.Repeated++
+	c.stats.Repeated++
+	// In a healthy cluster the time was spent on a slow attempt, not on an outage, so the deadlines restart.
 	if c.Healthy && t.repeatAt >= t.RepeatUntil && t.extensions < maxExtensions && c.renew(t) {
 		t.extensions++
 	}

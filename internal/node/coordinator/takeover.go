@@ -14,9 +14,10 @@ const maxTakenOver = 64
 // shard that stays out of reach, the transaction should not keep its place among the maxTakenOver.
 const maxTakeOverRetries = 3
 
-// TakeOver finishes a transaction whose coordinator was lost. Several nodes may do so at the same time, also beside a
-// coordinator that is only slow. If a shard cannot be asked, the attempt ends, and the replicas that have reported the
-// transaction do so again.
+// TakeOver starts to commit or abort a transaction whose coordinator seems lost, so that its keys do not stay locked.
+// Several nodes may do so at the same time, even while the original coordinator is only slow. If too many takeovers are
+// running or a shard is unreachable, the takeover is dropped: the replicas that have reported the transaction report it
+// again.
 func (c *Coordinator) TakeOver(t kv.Transaction) {
 	limit := maxTakenOver
 	if !t.Locks { // leftover records must not delay the release of keys
@@ -26,30 +27,34 @@ func (c *Coordinator) TakeOver(t kv.Transaction) {
 		return
 	}
 	c.takenOver[t.ID] = true
-	c.figures.Unfinished++
+	c.stats.Unfinished++
+	// A takeover needs no lock or election. It only proposes what the participants' logs imply, the primary's log picks
+	// the first proposal, and every step may be repeated.
 	a := &attempt{
-		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Anchor, txn.StepAsk}},
+		id: t.ID, takenOver: true, began: c.boot, phase: asking, steps: []slotStep{{t.ID, t.Primary, txn.StepAsk}},
 	}
-	a.setSlots(t.Anchor, t.Slots)
+	a.setSlots(t.Primary, t.Slots)
 	c.sendSteps(a)
 }
 
-// setSlots sets the homes of the shards that have or may have a part.
-func (a *attempt) setSlots(anchor katakv.Slot, all []katakv.Slot) {
-	a.parts = []part{{slot: anchor}}
+// setSlots sets the known participants by their home slots, the primary first.
+func (a *attempt) setSlots(primary katakv.Slot, all []katakv.Slot) {
+	a.participants = []participant{{slot: primary}}
 	for _, s := range all {
-		if s != anchor {
-			a.parts = append(a.parts, part{slot: s})
+		if s != primary {
+			a.participants = append(a.participants, participant{slot: s})
 		}
 	}
 }
 
-// anchorAsked goes on with what the anchor has: a decision, or only its part. Then the other shards are asked for
-// theirs.
-func (c *Coordinator) anchorAsked(a *attempt, state txn.State) {
+// primaryAsked continues the takeover of a lost coordinator's transaction, once the primary participant has reported
+// its state. If the primary has logged a decision, that is carried out. If the primary is only prepared, the other
+// participants are asked whether they are prepared too.
+func (c *Coordinator) primaryAsked(a *attempt, state txn.State) {
 	if len(state.Slots) > 0 {
-		a.setSlots(a.parts[0].slot, state.Slots)
+		a.setSlots(a.participants[0].slot, state.Slots)
 	}
+	// A primary without a prepare has just logged an abort in answer to StepAsk, so it too has a decision.
 	if state.Outcome != txn.Logged {
 		c.decided(a, state.Outcome)
 		return

@@ -42,18 +42,18 @@ func (a *abandoned) execute(op command.Operation) command.Reply {
 	return reply
 }
 
-// log has a slot log its part, unless it refuses that.
-func (a *abandoned) log(i int) txn.PartOutcome {
+// log has a slot log its prepare, unless it refuses that.
+func (a *abandoned) log(i int) txn.ParticipantOutcome {
 	a.t.Helper()
 	key := []byte(a.keys[i])
-	p := txn.Part{
-		Transaction: a.id, Slot: a.slot(i), Anchor: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
+	p := txn.Participant{
+		Transaction: a.id, Slot: a.slot(i), Primary: a.slot(0), Commands: []command.Operation{command.New("set", key, key)},
 	}
 	if i == 0 {
 		p.Slots = []katakv.Slot{a.slot(0), a.slot(1), a.slot(2)}
 	}
 	reply := a.execute(p.Operation())
-	answer, err := txn.DecodePartAnswer(&reply)
+	answer, err := txn.DecodeParticipantAnswer(&reply)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func (a *abandoned) step(i int, step txn.Step) txn.State {
 // finish has another coordinator finish the transaction, which slot i has reported. It stops after so many requests.
 func (a *abandoned) finish(i, most int) {
 	c := coordinator.New(1, ownHome)
-	c.TakeOver(kv.Transaction{ID: a.id, Anchor: a.slot(0), Slots: []katakv.Slot{a.slot(i)}})
+	c.TakeOver(kv.Transaction{ID: a.id, Primary: a.slot(0), Slots: []katakv.Slot{a.slot(i)}})
 	now := time.Duration(0)
 	for fx := c.Effects(); len(fx.Requests) > 0 && most > 0; most-- {
 		r := fx.Requests[0]
@@ -116,7 +116,7 @@ func TestTakeOver(t *testing.T) {
 				continue
 			}
 			for stops := range 5 {
-				t.Run(fmt.Sprintf("parts %03b, step %d, stops after %d", logged, decision, stops), func(t *testing.T) {
+				t.Run(fmt.Sprintf("prepared %03b, step %d, stops after %d", logged, decision, stops), func(t *testing.T) {
 					a := newAbandoned(t)
 					reporter := 0
 					for i := range a.keys {
@@ -140,12 +140,12 @@ func TestTakeOver(t *testing.T) {
 						t.Errorf("%d keys are written, want %d", got, want)
 					}
 					for i := range a.keys { // what was on its way all the time
-						if logged>>i&1 == 0 && a.log(i) == txn.PartLogged {
+						if logged>>i&1 == 0 && a.log(i) == txn.ParticipantLogged {
 							a.finish(i, all)
 						}
 					}
 					if got := a.written(); got != want {
-						t.Errorf("after late parts %d keys are written, want %d", got, want)
+						t.Errorf("after late prepares %d keys are written, want %d", got, want)
 					}
 				})
 			}
@@ -153,21 +153,21 @@ func TestTakeOver(t *testing.T) {
 	}
 }
 
-// An applied record stands for its part while the anchor is undecided, and is deleted afterwards.
+// An applied record stands for the prepare while the primary is undecided, and is deleted afterwards.
 func TestTakeOverAfterEarlyApply(t *testing.T) {
-	for _, anchorSteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
+	for _, primarySteps := range [][]txn.Step{nil, {txn.StepCommit}, {txn.StepCommit, txn.StepForget}} {
 		a := newAbandoned(t)
 		for i := range a.keys {
 			a.log(i)
 		}
 		a.step(1, txn.StepApplyEarly)
-		for _, step := range anchorSteps {
+		for _, step := range primarySteps {
 			a.step(2, txn.StepApplyEarly)
 			a.step(0, step)
 		}
 		a.finish(1, 100)
 		if got, record := a.written(), a.step(1, txn.StepAsk); got != 3 || record.Outcome == txn.Committed {
-			t.Errorf("after steps %v: %d keys are written, want 3; the shard still has %+v", anchorSteps, got, record)
+			t.Errorf("after steps %v: %d keys are written, want 3; the shard still has %+v", primarySteps, got, record)
 		}
 	}
 }
@@ -185,8 +185,8 @@ func TestTakeOverRepeatsLostSteps(t *testing.T) {
 	}
 }
 
-// TestTakeOverNeedsOneMissingPart aborts a transaction although one of its shards cannot be asked.
-func TestTakeOverNeedsOneMissingPart(t *testing.T) {
+// TestTakeOverNeedsOneMissingParticipant aborts a transaction although one of its shards cannot be asked.
+func TestTakeOverNeedsOneMissingParticipant(t *testing.T) {
 	const many = 1000
 	a := newAbandoned(t)
 	a.log(0)

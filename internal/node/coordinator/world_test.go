@@ -134,7 +134,7 @@ var (
 	errRefused = katakv.Errorf(katakv.CodeClusterDown, "refused")
 )
 
-// slowest is how long a message travels at most, and patience how long a part waits for a lock.
+// slowest is how long a message travels at most, and patience how long a prepare waits for a lock.
 const (
 	slowest  = 1500 * time.Millisecond
 	patience = 1500 * time.Millisecond
@@ -185,14 +185,14 @@ func (w *world) ask(op *command.Operation, answer func(command.Reply)) {
 		})
 		return
 	}
-	p, err := txn.ParsePart(op.Args)
+	p, err := txn.ParseParticipant(op.Args)
 	if err != nil {
 		panic(err)
 	}
 	until := w.now + patience
 	var try func()
 	try = func() {
-		switch got, ok := s.part(p); {
+		switch got, ok := s.prepare(p); {
 		case ok:
 			reply(got.Reply())
 		case w.now > until:
@@ -209,7 +209,7 @@ func (w *world) finishOld() {
 	for _, s := range w.slots {
 		for _, p := range s.old(w.now) {
 			w.drive(w.nodes[w.rng.IntN(len(w.nodes))], func(c *coordinator.Coordinator) {
-				c.TakeOver(kv.Transaction{ID: p.Transaction, Anchor: p.Anchor, Slots: []katakv.Slot{p.Slot}})
+				c.TakeOver(kv.Transaction{ID: p.Transaction, Primary: p.Primary, Slots: []katakv.Slot{p.Slot}})
 			})
 		}
 	}
@@ -223,7 +223,7 @@ func (w *world) settled() bool {
 		}
 	}
 	for _, s := range w.slots {
-		if len(s.parts) > 0 {
+		if len(s.prepared) > 0 {
 			return false
 		}
 	}

@@ -17,7 +17,12 @@ import (
 // count clocks that far apart as equal.
 const maxTimeError = 2000
 
-// seal ends a group whose members have all run.
+// seal finishes a group of client requests (members) that have all run optimistically on the workspace. It commits
+// their writes in one cross-shard transaction, or only validates their reads if they have written nothing.
+//
+// Invariant: no member gets a result before the leaders have confirmed the revision of every key that the group has
+// read. The members ran without locks, on replicas that may be stale, so even an error or an empty reply may come from
+// a state that never existed.
 func (l *Lane) seal() {
 	o, err := l.workspace.Seal()
 	if err != nil {
@@ -30,6 +35,8 @@ func (l *Lane) seal() {
 	}
 	probes := l.admissionProbes(&o)
 	for _, m := range l.members {
+		// The reply is stored by the same transaction as the writes. Stored separately, it could be missing after a
+		// commit, and a retry would execute the member again.
 		if m.id != nil && m.result.Err == nil {
 			o.Writes = append(o.Writes, m.id.remember(&m.result))
 		}
@@ -40,7 +47,9 @@ func (l *Lane) seal() {
 		switch {
 		case len(o.Writes) > 0:
 			l.commit(o.Watched, o.Writes)
-		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.Level11 || l.schedule.lead > 0):
+		case len(o.Watched) > 0 && (l.limits.FeatureLevel < feature.WatchLimits || l.schedule.lead > 0):
+			// Reads cannot validate here: older leaders lack txn.Watch, and only a prepare waits for a scheduled time.
+			// So the group commits a transaction that writes nothing.
 			first := &o.Watched[0]
 			l.commit(o.Watched, []command.Operation{inDatabase(first.DB, command.New("exists", first.Key))})
 		default:
@@ -49,8 +58,9 @@ func (l *Lane) seal() {
 	})
 }
 
-// admissionProbes returns a write that changes nothing, if the group has write commands without effect that a leader
-// may have to refuse. Otherwise LMOVE from an empty list would succeed in a read-only cluster, and BLMOVE would wait.
+// admissionProbes returns a no-op write to send before a group is answered, if its write commands have changed nothing
+// and the cluster is read-only or may be full. No leader would otherwise see a write that it can refuse: LMOVE from an
+// empty list would succeed in a read-only cluster, and BLMOVE would wait.
 func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	if len(o.Writes) > 0 || !o.Demands.Writes {
 		return nil
@@ -65,11 +75,13 @@ func (l *Lane) admissionProbes(o *workspace.Outcome) []command.Operation {
 	return []command.Operation{inDatabase(key.DB, scripting.EmptyWrite([]byte(key.Key), o.Demands.DenyOOM))}
 }
 
-// limitTime makes a shard check the time from which the group has computed expiry times and stream ids. After a
-// mismatch, the next attempt takes its time from the shards.
+// limitTime makes the commit fail if this node's clock, from which the commands have computed expiry times and stream
+// ids, is more than maxTimeError from a shard's time. It attaches that range to one watched key. After a mismatch, the
+// next attempt takes its time from the shards. Below feature.WatchLimits it removes all time ranges instead, because
+// older leaders do not support them.
 func (l *Lane) limitTime(o *workspace.Outcome) {
 	switch {
-	case l.limits.FeatureLevel < feature.Level11:
+	case l.limits.FeatureLevel < feature.WatchLimits:
 		for i := range o.Watched {
 			o.Watched[i].From, o.Watched[i].Until = 0, 0
 		}
@@ -81,14 +93,18 @@ func (l *Lane) limitTime(o *workspace.Outcome) {
 	}
 }
 
-// commit writes the changes of the group, if the watched keys are unchanged.
+// commit sends the writes of a group of requests as one cross-shard transaction, which takes effect only if the watched
+// keys are unchanged. The transaction also releases the group's key reservations on its shards. On success the members
+// get their replies; after a conflict they run again.
 func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
+	// A client that has given up may have sent its request to another node. The members' writes cannot be separated, so
+	// the others run again without it.
 	if slices.ContainsFunc(l.members, l.abandoned) {
 		l.retry()
 		return
 	}
 	releases, others := l.releasesIn(watched, writes)
-	// A shard delays a part until its scheduled time only if all its watched keys have that time.
+	// A shard delays a prepare until its scheduled time only if all its watched keys have that time.
 	atomic := &router.Atomic{Watched: watched, Reserved: len(releases) > 0, Alone: l.schedule.lead > 0}
 	// If this group has closely followed the previous one, the next probably will too. Reservations mean that other
 	// writers are waiting for the keys.
@@ -101,9 +117,11 @@ func (l *Lane) commit(watched []txn.WatchedIn, writes []command.Operation) {
 		case atomic.Changed:
 			l.conflicted(watched)
 		default:
+			// The replies carry the new revisions, so the next group runs on this workspace without fetching the keys
+			// again. If another client writes one meanwhile, that group fails validation.
 			l.workspace.Committed(repliesOf(calls))
 			l.committedAt, l.reservation.keys = l.host.Monotonic(), others
-			l.succeeded(calls[0].Parts)
+			l.succeeded(calls[0].ServedByShard)
 		}
 	})
 }
@@ -113,11 +131,13 @@ func stateOf(w txn.WatchedIn) command.Operation {
 	return inDatabase(w.DB, txn.Watch([]txn.Watched{w.Watched}))
 }
 
-// validate confirms the reads of a group without changes, and writes no log entry.
+// validate checks at the leaders that the keys read by a read-only group of requests still have the same revisions, and
+// then answers the requests. It writes no log entry. second is set for the second round of checks.
 //
 // A key that still has the revision that was read has had it all the time, so all such keys were as read when the
-// validation began. That does not follow for a key or field that is absent. A second round then confirms that nothing
-// has changed since the first.
+// validation began. That does not follow for a key or hash field that is absent: it may have been created and deleted
+// in between. A second round then confirms that nothing has changed since the first. A single key needs no second
+// round, because one read is atomic.
 func (l *Lane) validate(watched []txn.WatchedIn, second bool) {
 	reads := make([]command.Operation, len(watched))
 	for i := range watched {

@@ -12,15 +12,15 @@ import (
 )
 
 // Keys expire by the wall clock, and any node's may be wrong. So nodes report theirs in the answers to probes. If the
-// clocks of a majority agree, they are taken to be right, and the shards that this node leads may set their clocks to
-// them at once, whatever this node's own clock shows. What a node reports and compares is its [steadyClock].
+// clocks of a majority agree, they count as correct, and the shards that this node leads may set their clocks to them
+// at once, whatever this node's own clock shows. What a node reports and compares is its [steadyClock].
 
 // clockTolerance is how far apart two wall clocks may be that count as equal: more than a probe takes, and too little
 // to matter for the expiry of keys.
 const clockTolerance = 2 * time.Second
 
-// walls is what this node knows of wall clocks. The lock of the watch guards it.
-type walls struct {
+// wallClocks is what this node knows of wall clocks. The lock of the watch guards it.
+type wallClocks struct {
 	// shown has, for each other node, how far its wall clock is ahead of this node's monotonic clock, which never
 	// jumps.
 	shown map[katakv.NodeID]time.Duration
@@ -34,36 +34,37 @@ type walls struct {
 	holding bool // the value of [replica.Time.Holding] that the cores have
 	// state is the result that the cores have, and ahead how far the wall clock that they use is ahead of the monotonic
 	// clock.
-	state replica.Walls
+	state replica.ClockAgreement
 	ahead time.Duration
 	since time.Duration // when the comparison began
 }
 
-// wallsPatience is how long after the start the node waits for the clocks of a majority. Then it does without: a shard
-// may have a majority although most nodes are gone.
-const wallsPatience = time.Second
+// majorityClocksTimeout is how long after the start the node waits for the clocks of a majority. Then it does without:
+// a shard may have a majority although most nodes are gone.
+const majorityClocksTimeout = time.Second
 
 // ClusterTime returns the time by which this node's leaders expire keys, in milliseconds since 1970, and whether the
 // clocks of a majority agree on it.
 func (m *Machine) ClusterTime() (now int64, agreed bool) {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
-	t := m.host.Time().Judged(m.walls.state, m.walls.ahead)
+	t := m.host.Time().Judged(m.clocks.state, m.clocks.ahead)
 	if t.LoadTime != 0 {
 		return 0, false
 	}
-	return t.Wall, t.Walls == replica.WallsAgree
+	return t.Wall, t.Agreement == replica.ClocksAgree
 }
 
-// ClockOffset returns how far a node's wall clock is ahead of this node's; zero if that is unknown.
+// ClockOffset returns how far another node's wall clock is ahead of this node's; zero if that is unknown. It compares
+// the raw system clocks, so it includes a step that the other node does not follow yet.
 func (m *Machine) ClockOffset(node katakv.NodeID) time.Duration {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
-	shown, known := m.walls.shown[node]
+	shown, known := m.clocks.shown[node]
 	if !known {
 		return 0
 	}
-	return shown + m.walls.steps[node].Held - m.host.Time().WallAhead()
+	return shown + m.clocks.steps[node].Held - m.host.Time().WallAhead()
 }
 
 // stepNotice is for how long a clock step is reported after it has ended.
@@ -80,8 +81,10 @@ func (s recentStep) at(now time.Duration) time.Duration {
 	return s.distance
 }
 
-// noteShardStep records a step of the time of a local replica.
-func (m *Machine) noteShardStep(step *layout.ClockStep) {
+// recordShardStep records that a local replica has stepped its shard's clock. The step is reported to operators for
+// stepNotice. A step back is also remembered for returnWindow, so that this node follows a wall clock that undoes it
+// without a long probation.
+func (m *Machine) recordShardStep(step *layout.ClockStep) {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	now := m.host.Boot()
@@ -94,7 +97,7 @@ func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
 	m.locks.Watch.Lock()
 	defer m.locks.Watch.Unlock()
 	if node != m.host.Topology().Self {
-		return m.walls.steps[node]
+		return m.clocks.steps[node]
 	}
 	return m.ownClockSteps()
 }
@@ -102,14 +105,15 @@ func (m *Machine) ClockSteps(node katakv.NodeID) wire.ClockSteps {
 func (m *Machine) ownClockSteps() wire.ClockSteps {
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
-	return wire.ClockSteps{Held: m.walls.own.held, Recent: m.clockStep.at(m.host.Boot())}
+	return wire.ClockSteps{Held: m.clocks.own.held, Recent: m.clockStep.at(m.host.Boot())}
 }
 
-// observeWall reads this node's wall clock into its steady clock, and returns the reading. The probation of a step
-// protects the time on which the nodes agree. So there is none if they agree on the new time, or on none.
+// observeWall feeds a reading of this node's wall clock into its steady clock, which follows a jump only after a
+// probation, and returns the raw reading. The probation protects the time on which the nodes agree. So it is skipped if
+// they agree on the new time, or on none. The caller holds the lock of the watch.
 func (m *Machine) observeWall() replica.Time {
-	w, now := &m.walls, m.host.Time()
-	confirmed := w.state == replica.WallsDiffer || w.state == replica.WallsAgree && near(now.WallAhead(), w.ahead)
+	w, now := &m.clocks, m.host.Time()
+	confirmed := w.state == replica.ClocksDiffer || w.state == replica.ClocksAgree && near(now.WallAhead(), w.ahead)
 	m.locks.Router.Lock()
 	defer m.locks.Router.Unlock()
 	if change := w.own.observe(now, confirmed, m.undoable.at(m.host.Boot())); change.Outcome != 0 {
@@ -122,80 +126,86 @@ func (m *Machine) observeWall() replica.Time {
 // reportWall adds this node's clock to its answer to a probe.
 func (m *Machine) reportWall(answer *wire.ProbeAnswer) {
 	now := m.observeWall()
-	answer.Wall, answer.ClockSteps = (now.Monotonic + m.walls.own.ahead).Milliseconds(), m.ownClockSteps()
+	answer.Wall, answer.ClockSteps = (now.Monotonic + m.clocks.own.ahead).Milliseconds(), m.ownClockSteps()
 }
 
-// logClockChanges passes the changes of this node's clock to the host, outside the lock.
+// logClockChanges passes the queued steps of this node's wall clock to the host, which logs them. They are detected
+// under the lock of the watch (the failure detector), and are passed on outside it.
 func (m *Machine) logClockChanges() {
 	m.locks.Watch.Lock()
-	changes := m.walls.changes
-	m.walls.changes = nil
+	changes := m.clocks.changes
+	m.clocks.changes = nil
 	m.locks.Watch.Unlock()
 	for _, change := range changes {
 		m.host.ClockChanged(change)
 	}
 }
 
-// recordWall records the wall clock that another node has reported in its answer to a probe. It ignores the report if
-// the probe took too long to compare clocks.
+// recordWall records the wall clock that another node has reported in its answer to a liveness probe, so that the nodes
+// can agree on the time by which keys expire. It ignores the report if the round trip took too long to compare clocks.
 func (m *Machine) recordWall(from katakv.NodeID, answer *wire.ProbeAnswer) {
 	took := m.host.Boot() - answer.Sent
 	if took < 0 || took > clockTolerance {
 		return
 	}
-	m.walls.reportedAt = m.host.Boot()
-	if m.walls.shown == nil {
-		m.walls.shown, m.walls.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
+	m.clocks.reportedAt = m.host.Boot()
+	if m.clocks.shown == nil {
+		m.clocks.shown, m.clocks.steps = make(map[katakv.NodeID]time.Duration), make(map[katakv.NodeID]wire.ClockSteps)
 	}
-	if m.walls.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
-		delete(m.walls.steps, from)
+	if m.clocks.steps[from] = answer.ClockSteps; answer.ClockSteps == (wire.ClockSteps{}) {
+		delete(m.clocks.steps, from)
 	}
+	// The peer read its clock about half a round trip ago. As an offset from the monotonic clock, the report stays
+	// valid while time passes.
 	shown := time.Duration(answer.Wall)*time.Millisecond + took/2 - m.host.Time().Monotonic
-	before, known := m.walls.shown[from]
+	before, known := m.clocks.shown[from]
 	if known && (shown-before).Abs() <= replica.WallStep/2 {
-		return // each Pulse compares the clocks again
+		return // only jitter; each Pulse compares the clocks again anyway
 	}
-	m.walls.shown[from] = shown
-	m.updateWalls()
+	m.clocks.shown[from] = shown
+	m.compareClocks()
 }
 
-// updateWalls chooses the wall clock to use, and passes it to the cores if it has changed.
-func (m *Machine) updateWalls() {
+// compareClocks chooses the wall clock by which keys expire, from this node's clock and those that its peers have
+// reported, and passes any change to the cores. It also tells the cores whether some node is holding back a forward
+// leap of its clock. All clocks are offsets from the monotonic clock.
+func (m *Machine) compareClocks() {
 	t := m.host.Topology()
 	if t.Map == nil || len(m.host.Cores()) == 0 {
 		return
 	}
-	if m.walls.since == 0 {
-		m.walls.since = m.host.Boot()
+	if m.clocks.since == 0 {
+		m.clocks.since = m.host.Boot()
 	}
 	m.observeWall()
-	own, holding := m.walls.own.ahead, m.walls.own.held > 0
+	own, holding := m.clocks.own.ahead, m.clocks.own.held > 0
 	others := t.Map.Others(t.Self)
 	if len(others) == 1 && m.isOutdated(others[0]) {
 		others = nil
 	}
 	known := []time.Duration{own}
 	for _, id := range others {
-		if shown, heard := m.walls.shown[id]; heard {
-			known, holding = append(known, shown), holding || m.walls.steps[id].Held > 0
+		if shown, heard := m.clocks.shown[id]; heard {
+			known, holding = append(known, shown), holding || m.clocks.steps[id].Held > 0
 		}
 	}
 	judged, ahead := m.chooseWall(own, known, len(others)+1)
-	if judged != m.walls.state || (ahead-m.walls.ahead).Abs() > replica.WallStep/2 {
-		m.walls.state, m.walls.ahead = judged, ahead
-		m.onEveryCore(func(c *core.Core) { c.SetWalls(judged, ahead) })
+	if judged != m.clocks.state || (ahead-m.clocks.ahead).Abs() > replica.WallStep/2 {
+		m.clocks.state, m.clocks.ahead = judged, ahead
+		m.onEveryCore(func(c *core.Core) { c.SetClockAgreement(judged, ahead) })
 	}
-	if holding != m.walls.holding { // after the time, so that a followed leap does not look like a reverted one
-		m.walls.holding = holding
+	if holding != m.clocks.holding { // after the time, so that a followed leap does not look like a reverted one
+		m.clocks.holding = holding
 		m.onEveryCore(func(c *core.Core) { c.SetHolding(holding) })
 	}
 }
 
-// isOutdated reports whether the clock that the only other node has reported must not count. With two nodes no third
-// clock can decide, and shards with one replica keep running without the other node. Its last report would dispute a
-// step of this node's clock for as long as it is away, or until it has followed the same step.
+// isOutdated reports whether, in a cluster of two nodes, the peer's last clock report must be ignored. That is so if it
+// disagrees with this node's clock, and the peer is silent or is about to follow the same step. No third clock can
+// break the tie, and shards with one replica keep running without the peer. Its report would otherwise dispute a step
+// of this node's clock for as long as the peer is away.
 func (m *Machine) isOutdated(peer katakv.NodeID) bool {
-	w := &m.walls
+	w := &m.clocks
 	shown, heard := w.shown[peer]
 	if !heard || near(shown, w.own.ahead) {
 		return false
@@ -203,28 +213,31 @@ func (m *Machine) isOutdated(peer katakv.NodeID) bool {
 	return m.host.Boot()-w.reportedAt >= stepProbation || near(shown+w.steps[peer].Held, w.own.ahead)
 }
 
-// chooseWall returns the wall clock to use: this node's own, unless a majority agrees on another time; the latest one,
-// if they differ. known has the clocks that are known, and all is the number of nodes.
-func (m *Machine) chooseWall(own time.Duration, known []time.Duration, all int) (replica.Walls, time.Duration) {
+// chooseWall returns whether the nodes' wall clocks agree, and the clock by which keys expire. That is this node's own
+// clock, unless a majority agrees on another time. If no majority agrees, it is the clock that is furthest ahead. known
+// has the reported clocks including own, as offsets from the monotonic clock, and n is the number of nodes.
+func (m *Machine) chooseWall(own time.Duration, known []time.Duration, n int) (replica.ClockAgreement, time.Duration) {
 	slices.Sort(known)
 	middle := known[len(known)/2] // if a majority agrees, this is one of its clocks
 	agree := agreeing(known, own)
 	switch {
-	case 2*agree > all:
-		return replica.WallsAgree, own
-	case 2*agreeing(known, middle) > all:
-		return replica.WallsAgree, middle
-	case 2*len(known) > all:
-		return replica.WallsDiffer, known[len(known)-1]
-	case m.walls.state != replica.WallsUnknown && m.walls.state != replica.WallsAlone ||
-		m.host.Boot()-m.walls.since <= wallsPatience:
-		return m.walls.state, m.walls.ahead // the last result stays while other nodes are away
+	case 2*agree > n:
+		return replica.ClocksAgree, own
+	case 2*agreeing(known, middle) > n:
+		return replica.ClocksAgree, middle
+	case 2*len(known) > n:
+		return replica.ClocksDiffer, known[len(known)-1]
+	case m.clocks.state != replica.ClocksUnknown && m.clocks.state != replica.ClocksAlone ||
+		m.host.Boot()-m.clocks.since <= majorityClocksTimeout:
+		return m.clocks.state, m.clocks.ahead // the last result stays while other nodes are away
+	// From here on, no majority has reported since the start, and the wait for one is over. A shard may have a quorum
+	// nevertheless, so the known clocks must decide.
 	case len(known) == 1:
-		return replica.WallsAlone, own
+		return replica.ClocksAlone, own
 	case agree == len(known): // nothing speaks against this node's clock
-		return replica.WallsAgree, own
+		return replica.ClocksAgree, own
 	default:
-		return replica.WallsDiffer, known[len(known)-1]
+		return replica.ClocksDiffer, known[len(known)-1]
 	}
 }
 

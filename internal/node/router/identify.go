@@ -11,11 +11,11 @@ import (
 // Redis clients send no request ids, and many applications cannot handle the error -UNKNOWN: they lose a job, do it
 // twice, or exit. So the router gives request ids of its own to the commands of which queues are made, when it forwards
 // them to another node. If that node is lost, the router sends the command to the next leader, which has the stored
-// reply. Other commands get none: to remember a SET costs a tenth of its processor time and more, and its client may
+// reply. Other commands get none: to remember a SET costs a tenth of its CPU time and more, and its client may
 // repeat it.
 //
 // The client's connection is not closed instead, as it is when a Redis server dies. ioredis, go-redis and newer
-// versions of redis-py then send every write again by themselves, and an INCR counts twice without anybody being told.
+// versions of redis-py then send every write again by themselves, and an INCR counts twice without any error.
 // Nor would it help RQ, whose worker exits if the connection breaks anywhere but while it waits for a job.
 
 const (
@@ -27,41 +27,46 @@ const (
 	maxJobPipeline = 4
 )
 
-// addRequestIDs gives the operations of a group request ids before it is forwarded, if they may have some.
+// addRequestIDs gives request ids to a client's writes before they are forwarded to a shard's leader, so that the
+// router can retry them if that leader fails, instead of reporting an unknown outcome. Ids cost CPU time, so only
+// blocking commands and the operations that mayIdentify selects get them.
 func (r *Router) addRequestIDs(g *group) {
 	ops, level := g.request.Operations, r.cluster.topology.Map.FeatureLevel
 	switch {
 	case !g.writes || g.batch == nil || g.batch.Mode != Forward || len(ops) > maxIdentified:
-	case level >= feature.Level6: // leaders give such ids higher limits than those of clients
+	case level >= feature.NodeRequestIDs: // leaders give such ids higher limits than those of clients
+		// All operations get ids or none does, because a group is resent as a whole. A group that already has ids keeps
+		// them: with new ones, the shard would not recognize the retry.
 		for i := range ops {
-			if ops[i].Once != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
+			if ops[i].Idempotent != nil || !g.waits && !mayIdentify(&ops[i], g, level) {
 				return
 			}
 		}
 		for i := range ops {
-			ops[i].Once = command.NodeOnce(r.cluster.self, r.nextForward)
+			ops[i].Idempotent = command.NodeIdempotent(r.cluster.self, r.nextForward)
 			r.nextForward++ // ids are unique, and the forward has a number of its own
-			// The shard must also remember what changes nothing: executed later, it might undo those behind it.
+			// The shard must also remember what changes nothing: executed later, it might undo the writes after it.
 			if len(ops) > 1 {
-				ops[i].Once = ops[i].Once.Repeated()
+				ops[i].Idempotent = ops[i].Idempotent.Repeated()
 			}
 		}
 		g.identified = true
-	case g.waits && ops[0].Once == nil:
-		ops[0].Once, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
+	case g.waits && ops[0].Idempotent == nil:
+		ops[0].Idempotent, g.identified = legacyWaitID(r.cluster.self, r.nextForward), true
 	}
 }
 
-// mayIdentify reports whether an operation of a group gets a request id. In a longer pipeline only scripts and
-// transactions do, whose own cost is higher, and no reads: a repeated one would see the writes behind it. With
-// [Batch.RetryWrites], all writes get ids.
+// mayIdentify reports whether the router gives a forwarded write a request id, which makes a retry safe but costs CPU
+// time. Scripts and transactions get one, because their own cost is higher. So do the commands of which job queues are
+// made, alone or in a short pipeline. With [Batch.RetryWrites], all writes get ids. Reads never do: a repeated one
+// would see the writes after it.
 func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) bool {
 	length := len(g.request.Operations)
 	// Below level 9, a leader executes a retry again if the first reply was too large to remember.
 	switch {
-	case length > 1 && level < feature.Level9, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
+	case length > 1 && level < feature.RetryWithoutReply, !op.Writes(), op.NumKeys() == 0, !op.OneSlot() && !op.AnySlot:
 		return false
-	case op.MayHaveScripts(), op.AnySlot, level >= feature.Level9 && g.batch.RetryWrites:
+	case op.MayHaveScripts(), op.AnySlot, level >= feature.RetryWithoutReply && g.batch.RetryWrites:
 		return true
 	case length == 1:
 		return makesQueues(op)
@@ -69,9 +74,9 @@ func mayIdentify(op *command.Operation, g *group, level katakv.FeatureLevel) boo
 	return length <= maxJobPipeline && (makesQueues(op) || op.Spec.Group == command.GroupSet)
 }
 
-// markDoubtful records that a group is sent again although an earlier attempt may still take effect. That is safe only
-// while the shard remembers the request id. If no leader is found in that time, the client is told that the outcome is
-// unknown.
+// markDoubtful records that a write is resent although an earlier attempt may still take effect. That is safe only
+// while the shard remembers the request id, so the time for finding a leader is shortened accordingly. If none is found
+// in that time, the client is told that the outcome is unknown.
 func (d *deadlines) markDoubtful(g *group) {
 	g.doubtful = true
 	ops := g.request.Operations
@@ -80,16 +85,17 @@ func (d *deadlines) markDoubtful(g *group) {
 	} else {
 		g.sendBy = min(g.sendBy, d.startOf(g)+g.safeTime())
 	}
+	// The shard must now store the id even if the write changes nothing, since the earlier attempt may arrive later.
 	if g.identified {
 		for i := range ops {
-			ops[i].Once = ops[i].Once.Repeated()
+			ops[i].Idempotent = ops[i].Idempotent.Repeated()
 		}
 	}
 }
 
-// safeTime returns for how long a group may be sent again after a loss. The shard's clock may be twice as fast, and a
-// loss is noticed late.
-func (g *group) safeTime() time.Duration { return g.request.Operations[0].Once.Retention * 2 / 5 }
+// safeTime returns for how long a write may be resent under its request id. It is less than half of the id's retention,
+// because the shard's clock may run twice as fast, and the loss of a leader is noticed late.
+func (g *group) safeTime() time.Duration { return g.request.Operations[0].Idempotent.Retention * 2 / 5 }
 
 // makesQueues reports whether applications build queues with such operations, as they do with scripts and
 // transactions.

@@ -21,7 +21,7 @@ type tracer struct {
 func (t *tracer) step(g *group, s journey.Step) {
 	if g.request.Leg != nil {
 		s.Node, s.Shard = t.cluster.self, g.request.Shard
-		g.request.Leg.Journey().Note(*t.now, s)
+		g.request.Leg.Journey().Record(*t.now, s)
 	}
 }
 
@@ -31,7 +31,7 @@ func (t *tracer) received(b *Batch) {
 		return
 	}
 	b.Journey.Begin(*t.now)
-	b.Journey.NoteBeginning(journey.Step{Kind: journey.Received, Node: t.cluster.self})
+	b.Journey.RecordBeginning(journey.Step{Kind: journey.Received, Node: t.cluster.self})
 }
 
 // routed begins the part of a journey that concerns one shard.
@@ -43,7 +43,8 @@ func (t *tracer) routed(g *group) {
 	t.step(g, journey.Step{Kind: journey.Routed, Peer: t.cluster.leaders[g.request.Shard].node})
 }
 
-// forward begins the journey of a peer's forward, if the peer wants a report.
+// forward starts a trace (journey) for a request that a peer has forwarded, if the peer traces it. The recorded steps
+// return to the peer with the answer.
 func (t *tracer) forward(g *group, m *wire.Forward) {
 	if !m.Journey {
 		return
@@ -54,7 +55,8 @@ func (t *tracer) forward(g *group, m *wire.Forward) {
 	t.step(g, journey.Step{Kind: journey.Received, Peer: g.origin})
 }
 
-// beginLeg records that a group is sent to the core of this node or to another node, and begins the leg for it.
+// beginLeg records in a request's trace (journey) that it is sent to a local core or to another node. It starts a new
+// leg, which collects the steps taken there. An untraced request has no leg.
 func (t *tracer) beginLeg(g *group, k journey.Kind) {
 	if g.request.Leg == nil {
 		return
@@ -92,28 +94,29 @@ func (t *tracer) reply(g *group, m *wire.ForwardReply) {
 	}
 }
 
-// parts adds what the slots have done with the parts of a transaction.
-func (t *tracer) parts(parts *Batch) {
-	if parts.Journey == nil {
+// prepares adds each shard's answer to its prepare to the trace (journey) of a cross-shard transaction. Errors are
+// skipped, because they are no participant's answer.
+func (t *tracer) prepares(prepares *Batch) {
+	if prepares.Journey == nil {
 		return
 	}
-	for i := range parts.Calls {
-		c := &parts.Calls[i]
-		if answer, err := txn.DecodePartAnswer(&c.Reply); err == nil {
-			parts.Journey.Note(*t.now, journey.Step{
-				Kind: partKinds[answer.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
+	for i := range prepares.Calls {
+		c := &prepares.Calls[i]
+		if a, err := txn.DecodeParticipantAnswer(&c.Reply); err == nil {
+			prepares.Journey.Record(*t.now, journey.Step{
+				Kind: participantKinds[a.Outcome], Node: t.cluster.self, Shard: c.Served.Shard, Index: c.Served.Index,
 			})
 		}
 	}
 }
 
-// partKinds are the steps for the answers to parts.
-var partKinds = map[txn.PartOutcome]journey.Kind{
-	txn.PartLogged:   journey.PartLogged,
-	txn.PartRecalled: journey.PartRecalled,
-	txn.PartConflict: journey.PartConflict,
-	txn.PartChanged:  journey.PartChanged,
-	txn.PartRefused:  journey.PartRefused,
+// participantKinds are the steps for the answers to prepares.
+var participantKinds = map[txn.ParticipantOutcome]journey.Kind{
+	txn.ParticipantLogged:   journey.ParticipantLogged,
+	txn.ParticipantRecalled: journey.ParticipantRecalled,
+	txn.ParticipantConflict: journey.ParticipantConflict,
+	txn.ParticipantChanged:  journey.ParticipantChanged,
+	txn.ParticipantRefused:  journey.ParticipantRefused,
 }
 
 // report ends the journey of a peer's forward, and returns it for the answer.

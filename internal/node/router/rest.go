@@ -7,12 +7,13 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// A leader answers only the first operations of a pipeline if they change or read so much that there is no room for the
-// others. Those are then sent again, as a group of their own. If the replies are large, the caller does that instead,
-// once it has passed them on.
+// A leader answers only the first operations of a pipeline if their changes or replies exhaust the capacity of one
+// entry or answer, and postpones the others. Those are then sent again, as a group of their own. If the replies are
+// large, the caller does that instead, once it has passed them on.
 
-// restOf returns a new group with the operations of g for which there was no room; nil: there are none, or the caller
-// sends them.
+// restOf returns a new request for the tail of a pipeline that the leader has not executed, because the earlier
+// operations filled a log entry or a response. It returns nil if there is no such tail, or if the batch's caller must
+// resend it, for example after delivering large replies.
 func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	done := slices.IndexFunc(replies, func(reply command.Reply) bool {
 		return reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom
@@ -24,7 +25,7 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 		return nil // the caller first repeats that command across shards
 	}
 	if g.batch.Order.AcrossShards() && slices.ContainsFunc(replies[:done], refusedForSpace) {
-		return nil // the disk may have room by now, so the caller must skip the writes that would overtake that one
+		return nil // the disk may have space by now, so the caller must skip the writes that would overtake that one
 	}
 	rest := *g
 	for i := range replies[:done] {
@@ -33,8 +34,9 @@ func (r *Router) restOf(g *group, replies []command.Reply) *group {
 	if rest.replyBytes > katakv.MaxReplyBytes {
 		return nil
 	}
-	rest.request.Operations, rest.parts = g.request.Operations[done:], g.parts[done:]
+	rest.request.Operations, rest.fragments = g.request.Operations[done:], g.fragments[done:]
 	rest.writes = rest.request.Writes()
+	// This resets the request and its routing state, and keeps its shard and operations.
 	rest.take(&rest)
 	rest.request.Caller, rest.load = &rest, nil
 	if !g.doubtful { // it has as much time as a new request

@@ -8,8 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// split divides the operations of a batch into one group for each shard. Within a group they keep the order of the
-// batch.
+// split divides the operations of a batch into one request (group) for each shard. Within a group they keep the order
+// of the batch. A command with keys on several shards is divided into fragments, whose replies are joined later.
 func (r *Router) split(b *Batch) []*group {
 	s := r.newSplitter(b)
 	s.groups = b.groups[:0]
@@ -19,24 +19,26 @@ func (r *Router) split(b *Batch) []*group {
 	}
 	for i := range calls {
 		op := &b.Calls[i].Operation
-		if op.Once != nil {
-			r.cluster.topology.CompleteRetention(op.Once)
+		if op.Idempotent != nil {
+			r.cluster.topology.CompleteRetention(op.Idempotent)
 		}
 		b.Calls[i].Torn = false
 		switch {
-		case op.Once != nil && !op.OneSlot():
-			s.addPartsBySlot(i, op)
+		// Replies are stored by slot, so a retry must have the same fragments even after a shard split.
+		case op.Idempotent != nil && !op.OneSlot():
+			s.addFragmentsBySlot(i, op)
 		case op.NamesShard():
-			s.add(op.Shard(), part{call: i}, *op)
+			s.add(op.Shard(), fragment{call: i}, *op)
 		case b.Meta:
-			s.add(katakv.MetaShard, part{call: i}, *op)
+			s.add(katakv.MetaShard, fragment{call: i}, *op)
+		// These reads are validated against the shards' versions, so that they see a consistent snapshot.
 		case b.Dated || r.cluster.topology.NeedsView(op, b.Read):
 			s.addView(i, *op)
 		default:
 			if shard := r.cluster.topology.shardOfKeys(op); shard != nil {
-				s.add(shard.ID, part{call: i}, *op)
+				s.add(shard.ID, fragment{call: i}, *op)
 			} else {
-				s.addParts(i, op)
+				s.addFragments(i, op)
 			}
 		}
 	}
@@ -78,7 +80,8 @@ func (s *splitter) find(shard katakv.ShardID) *group {
 	return nil
 }
 
-// include adds a new group.
+// include adds the group of another shard to the batch that is being divided. Beyond maxSearched groups it also keeps
+// an index by shard, because a linear search would become slow.
 func (s *splitter) include(g *group) {
 	s.groups = append(s.groups, g)
 	switch {
@@ -92,80 +95,83 @@ func (s *splitter) include(g *group) {
 	}
 }
 
-// add adds an operation to the group of its shard.
-func (s *splitter) add(shard katakv.ShardID, p part, op command.Operation) {
+// add appends an operation to the request (group) for its shard, and creates that group on first use. p says to which
+// call of the batch the operation belongs.
+func (s *splitter) add(shard katakv.ShardID, p fragment, op command.Operation) {
 	g := s.find(shard)
 	if g == nil {
 		g = s.spare.take()
 		g.batch, g.epoch, g.request.Shard = s.batch, s.topology.Map.Epoch, shard
-		g.parts, g.request.Operations = g.first.part[:0], g.first.operation[:0]
+		g.fragments, g.request.Operations = g.first.fragment[:0], g.first.operation[:0]
 		s.include(g)
 	}
-	if len(g.parts) == cap(g.parts) { // make room for this group's share of the remaining calls
-		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.parts)/(p.call+1)
-		if len(g.parts) < sampledCalls {
-			share = min(share, sampledCalls-len(g.parts))
+	if len(g.fragments) == cap(g.fragments) { // extrapolate the group's final size, to avoid repeated growth
+		share := 1 + (len(s.batch.Calls)-1-p.call)*len(g.fragments)/(p.call+1)
+		if len(g.fragments) < sampledCalls {
+			share = min(share, sampledCalls-len(g.fragments))
 		}
-		g.parts, g.request.Operations = slices.Grow(g.parts, share), slices.Grow(g.request.Operations, share)
+		g.fragments, g.request.Operations = slices.Grow(g.fragments, share), slices.Grow(g.request.Operations, share)
 	}
-	g.parts = append(g.parts, p)
+	g.fragments = append(g.fragments, p)
 	g.request.Operations = append(g.request.Operations, op)
 	g.writes = g.writes || op.Writes()
-	if op.Once == nil {
+	if op.Idempotent == nil {
 		g.unrepeatable = true
 	}
 }
 
-// addParts divides an operation by the shards of its keys.
-func (s *splitter) addParts(call int, op *command.Operation) {
+// addFragments divides an operation into one fragment for each shard that has some of its keys.
+func (s *splitter) addFragments(call int, op *command.Operation) {
 	shares := s.topology.shardsOf(op)
 	for _, sh := range shares {
-		s.addPiece(sh.Of, call, op, sh.Keys)
+		s.addFragment(sh.Of, call, op, sh.Keys)
 	}
 	s.merge(call, op, len(shares))
 }
 
-// addPiece adds the part of an operation that has some of its keys.
-func (s *splitter) addPiece(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
-	p := part{call: call, keys: keys}
+// addFragment adds the fragment of an operation with the keys at the given positions to the group of a shard.
+func (s *splitter) addFragment(shard katakv.ShardID, call int, op *command.Operation, keys []int) {
+	p := fragment{call: call, keys: keys}
 	if op.Dated {
 		p.settled = s.versions[shard].settled
 	}
-	s.add(shard, p, op.Part(keys))
+	s.add(shard, p, op.Fragment(keys))
 }
 
-// merge prepares to join the replies of a call that has so many parts.
-func (s *splitter) merge(call int, op *command.Operation, parts int) {
+// merge prepares to join the replies of a call that was divided into the given number of fragments.
+func (s *splitter) merge(call int, op *command.Operation, fragments int) {
 	if s.batch.merges == nil {
 		s.batch.merges = make(map[int]*command.JoinedReply)
 	}
-	s.batch.merges[call] = command.NewJoinedReply(op, parts)
-	s.batch.Calls[call].Parts = nil
+	s.batch.merges[call] = command.NewJoinedReply(op, fragments)
+	s.batch.Calls[call].ServedByShard = nil
 }
 
-// answerCalls gives the replies of a group to its calls, and sends those again for which there was no room. After the
-// last group of a batch, the batch is done.
+// answerCalls stores one shard's replies in the calls of the client's batch, and joins those of commands that span
+// shards. It records the shard's log index in the session, marks reads that saw no consistent snapshot as Torn, and
+// resends the operations that the leader has postponed. After the last shard, the batch goes to Effects.Done, or to the
+// transaction coordinator if the batch is one of its requests.
 func (r *Router) answerCalls(g *group, replies []command.Reply) {
-	b, parts, rest := g.batch, g.parts, r.restOf(g, replies)
+	b, fragments, rest := g.batch, g.fragments, r.restOf(g, replies)
 	if rest != nil {
-		parts = parts[:len(parts)-len(rest.parts)]
-		replies = replies[:len(parts)]
+		fragments = fragments[:len(fragments)-len(rest.fragments)]
+		replies = replies[:len(fragments)]
 	}
 	if g.served.Index != 0 && b.Session != nil {
 		b.Session.See(g.served)
 		b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 	}
-	for _, p := range parts {
+	for _, p := range fragments {
 		g.recordServed(p)
 	}
 	if b.request != nil && g.served.Index != 0 {
-		r.transactions.availability.noteAnswer(g, r.deadlines.startOf(g))
+		r.transactions.availability.recordAnswer(g, r.deadlines.startOf(g))
 	}
 	r.endGroup(g)
 	if g.doubtful {
 		g.hideRefusals(replies)
 	}
-	for i, p := range parts {
+	for i, p := range fragments {
 		m := b.merges[p.call]
 		dated := g.request.Operations[i].Dated
 		if (dated || b.Dated) && !r.versions.validate(g, p, dated, &replies[i]) && (m != nil || b.Dated) {
@@ -186,6 +192,7 @@ func (r *Router) answerCalls(g *group, replies []command.Reply) {
 	}
 	b.left--
 	if b.left == 0 {
+		// Admission control has not counted a blocking command.
 		if b.waiting == nil {
 			r.admission.answered()
 		}

@@ -21,8 +21,8 @@ import (
 type Atomic struct {
 	// Watched are keys whose revisions must be the given ones, or else nothing is executed.
 	Watched []txn.WatchedIn
-	// Once is the request id of the transaction; nil: it has none. The operations have none of their own.
-	Once *command.Once
+	// Idempotent is the request id of the transaction; nil: it has none. The operations have none of their own.
+	Idempotent *command.Idempotent
 	// Followed is [coordinator.Transaction.Followed].
 	Followed bool
 	// Reserved is set if the caller has reserved keys of the transaction; see [coordinator.Transaction.Reserved].
@@ -56,39 +56,41 @@ func (r *Router) Coordinates() bool { return r.transactions.coordinator.Busy() }
 func (r *Router) SetBootTime(boot time.Duration) { r.transactions.boot = boot }
 
 // Transactions returns what the coordinator counts.
-func (r *Router) Transactions() coordinator.Figures { return r.transactions.coordinator.Figures() }
+func (r *Router) Transactions() coordinator.Stats { return r.transactions.coordinator.Stats() }
 
 // Conflicts returns the keys for which transactions have competed most.
 func (r *Router) Conflicts() []coordinator.Conflict { return r.transactions.coordinator.Conflicts() }
 
-// beginTransaction gives an atomic batch to the coordinator.
+// beginTransaction hands a client's atomic batch to the coordinator, which runs it as a two-phase commit across shards.
+// It sets the transaction's deadlines, and enables the protocol features that the cluster's feature level allows.
 func (r *Router) beginTransaction(b *Batch) {
 	r.trace.received(b)
 	r.transactions.boot = max(r.transactions.boot, b.Received)
 	t := &coordinator.Transaction{
-		Watched: b.Atomic.Watched, Once: b.Atomic.Once, Caller: b, Followed: b.Atomic.Followed,
+		Watched: b.Atomic.Watched, Idempotent: b.Atomic.Idempotent, Caller: b, Followed: b.Atomic.Followed,
 		Alone:       b.Atomic.Alone || b.Journey != nil,
 		RepeatUntil: r.now + r.deadlines.timeout, Deadline: r.now + r.deadlines.timeout, Reserved: b.Atomic.Reserved,
 	}
 	t.Commands = make([]command.Operation, 0, len(b.Calls))
 	for i := range b.Calls {
 		op := b.Calls[i].Operation
-		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.Level11
+		op.AllowOOM = op.AllowOOM && r.cluster.topology.Map.FeatureLevel >= feature.CrossShardAllowOOM
 		t.Commands = append(t.Commands, op)
 	}
-	if t.Once == nil { // the client may send it again
+	if t.Idempotent == nil { // no attempt may start after the client could have timed out and retried
 		t.RepeatUntil = r.now + ProposeTimeout(r.deadlines.timeout)
 	} else {
-		r.cluster.topology.CompleteRetention(t.Once)
+		r.cluster.topology.CompleteRetention(t.Idempotent)
 	}
 	r.setCoordinatorTime()
 	m := r.cluster.topology.Map
-	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Level11 && m.KeptHistoryBytes() > 0
-	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.Level12
+	r.transactions.coordinator.CountsWriters = m.FeatureLevel >= feature.Annotations && m.KeptHistoryBytes() > 0
+	r.transactions.coordinator.AppliesEarly = m.FeatureLevel >= feature.EarlyApply
 	r.transactions.coordinator.Start(r.cluster.self, t)
 }
 
-// Finish finishes the transactions that replicas on this node have reported. now is as in Tick, boot as in SetBootTime.
+// Finish takes over the cross-shard transactions that local replicas have reported as unfinished for too long, because
+// their coordinator may be lost. now is as in Tick, boot as in SetBootTime.
 func (r *Router) Finish(now, boot time.Duration, transactions []replica.Unfinished) {
 	r.now, r.transactions.boot = now, boot
 	r.setCoordinatorTime()
@@ -99,7 +101,9 @@ func (r *Router) Finish(now, boot time.Duration, transactions []replica.Unfinish
 
 func (r *Router) setCoordinatorTime() { r.transactions.coordinator.SetTime(r.now, r.transactions.boot) }
 
-// coordinate passes answers to the coordinator, and carries out its requests, until there is nothing more to do.
+// coordinate drives the transaction coordinator: it passes on the shards' answers, delivers finished transactions to
+// their clients, and routes new requests. It loops, because routing can answer a request at once, for example with an
+// error.
 func (r *Router) coordinate() {
 	t := &r.transactions
 	r.setCoordinatorTime()
@@ -117,6 +121,7 @@ func (r *Router) coordinate() {
 			r.endTransaction(done)
 		}
 		for _, request := range fx.Requests {
+			// This commit decision waits briefly, to share log entries with the prepares of the next transaction.
 			if request.MayWait && t.delayed == nil {
 				t.delayed, r.out.Delayed = request, request
 			} else {
@@ -138,7 +143,9 @@ func (r *Router) SendDelayed(request *coordinator.Request) {
 	}
 }
 
-// beginRequest sends the operations of a request to their shards.
+// beginRequest routes a request of the transaction coordinator, with prepares or later steps, to the shards as an
+// internal batch. Prepares inherit the earliest proposal deadline of their clients. If they were delayed, they are sent
+// only if all those clients are still connected, because a client that has given up may have retried elsewhere.
 func (r *Router) beginRequest(request *coordinator.Request) {
 	b := &Batch{request: request, Calls: make([]Call, len(request.Operations)), Received: r.transactions.boot}
 	for i := range request.Operations {
@@ -152,7 +159,7 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 		clients := t.Clients()
 		b.Client = transactionClients(clients)
 		for _, m := range clients { // the earliest deadline counts
-			if outer := m.Caller.(*Batch); m.Once == nil && outer.Received != 0 {
+			if outer := m.Caller.(*Batch); m.Idempotent == nil && outer.Received != 0 {
 				b.Received = min(b.Received, outer.Received+m.Delay)
 			}
 			// Its client may have given up meanwhile.
@@ -160,7 +167,7 @@ func (r *Router) beginRequest(request *coordinator.Request) {
 		}
 	}
 	r.admission.clients++
-	r.begin(b, careful) // it is never held: it ends what holds up others
+	r.begin(b, careful) // bypasses admission control: other requests wait for the transaction's locks
 }
 
 // transactionClients are the clients of an attempt, which may get their answers before a request has ended.
@@ -174,7 +181,9 @@ func (c transactionClients) Gone() bool {
 	})
 }
 
-// requestAnswered passes the replies to a request to the coordinator.
+// requestAnswered passes the shards' replies to a prepare or a later step back to the transaction coordinator. For
+// prepares, it first records the log indexes in the clients' sessions and traces, because the coordinator may answer
+// those clients at once.
 func (r *Router) requestAnswered(b *Batch) {
 	replies := make([]command.Reply, len(b.Calls))
 	for i := range b.Calls {
@@ -182,20 +191,21 @@ func (r *Router) requestAnswered(b *Batch) {
 	}
 	if t := b.request.Transaction; t != nil {
 		if t.Caller != nil {
-			r.trace.parts(b)
+			r.trace.prepares(b)
 		}
-		r.recordParts(append(t.Clients(), t.Merged...), b) // a group has no merged transactions
+		r.recordPrepares(append(t.Clients(), t.Merged...), b) // a group has no merged transactions
 	}
 	r.transactions.coordinator.Healthy = r.deadlines.healthy()
 	r.transactions.coordinator.Answered(b.request, replies)
 }
 
-// recordParts records which replicas have logged the parts of a transaction. Whoever reads there at these indexes finds
-// the keys locked, or changed.
-func (r *Router) recordParts(clients []*coordinator.Transaction, parts *Batch) {
+// recordPrepares records, in the sessions and calls of a transaction's clients, the log indexes at which the shards
+// have logged its prepares. A later read at these indexes finds the keys locked or changed, so it cannot miss the
+// transaction. Clients that have been answered already are skipped.
+func (r *Router) recordPrepares(clients []*coordinator.Transaction, prepares *Batch) {
 	var served []katakv.Served
-	for i := range parts.Calls {
-		if s := parts.Calls[i].Served; s.Index != 0 {
+	for i := range prepares.Calls {
+		if s := prepares.Calls[i].Served; s.Index != 0 {
 			served = addServed(served, s)
 		}
 	}
@@ -209,12 +219,12 @@ func (r *Router) recordParts(clients []*coordinator.Transaction, parts *Batch) {
 			b.Session.SeeEpoch(r.cluster.topology.Map.Epoch)
 		}
 		for i := range b.Calls {
-			b.Calls[i].Parts = slices.Clip(served)
+			b.Calls[i].ServedByShard = slices.Clip(served)
 		}
 	}
 }
 
-// addServed adds an answer to those of other shards. Of one shard the latest counts.
+// addServed adds a shard's log index to a list with one entry for each shard, and keeps the higher of two indexes.
 func addServed(all []katakv.Served, s katakv.Served) []katakv.Served {
 	for i := range all {
 		if all[i].Shard == s.Shard {
@@ -225,7 +235,8 @@ func addServed(all []katakv.Served, s katakv.Served) []katakv.Served {
 	return append(all, s)
 }
 
-// SetResult sets the replies of an atomic batch by what became of its transaction.
+// SetResult copies the outcome of a cross-shard transaction into its atomic batch: the replies, an error for all calls,
+// or only the flag that a watched key has changed.
 func (b *Batch) SetResult(t *coordinator.Transaction) {
 	if b.Atomic.Changed = t.Changed; t.Changed {
 		return
@@ -246,7 +257,7 @@ func (r *Router) endTransaction(t *coordinator.Transaction) {
 	b.SetResult(t)
 	r.admission.answered()
 	if t.Err == nil && !t.Changed {
-		b.Journey.Note(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
+		b.Journey.Record(r.now, journey.Step{Kind: journey.Committed, Node: r.cluster.self})
 	}
 	b.Journey.End(r.now, journey.Step{Kind: journey.Answered, Node: r.cluster.self})
 	r.out.Done = append(r.out.Done, b)

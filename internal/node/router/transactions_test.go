@@ -37,8 +37,8 @@ func (h *harness) reply(fx *router.Effects, f func(op *command.Operation) comman
 }
 
 func logged(op *command.Operation) command.Reply {
-	p, _ := txn.ParsePart(op.Args)
-	a := txn.PartAnswer{Outcome: txn.PartLogged}
+	p, _ := txn.ParseParticipant(op.Args)
+	a := txn.ParticipantAnswer{Outcome: txn.ParticipantLogged}
 	for range p.Commands {
 		a.Replies = append(a.Replies, command.OKReply())
 	}
@@ -97,7 +97,7 @@ func (h *harness) startAtomic(from router.Client, ops ...command.Operation) *rou
 
 func TestTransactionOverShards(t *testing.T) {
 	h := newHarness(t)
-	h.setLevel(feature.Level11)
+	h.setLevel(11)
 	mset := command.New("mset", h.key(1, 0), []byte("v"), h.key(2, 0), []byte("v"))
 	b := h.startAtomic(&client{}, mset)
 	fx := h.router.Effects()
@@ -105,8 +105,8 @@ func TestTransactionOverShards(t *testing.T) {
 		t.Fatalf("got %d submissions, %d frames, %d done", len(fx.Submit), len(fx.Frames), len(fx.Done))
 	}
 	fx = h.reply(&fx, logged)
-	if len(fx.Done) != 1 || fx.Done[0] != b || b.Calls[0].Reply.Kind != command.ReplyOK || len(b.Calls[0].Parts) != 2 {
-		t.Fatalf("once both parts are logged, got %d done: %+v", len(fx.Done), b.Calls[0])
+	if len(fx.Done) != 1 || fx.Done[0] != b || b.Calls[0].Reply.Kind != command.ReplyOK || len(b.Calls[0].ServedByShard) != 2 {
+		t.Fatalf("once both prepares are logged, got %d done: %+v", len(fx.Done), b.Calls[0])
 	}
 	if index, _ := b.Session.Seen(2); index != 8 {
 		t.Errorf("the session has seen index %d of shard 2, want 8", index)
@@ -125,12 +125,12 @@ func TestTransactionOverShards(t *testing.T) {
 	}
 }
 
-// Each decision of a chain leaves with the next parts, the last one by the timer, and one request per shard deletes all
+// Each decision of a chain leaves with the next prepares, the last one by the timer, and one request per shard deletes all
 // records.
 func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	const chain = 5
 	h := newHarness(t)
-	h.setLevel(feature.Level12)
+	h.setLevel(feature.EarlyApply)
 	shards := &burst{harness: h, attempts: make(map[txn.ID]bool)}
 	var fx router.Effects
 	for i := range chain {
@@ -139,7 +139,7 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 		h.router.SendDelayed(fx.Delayed) // the timer comes too late
 		fx = h.router.Effects()
 		last := min(i, 1)
-		if len(fx.Submit) != last+1 || len(fx.Frames) != last+1 || !txn.IsPart(&fx.Submit[last].Operations[0]) {
+		if len(fx.Submit) != last+1 || len(fx.Frames) != last+1 || !txn.IsPrepare(&fx.Submit[last].Operations[0]) {
 			t.Fatalf("transaction %d begins with %+v", i, fx)
 		}
 		if fx = h.reply(&fx, shards.execute); len(fx.Done) != 1 {
@@ -159,24 +159,24 @@ func TestDependentTransactionsTakeOneRound(t *testing.T) {
 	}
 }
 
-// TestAllowOOMNeedsItsLevel: older nodes cannot parse a part that carries the flag.
+// TestAllowOOMNeedsItsLevel: older nodes cannot parse a prepare that carries the flag.
 func TestAllowOOMNeedsItsLevel(t *testing.T) {
-	for level, want := range map[katakv.FeatureLevel]bool{feature.Level11 - 1: false, feature.Level11: true} {
+	for level, want := range map[katakv.FeatureLevel]bool{11 - 1: false, 11: true} {
 		h := newHarness(t)
 		h.setLevel(level)
 		op := set(h.key(2, 0))
 		op.AllowOOM = true
 		h.startAtomic(&client{}, op)
-		p, err := txn.ParsePart(h.forwarded().Operations[0].Args)
+		p, err := txn.ParseParticipant(h.forwarded().Operations[0].Args)
 		if err != nil || p.Commands[0].AllowOOM != want {
 			t.Errorf("level %d: got %+v, %v, want AllowOOM %v", level, p, err, want)
 		}
 	}
 }
 
-// TestLostPartOfTransaction loses the node that has a part. The part must not be sent again: the router has the
+// TestLostPrepareOfTransaction loses the node that has a prepare. The prepare must not be sent again: the router has the
 // transaction aborted, and begins another one.
-func TestLostPartOfTransaction(t *testing.T) {
+func TestLostPrepareOfTransaction(t *testing.T) {
 	h := newHarness(t)
 	b := h.startAtomic(&client{}, set(h.key(1, 0)), set(h.key(2, 0)))
 	fx := h.router.Effects()
@@ -189,7 +189,7 @@ func TestLostPartOfTransaction(t *testing.T) {
 	more := h.router.Effects()
 	fx.Frames = append(fx.Frames, more.Frames...)
 	answered := h.reply(&fx, func(op *command.Operation) command.Reply {
-		if _, err := txn.ParsePart(op.Args); op.Spec.Name == "transactionpart" && err == nil {
+		if _, err := txn.ParseParticipant(op.Args); op.Spec.Name == "transactionpart" && err == nil {
 			return logged(op)
 		}
 		return state(txn.Aborted)(op)
@@ -199,7 +199,7 @@ func TestLostPartOfTransaction(t *testing.T) {
 	}
 }
 
-// TestTransactionOutlivesItsClient answers a client at its deadline while a part has no answer yet.
+// TestTransactionOutlivesItsClient answers a client at its deadline while a prepare has no answer yet.
 func TestTransactionOutlivesItsClient(t *testing.T) {
 	h := newHarness(t)
 	waits := &client{}
@@ -244,8 +244,8 @@ func TestRefusedTransaction(t *testing.T) {
 	whole := txn.Transaction{Commands: []command.Operation{command.New("get", []byte("a")), command.New("get", []byte("b"))}}
 	op, _ := whole.Operation()
 	b := router.Batch{Calls: []router.Call{{Operation: op}}}
-	apart := b.RunApart(func(b router.Batch) { router.New(timeout, 1).Start(0, &b) })
-	if reply := b.Calls[0].Reply; !apart || reply.Kind != command.ReplyError || reply.Err != router.ErrNoCluster {
-		t.Errorf("got %v, %+v", apart, reply)
+	crossSlot := b.RunCrossSlot(func(b router.Batch) { router.New(timeout, 1).Start(0, &b) })
+	if reply := b.Calls[0].Reply; !crossSlot || reply.Kind != command.ReplyError || reply.Err != router.ErrNoCluster {
+		t.Errorf("got %v, %+v", crossSlot, reply)
 	}
 }

@@ -45,7 +45,7 @@ func keyFile(t testing.TB, lines ...string) *archive.Keys {
 	return keys
 }
 
-// put stores a piece with a change at each index from first to last that step divides.
+// put stores an object with a change at each index from first to last that step divides.
 func put(t testing.TB, a *archive.Archive, first, last, step katakv.Index) {
 	t.Helper()
 	w := archive.ChangesWriter{}
@@ -54,7 +54,7 @@ func put(t testing.TB, a *archive.Archive, first, last, step katakv.Index) {
 			w.Add(i, fmt.Appendf(nil, "change %d", i))
 		}
 	}
-	must(t, a.WriteChanges(context.Background(), &archive.Piece{Shard: 5, First: first, Last: last}, &w))
+	must(t, a.WriteChanges(context.Background(), &archive.ChangeObject{Shard: 5, First: first, Last: last}, &w))
 }
 
 // read returns the indexes of the changes from from to to.
@@ -113,8 +113,8 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// A large piece that was written in place of small ones is found, though some of the small ones are left.
-func TestChangesOfLargePieceBesideSmallOnes(t *testing.T) {
+// A large object that was written in place of small ones is found, though some of the small ones are left.
+func TestChangesOfLargeObjectBesideSmallOnes(t *testing.T) {
 	a := archive.New(archivetest.New(), cluster, nil)
 	put(t, a, 1_000, 90_000, 100)
 	put(t, a, 80_000, 80_100, 100)
@@ -131,8 +131,8 @@ func TestCopies(t *testing.T) {
 	c := archive.Copy{
 		Shard: 5, Index: 77, Slots: all, Time: time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC), Digest: math.MaxUint64,
 	}
-	must(t, a.WriteCopyPart(ctx, &c, []byte("all")))
-	must(t, a.WriteCopyPart(ctx, &c, []byte("keys")))
+	must(t, a.WriteCopyChunk(ctx, &c, []byte("all")))
+	must(t, a.WriteCopyChunk(ctx, &c, []byte("keys")))
 	if found, err := a.Copies(ctx, 5); err != nil || found != nil {
 		t.Fatalf("got %v, %v, want none before it is complete", found, err)
 	}
@@ -150,10 +150,10 @@ func TestCopies(t *testing.T) {
 	if err := a.ReadCopy(ctx, got, add); err != nil || stream != "allkeys" {
 		t.Errorf("got %q, %v", stream, err)
 	}
-	again := archive.Copy{Shard: 5, Index: 77, Parts: 1}
-	must(t, a.WriteCopyPart(ctx, &again, []byte("key")))
+	again := archive.Copy{Shard: 5, Index: 77, Chunks: 1}
+	must(t, a.WriteCopyChunk(ctx, &again, []byte("key")))
 	if err := a.ReadCopy(ctx, got, add); err == nil {
-		t.Error("a part that is too short was not found")
+		t.Error("a chunk that is too short was not found")
 	}
 }
 
@@ -169,19 +169,19 @@ func TestCuts(t *testing.T) {
 		}
 		return nil
 	}
-	around := archive.Surroundings{Epoch: 3, Users: []placement.User{{Name: "ann"}}}
+	metadata := archive.ClusterMetadata{Epoch: 3, Users: []placement.User{{Name: "ann"}}}
 	for second := range 150 {
 		if second == 70 {
 			w = archive.NewCutWriter(a) // another node goes on
 		}
 		if second == 100 {
-			around = archive.Surroundings{Epoch: 4}
+			metadata = archive.ClusterMetadata{Epoch: 4}
 		}
 		cut := archive.Cut{
 			Time:   noon.Add(time.Duration(second) * time.Second),
 			Shards: []archive.Position{{Shard: 5, Index: katakv.Index(second + 1), Slots: all}},
 		}
-		must(t, w.Add(ctx, cut, &around))
+		must(t, w.Add(ctx, cut, &metadata))
 	}
 	// Two merged objects, and the cuts that are not merged yet: 10 of the first writer and 50 of the second. Of the first
 	// writer's 59 merged cuts it has deleted 20.
@@ -194,10 +194,10 @@ func TestCuts(t *testing.T) {
 		}
 	}
 	for _, second := range []int{0, 1, 59, 60, 69, 70, 99, 100, 149} {
-		cut, around, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second+999*time.Millisecond))
+		cut, metadata, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second+999*time.Millisecond))
 		must(t, err)
-		if cut.Shards[0].Index != katakv.Index(second+1) || (len(around.Users) == 1) != (second < 100) {
-			t.Errorf("second %d: got %+v, %+v", second, cut, around)
+		if cut.Shards[0].Index != katakv.Index(second+1) || (len(metadata.Users) == 1) != (second < 100) {
+			t.Errorf("second %d: got %+v, %+v", second, cut, metadata)
 		}
 	}
 	if _, _, err := a.CutAt(ctx, noon.Add(-time.Millisecond)); !errors.Is(err, archive.ErrNoCut) {
@@ -220,7 +220,7 @@ func TestCutsOfNodesInTurn(t *testing.T) {
 		must(t, writer.Add(ctx, archive.Cut{
 			Time:   noon.Add(time.Duration(second) * time.Second),
 			Shards: []archive.Position{{Shard: 5, Index: katakv.Index(second + 1), Slots: all}},
-		}, &archive.Surroundings{}))
+		}, &archive.ClusterMetadata{}))
 	}
 	for second := range 200 {
 		cut, _, err := a.CutAt(ctx, noon.Add(time.Duration(second)*time.Second))
@@ -239,7 +239,7 @@ func TestCutsAfterAWrongClock(t *testing.T) {
 	w := archive.NewCutWriter(a)
 	for i, at := range []time.Duration{time.Hour, time.Hour + time.Second, 2 * time.Second, 3 * time.Second} {
 		shards := []archive.Position{{Shard: 5, Index: katakv.Index(i + 1), Slots: all}}
-		must(t, w.Add(ctx, archive.Cut{Time: noon.Add(at), Shards: shards}, &archive.Surroundings{}))
+		must(t, w.Add(ctx, archive.Cut{Time: noon.Add(at), Shards: shards}, &archive.ClusterMetadata{}))
 	}
 	for at, want := range map[time.Duration]katakv.Index{2 * time.Second: 3, time.Minute: 4, 2 * time.Hour: 2} {
 		cut, _, err := a.CutAt(ctx, noon.Add(at))
@@ -297,7 +297,7 @@ func TestDamage(t *testing.T) {
 			refused(fmt.Sprint("cut to ", i), object[:i])
 		}
 		refused("longer", append(append([]byte{}, object...), 0))
-		refused("another piece", another)
+		refused("another object", another)
 		must(t, store.Put(ctx, name, object))
 		if got, err := read(t, a, 1, 50); err != nil || len(got) != 50 {
 			t.Errorf("%d changes, %v", len(got), err)
@@ -313,7 +313,7 @@ func TestKeys(t *testing.T) {
 	put(t, archive.New(store, cluster, keyFile(t, "# the new one", "b", "", "a")), 3, 3, 1)
 	for _, test := range []struct {
 		keys *archive.Keys
-		want [3]string // part of the error for each piece
+		want [3]string // part of the error for each object
 	}{
 		{nil, [3]string{"", "archive-key-file", "archive-key-file"}},
 		{first, [3]string{`"plain"`, "", "another key"}},
@@ -324,7 +324,7 @@ func TestKeys(t *testing.T) {
 			index := katakv.Index(i + 1)
 			_, err := read(t, archive.New(store, cluster, test.keys), index, index)
 			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-				t.Errorf("piece %d: got %v, want %q", index, err, want)
+				t.Errorf("object %d: got %v, want %q", index, err, want)
 			}
 		}
 	}
@@ -345,7 +345,7 @@ func TestFollow(t *testing.T) {
 	for from, want := range map[katakv.Index]katakv.Index{1: 32, 12: 32, 32: 32, 40: 51, 45: 51, 51: 51, 99: 99} {
 		chain, next, err := a.Follow(context.Background(), 5, from)
 		if err != nil || next != want || (next > from) != (len(chain) > 0) {
-			t.Errorf("from %d: got %d by %d pieces, %v, want %d", from, next, len(chain), err, want)
+			t.Errorf("from %d: got %d by %d objects, %v, want %d", from, next, len(chain), err, want)
 		}
 	}
 }
@@ -356,17 +356,17 @@ func TestPrune(t *testing.T) {
 	a := archive.New(store, cluster, nil)
 	now := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	w := archive.NewCutWriter(a)
-	for day := 20; day >= 0; day-- { // each day has a piece, a copy and a cut; copies of every fifth are not finished
+	for day := 20; day >= 0; day-- { // each day has a change object, a copy and a cut; copies of every fifth are not finished
 		index := katakv.Index(100 * (21 - day))
 		at := now.AddDate(0, 0, -day)
 		put(t, a, index-99, index, 10)
 		c := archive.Copy{Shard: 5, Index: index, Slots: all, Time: at}
-		must(t, a.WriteCopyPart(ctx, &c, []byte("state")))
+		must(t, a.WriteCopyChunk(ctx, &c, []byte("state")))
 		if day%5 != 1 {
 			must(t, a.FinishCopy(ctx, &c))
 		}
 		cut := archive.Cut{Time: at, Shards: []archive.Position{{Shard: 5, Index: index, Slots: all}}}
-		must(t, w.Add(ctx, cut, &archive.Surroundings{}))
+		must(t, w.Add(ctx, cut, &archive.ClusterMetadata{}))
 	}
 	since := now.AddDate(0, 0, -10)
 	for range 2 {

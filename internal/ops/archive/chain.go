@@ -12,7 +12,8 @@ import (
 // GapError says that the archive lacks changes.
 type GapError struct {
 	Shard katakv.ShardID
-	// From is the first index that no piece has, Until the one at which the changes continue; zero: nowhere.
+	// From is the first index that no change object covers. Until is the index at which the changes resume, or zero if
+	// they do not.
 	From, Until katakv.Index
 }
 
@@ -24,35 +25,39 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("the archive lacks the changes of %v from %d to %d", e.Shard, e.From, e.Until-1)
 }
 
-// maxReplans is how often a reader may find that a piece was deleted since it was listed: small pieces are replaced by
-// large ones while an archive is written.
+// maxReplans bounds how often a reader lists the store again because an object was deleted after it was listed. That
+// happens when the archiver merges small change objects into a large one.
 const maxReplans = 10
 
 // Changes calls visit with each change of a shard from index from to index to, once and in order, until one fails. It
-// holds one piece in memory at a time. If the archive lacks any of them, the error wraps a [*GapError], and visit was
+// holds one object in memory at a time. If the archive lacks any of them, the error wraps a [*GapError], and visit was
 // not called.
 func (a *Archive) Changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
 	visit func(index katakv.Index, payload []byte) error,
 ) error {
-	return a.changes(ctx, shard, from, to, visit, func(*Piece) {})
+	return a.changes(ctx, shard, from, to, visit, func(*ChangeObject) {})
 }
 
-// changes is [Archive.Changes], and calls done after each piece.
+// changes is [Archive.Changes] with a callback for progress: it downloads the change objects that cover the log indexes
+// from..to of a shard, calls visit once for each change in order, and calls done after each object.
 func (a *Archive) changes(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index,
-	visit func(index katakv.Index, payload []byte) error, done func(*Piece),
+	visit func(index katakv.Index, payload []byte) error, done func(*ChangeObject),
 ) error {
 	chain, err := a.Chain(ctx, shard, from, to)
 	replans := 0
 	for next := from; err == nil && len(chain) > 0; {
 		p := chain[0]
 		err = a.ReadChanges(ctx, p, func(index katakv.Index, payload []byte) error {
+			// Objects may overlap, and the first and the last may reach beyond the range.
 			if index < next || index > to {
 				return nil
 			}
 			return visit(index, payload)
 		})
+		// A merge stores the large object before it deletes the small ones, so a new listing has the changes again. An
+		// object is downloaded whole before its first change is visited, so resuming at next repeats none.
 		if errors.Is(err, ErrNoObject) && replans < maxReplans {
 			replans++
 			chain, err = a.Chain(ctx, shard, next, to)
@@ -64,9 +69,9 @@ func (a *Archive) changes(
 	return err
 }
 
-// Chain returns pieces that together have all changes of a shard from index from to index to. Each begins at or before
-// the end of the one before it, and ends later. If there are none, the error wraps a [*GapError].
-func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to katakv.Index) ([]Piece, error) {
+// Chain returns change objects that together cover the indexes from..to of a shard. Each touches or overlaps its
+// predecessor, and ends later. If an index is not covered, the error wraps a [*GapError].
+func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to katakv.Index) ([]ChangeObject, error) {
 	if from > to {
 		return nil, nil
 	}
@@ -80,69 +85,70 @@ func (a *Archive) Chain(ctx context.Context, shard katakv.ShardID, from, to kata
 	return f.chain, nil
 }
 
-// Follow returns the pieces that continue the changes of a shard from index from on, and the first index that is
-// missing. In rare cases there are more: it looks only at pieces that begin close before from.
+// Follow finds how far a shard's archived changes continue without a gap from the index from, so that a new leader's
+// archiver can resume there. It returns the chain of change objects, and the first index after the chain. In rare cases
+// a longer chain exists: Follow stops searching backwards once it has listed any object.
 func (a *Archive) Follow(
 	ctx context.Context, shard katakv.ShardID, from katakv.Index,
-) (chain []Piece, next katakv.Index, err error) {
+) (chain []ChangeObject, next katakv.Index, err error) {
 	f, err := a.find(ctx, shard, from, math.MaxUint64-1, func(f *found) bool { return f.listed > 0 })
 	return f.chain, f.next, err
 }
 
-// found is a chain of pieces.
+// found is the result of a search for a chain of change objects.
 type found struct {
-	chain []Piece
+	chain []ChangeObject
 	next  katakv.Index // the first index that is missing
-	after katakv.Index // the First of the next piece behind the gap, or zero
-	// listed is how many pieces there were to choose from.
+	after katakv.Index // the First of the next object after the gap, or zero
+	// listed is how many objects there were to choose from.
 	listed int
 }
 
-// find looks for the chain from index from to index to until enough says so, or there are no more pieces. Stores list
-// forwards only, and may have a million pieces of a shard. So it begins close before from, and goes back in ever larger
-// steps.
+// find searches for the chain that covers from..to. Stores list only forwards, and a shard may have a million change
+// objects. So the listing starts shortly before from, and is repeated from ever earlier indexes until enough accepts
+// the result or the listing has started at index 0.
 func (a *Archive) find(
 	ctx context.Context, shard katakv.ShardID, from, to katakv.Index, enough func(*found) bool,
 ) (found, error) {
 	for step := katakv.Index(1 << 10); ; step *= 16 {
 		start := from - min(from, step)
-		var pieces []Piece
-		err := a.Pieces(ctx, shard, start, func(p Piece) bool {
+		var objects []ChangeObject
+		err := a.ChangeObjects(ctx, shard, start, func(p ChangeObject) bool {
 			if p.First <= to {
-				pieces = append(pieces, p)
+				objects = append(objects, p)
 			}
 			return p.First <= to
 		})
 		if err != nil {
 			return found{next: from}, err
 		}
-		f := follow(pieces, from, to)
+		f := follow(objects, from, to)
 		if start == 0 || enough(&f) {
 			return f, nil
 		}
 	}
 }
 
-// follow chooses as few pieces as possible that have all indexes from from on, up to index to. pieces are sorted by
-// First.
-func follow(pieces []Piece, from, to katakv.Index) found {
-	f := found{next: from, listed: len(pieces)}
+// follow chooses the fewest objects that cover from..to, and stops at the first gap. objects must be sorted by First.
+func follow(objects []ChangeObject, from, to katakv.Index) found {
+	f := found{next: from, listed: len(objects)}
 	for f.next <= to {
+		// Invariant: the chain covers from..f.next-1. Of the objects that contain f.next, take the one that ends last.
 		best, at := -1, 0
-		for ; at < len(pieces) && pieces[at].First <= f.next; at++ {
-			if pieces[at].Last >= f.next && (best < 0 || pieces[at].Last > pieces[best].Last) {
+		for ; at < len(objects) && objects[at].First <= f.next; at++ {
+			if objects[at].Last >= f.next && (best < 0 || objects[at].Last > objects[best].Last) {
 				best = at
 			}
 		}
 		if best < 0 {
-			if at < len(pieces) {
-				f.after = pieces[at].First
+			if at < len(objects) {
+				f.after = objects[at].First
 			}
 			break
 		}
-		f.chain = append(f.chain, pieces[best])
-		f.next = pieces[best].Last + 1
-		pieces = pieces[best+1:] // those before it end no later
+		f.chain = append(f.chain, objects[best])
+		f.next = objects[best].Last + 1
+		objects = objects[best+1:] // those before it end no later
 	}
 	return f
 }

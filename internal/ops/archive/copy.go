@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// CopyPartBytes is the size of a copy's parts, before they are compressed: few enough for large shards, and small
-	// enough to be held in memory and sent again.
-	CopyPartBytes = 32 << 20
+	// CopyChunkBytes is the uncompressed size of a copy's chunks: large enough that a large shard has few of them, and
+	// small enough that one can be held in memory and sent again.
+	CopyChunkBytes = 32 << 20
 
 	doneName = "done"
 )
 
-// Copy describes a copy of a whole shard, after the change at Index. It is in the object "done", as JSON.
+// Copy describes a base copy: an archived snapshot of a whole shard, after the change at Index. It is stored as JSON in
+// the copy's object "done".
 type Copy struct {
 	Shard katakv.ShardID `json:"shard"`
 	Index katakv.Index   `json:"index"`
@@ -28,9 +29,9 @@ type Copy struct {
 	Timeline katakv.TimelineID `json:"timeline,omitempty,string"`
 	// Time is when the copy began, by the clock of the node that made it.
 	Time time.Time `json:"time"`
-	// Parts is the number of objects that hold the stream, Bytes the length of the stream.
-	Parts int   `json:"parts"`
-	Bytes int64 `json:"bytes"`
+	// Chunks is the number of objects that hold the stream, Bytes the length of the stream.
+	Chunks int   `json:"parts"`
+	Bytes  int64 `json:"bytes"`
 	// Size is that of all these objects.
 	Size int64 `json:"size"`
 	// Digest is the checksum of what clients can see in the shard, to which changes replayed up to Index must lead.
@@ -43,7 +44,7 @@ func (c *Copy) folder() string {
 	return copiesFolder(c.Shard) + withTimeline(formatIndex(c.Index), c.Timeline) + "/"
 }
 
-func (c *Copy) partName(part int) string { return fmt.Sprintf("%s%06d", c.folder(), part) }
+func (c *Copy) chunkName(chunk int) string { return fmt.Sprintf("%s%06d", c.folder(), chunk) }
 
 // parseDone reads the name of a complete copy's last object, without the folder of the shard's copies. The result has
 // only what the name says.
@@ -54,16 +55,17 @@ func parseDone(shard katakv.ShardID, name string) (c Copy, ok bool) {
 	return Copy{Shard: shard, Index: index, Timeline: timeline}, ok && valid && file == doneName
 }
 
-// WriteCopyPart stores the next part of a copy's stream, and counts it in c. Parts have at most [CopyPartBytes].
-func (a *Archive) WriteCopyPart(ctx context.Context, c *Copy, data []byte) error {
-	size, err := a.put(ctx, c.partName(c.Parts), data)
+// WriteCopyChunk stores the next chunk of a copy's stream, and counts it in c. A chunk has at most [CopyChunkBytes].
+func (a *Archive) WriteCopyChunk(ctx context.Context, c *Copy, data []byte) error {
+	size, err := a.put(ctx, c.chunkName(c.Chunks), data)
 	if err == nil {
-		c.Parts, c.Bytes, c.Size = c.Parts+1, c.Bytes+int64(len(data)), c.Size+int64(size)
+		c.Chunks, c.Bytes, c.Size = c.Chunks+1, c.Bytes+int64(len(data)), c.Size+int64(size)
 	}
 	return err
 }
 
-// FinishCopy declares a copy complete, after all its parts are stored.
+// FinishCopy marks a shard's base copy as complete by storing its description in the object "done". Call it after all
+// chunks are stored: restores ignore a copy without that object.
 func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -73,7 +75,8 @@ func (a *Archive) FinishCopy(ctx context.Context, c *Copy) error {
 	return err
 }
 
-// Copies returns the indexes of the complete copies of a shard, in ascending order.
+// Copies returns the log indexes of a shard's complete base copies (archived snapshots), in ascending order. It skips
+// copies without a "done" object, and those on timelines outside this view of the archive.
 func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.Index, error) {
 	var found []katakv.Index
 	err := a.list(ctx, copiesFolder(shard), "", func(name string, _ int64) bool {
@@ -85,12 +88,13 @@ func (a *Archive) Copies(ctx context.Context, shard katakv.ShardID) ([]katakv.In
 	return found, err
 }
 
-// Copy returns what a complete copy holds.
+// Copy returns the description of a shard's complete base copy at a log index.
 func (a *Archive) Copy(ctx context.Context, shard katakv.ShardID, index katakv.Index) (*Copy, error) {
 	return a.describe(ctx, &Copy{Shard: shard, Index: index, Timeline: a.timelineAt(shard, index)})
 }
 
-// describe returns the whole description of a copy whose shard, index and timeline are known.
+// describe reads the description of a base copy from its "done" object, and checks that it is valid and belongs to that
+// copy. named needs only the shard, index and timeline, which form the object's name.
 func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	name := named.folder() + doneName
 	body, err := a.get(ctx, name)
@@ -101,17 +105,18 @@ func (a *Archive) describe(ctx context.Context, named *Copy) (*Copy, error) {
 	if err := json.Unmarshal(body, c); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if c.folder() != named.folder() || !c.Slots.Valid() || c.Parts < 1 {
+	if c.folder() != named.folder() || !c.Slots.Valid() || c.Chunks < 1 {
 		return nil, fmt.Errorf("%s: not a base copy of %v", name, named.Shard)
 	}
 	return c, nil
 }
 
-// ReadCopy passes the stream of a copy to add, part by part, until one fails.
+// ReadCopy downloads a shard's base copy and passes its snapshot stream to add, chunk by chunk. It stops at the first
+// error, and fails if the total length differs from the copy's description.
 func (a *Archive) ReadCopy(ctx context.Context, c *Copy, add func(data []byte) error) error {
 	size := int64(0)
-	for part := range c.Parts {
-		data, err := a.get(ctx, c.partName(part))
+	for chunk := range c.Chunks {
+		data, err := a.get(ctx, c.chunkName(chunk))
 		if err != nil {
 			return err
 		}

@@ -13,13 +13,15 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 )
 
-// Plan says from which copies, and by which changes behind them, the state at a cut is rebuilt.
+// Plan says how the state at a cut is rebuilt: which base copies (snapshots of one shard) are installed, and how far
+// the changes after each are replayed.
 type Plan struct {
 	Cut
-	Surroundings
+	ClusterMetadata
 	// CopyBytes is the length of the copies' streams, ChangeBytes the size of the objects with changes.
 	CopyBytes, ChangeBytes int64
 
+	// bases are in the order in which they must be installed. Each shard of the cut belongs to exactly one.
 	bases []base
 	// archive is the view along the cut's timelines.
 	archive *Archive
@@ -31,7 +33,8 @@ type base struct {
 	shards []Position
 }
 
-// maxTail is how much may be missing at the end of an archive that counts as whole: an idle cluster has a cut a minute.
+// maxTail is how far the newest usable restore point may trail the newest one in an archive that counts as intact. An
+// idle cluster has one restore point a minute.
 const maxTail = 2 * time.Minute
 
 // MissingError says what an archive lacks to restore a moment.
@@ -51,8 +54,9 @@ func (e *MissingError) Error() string {
 		strings.Join(texts, "; "))
 }
 
-// OnlyNewest reports whether nothing is missing but the newest changes, which nodes store a moment later than the cut.
-// earlier is the newest cut before, for which the archive has everything.
+// OnlyNewest reports whether the failure is only upload lag, not damage: nodes store their changes a little later than
+// the restore point that needs them. That is the case if every problem is a missing tail of changes or a missing
+// timeline record, and earlier, the newest usable restore point before, is at most maxTail older.
 func (e *MissingError) OnlyNewest(earlier *Cut) bool {
 	return e.Moment.Sub(earlier.Time) <= maxTail && !slices.ContainsFunc(e.Problems, func(problem error) bool {
 		gap, ok := errors.AsType[*GapError](problem)
@@ -84,6 +88,7 @@ func chooseBases(cut *Cut, copies []Copy) (bases []base, lacking []Position) {
 		best := -1
 		for i := range copies {
 			c := &copies[i]
+			// Replay only goes forwards, so a copy from after its own shard's position in the cut is useless.
 			if index, known := at[c.Shard]; known && c.Index <= index && contains(c.Slots, p.Slots) &&
 				(best < 0 || c.Index > copies[best].Index) {
 				best = i
@@ -101,14 +106,17 @@ func chooseBases(cut *Cut, copies []Copy) (bases []base, lacking []Position) {
 		}
 		bases[i].shards = append(bases[i].shards, p)
 	}
+	// Of two copies with common slots, the one with the lower index must be replayed first. Its replay drops the shards
+	// that the other one provides, and only then are their slots free for that copy.
 	slices.SortFunc(bases, func(a, b base) int {
 		return cmp.Or(cmp.Compare(a.copy.Index, b.copy.Index), cmp.Compare(a.copy.Shard, b.copy.Shard))
 	})
 	return bases, lacking
 }
 
-// end returns up to which index the changes of a shard are needed when it is rebuilt from b: up to the cut if it is one
-// of b's shards. Otherwise it is followed only until those are split from it, which was before its own newer copy.
+// end returns the last index of a shard that may have to be replayed on b's copy. For one of b's shards, that is its
+// position in the cut. Any other shard is an ancestor that is replayed only until b's shards have split off. These
+// splits precede the ancestor's own newer copy, so the index of that copy is an upper bound.
 func (p *Plan) end(b *base, shard katakv.ShardID) katakv.Index {
 	if i := slices.IndexFunc(b.shards, func(p Position) bool { return p.Shard == shard }); i >= 0 {
 		return b.shards[i].Index
@@ -122,16 +130,16 @@ func (p *Plan) end(b *base, shard katakv.ShardID) katakv.Index {
 	return 0
 }
 
-// place is where a copy belongs in the log of a shard.
-type place struct {
+// copyID identifies a base copy within a view: by its shard, and its index in that shard's log.
+type copyID struct {
 	shard katakv.ShardID
 	index katakv.Index
 }
 
-// copiesFor returns the copies from which a cut may be rebuilt. It leaves out those for which use returns false; newest
-// tells it whether the copy is the newest one of a shard that has others. Nil uses all.
-func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, newest bool) bool) ([]Copy, error) {
-	older := make(map[katakv.ShardID][]katakv.Index)
+// copiesFor returns the base copies at or before a cut from which [chooseBases] may choose. use, unless nil, filters
+// them. Its argument newest is true for a shard's newest copy if the shard also has an older one.
+func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at copyID, newest bool) bool) ([]Copy, error) {
+	candidates := make(map[katakv.ShardID][]katakv.Index)
 	complete := true
 	for _, p := range cut.Shards {
 		indexes, err := a.Copies(ctx, p.Shard)
@@ -142,16 +150,18 @@ func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, ne
 		if n := len(indexes); n > 0 && use != nil {
 			newest := indexes[n-1]
 			indexes = slices.DeleteFunc(indexes, func(i katakv.Index) bool {
-				return !use(place{p.Shard, i}, n > 1 && i == newest)
+				return !use(copyID{p.Shard, i}, n > 1 && i == newest)
 			})
 		}
-		older[p.Shard] = indexes
+		candidates[p.Shard] = indexes
 		complete = complete && len(indexes) > 0
 	}
 	var copies []Copy
 	for _, p := range cut.Shards {
-		indexes := older[p.Shard]
-		if complete { // then only the newest ones matter
+		indexes := candidates[p.Shard]
+		// If every shard has a copy of its own, only the newest ones can be chosen. Otherwise a shard needs a copy of
+		// an ancestor from before the split. That may be any of the older ones, and only its description has the slots.
+		if complete {
 			indexes = indexes[len(indexes)-1:]
 		}
 		for _, index := range indexes {
@@ -169,13 +179,18 @@ func (a *Archive) copiesFor(ctx context.Context, cut *Cut, use func(at place, ne
 }
 
 // Plan returns how to restore a cut. If the archive lacks anything for it, the error wraps a [*MissingError].
-func (a *Archive) Plan(ctx context.Context, cut *Cut, s *Surroundings) (*Plan, error) {
-	return a.plan(ctx, cut, s, nil)
+func (a *Archive) Plan(ctx context.Context, cut *Cut, meta *ClusterMetadata) (*Plan, error) {
+	return a.plan(ctx, cut, meta, nil)
 }
 
+// plan chooses a base copy for each shard of a cut, and checks that the archive has all changes from there to the cut.
+// It downloads neither copies nor changes, so it finds missing changes, but not corrupt data. use filters the copies as
+// in [Archive.copiesFor]: Restore excludes corrupt ones, and PlanVerify the newest ones.
 func (a *Archive) plan(
-	ctx context.Context, cut *Cut, s *Surroundings, use func(at place, newest bool) bool,
+	ctx context.Context, cut *Cut, meta *ClusterMetadata, use func(at copyID, newest bool) bool,
 ) (*Plan, error) {
+	// After a rollback, one index stands for different changes on different timelines. All lookups, here and during the
+	// restore, must use this view, or they could combine a copy with the changes of another timeline.
 	view, err := a.AlongCut(ctx, cut)
 	if err != nil {
 		return nil, err
@@ -184,7 +199,9 @@ func (a *Archive) plan(
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Cut: *cut, Surroundings: *s, archive: view}
+	p := &Plan{Cut: *cut, ClusterMetadata: *meta, archive: view}
+	// Collect the problems of all shards rather than stop at the first. PlanAt skips older cuts by them, and OnlyNewest
+	// would mistake a real gap for upload lag if it saw only some.
 	missing := &MissingError{Moment: cut.Time}
 	var lacking []Position
 	p.bases, lacking = chooseBases(cut, copies)
@@ -194,7 +211,7 @@ func (a *Archive) plan(
 	for i := range p.bases {
 		b := &p.bases[i]
 		p.CopyBytes += b.copy.Bytes
-		problems, err := view.measure(ctx, p, b)
+		problems, err := view.checkChanges(ctx, p, b)
 		if err != nil {
 			return nil, err
 		}
@@ -217,8 +234,9 @@ func (e *NoCopyError) Error() string {
 	return fmt.Sprintf("the archive has no complete copy of %v from before its entry %d", e.Shard, e.Index)
 }
 
-// measure adds the size of the changes behind a copy to the plan, and returns which are missing.
-func (a *Archive) measure(ctx context.Context, p *Plan, b *base) (missing []error, err error) {
+// checkChanges checks that the archive has all changes that are replayed on b's copy, and adds their size to
+// p.ChangeBytes. missing has a [*GapError] for each shard that lacks some. err is a failure of the store.
+func (a *Archive) checkChanges(ctx context.Context, p *Plan, b *base) (missing []error, err error) {
 	add := func(shard katakv.ShardID, from, to katakv.Index) error {
 		chain, err := a.Chain(ctx, shard, from, to)
 		var gap *GapError
@@ -254,6 +272,8 @@ func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
 	downwards := slices.SortedFunc(slices.Values(p.Shards), func(a, b Position) int {
 		return cmp.Compare(b.Slots.First, a.Slots.First)
 	})
+	// Going down the slots, a child comes before its parent. An ancestor that is rebuilt from another copy still
+	// counts: its log has the split that creates the child.
 	var child katakv.ShardID // the latest one whose parent is still to be found
 	for _, s := range downwards {
 		if s.Shard != b.copy.Shard && contains(b.copy.Slots, s.Slots) && (b.needs(s.Slots) || s.Shard < child) {
@@ -264,11 +284,11 @@ func (p *Plan) descendants(b *base) (shards []katakv.ShardID) {
 }
 
 // firstAfterSplit returns the first index of a shard that was split off, as far as it is known without replaying the
-// split: the start of its first piece or of its first timeline. If there is neither, at least the entry at end is
-// missing, because a shard has committed an entry of its own before it takes part in a cut.
+// split: the start of its first change object or of its first timeline. If there is neither, at least the entry at end
+// is missing, because a shard has committed an entry of its own before it takes part in a cut.
 func (a *Archive) firstAfterSplit(ctx context.Context, shard katakv.ShardID, end katakv.Index) (katakv.Index, error) {
 	first := end
-	err := a.Pieces(ctx, shard, 0, func(piece Piece) bool { first = piece.First; return false })
+	err := a.ChangeObjects(ctx, shard, 0, func(object ChangeObject) bool { first = object.First; return false })
 	if timelines := a.timelinesOf(shard).List; len(timelines) > 1 {
 		first = min(first, timelines[1].Start)
 	}
@@ -299,10 +319,10 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 	}
 	for at := moment; ; {
 		var cut *Cut
-		var s *Surroundings
-		err := a.CutsBefore(ctx, at, func(c *Cut, around *Surroundings) bool {
+		var meta *ClusterMetadata
+		err := a.CutsBefore(ctx, at, func(c *Cut, metadata *ClusterMetadata) bool {
 			if possible(c) {
-				cut, s = c, around
+				cut, meta = c, metadata
 			}
 			return cut == nil
 		})
@@ -315,10 +335,12 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		if err != nil {
 			return nil, nil, err
 		}
-		found, err := a.Plan(ctx, cut, s)
+		found, err := a.Plan(ctx, cut, meta)
 		var problem *MissingError
 		switch {
 		case err == nil && missing != nil:
+			// This cut is older than the one that was asked for. Restoring it would silently lose writes, so it is only
+			// offered, together with the first cut's error.
 			return nil, found, missing
 		case err == nil:
 			return found, nil, nil
@@ -327,7 +349,7 @@ func (a *Archive) PlanAt(ctx context.Context, moment time.Time) (p, earlier *Pla
 		case missing == nil:
 			missing = problem
 		}
-		problem.note(cut, gaps)
+		problem.recordGaps(cut, gaps)
 		at = cut.Time.Add(-time.Nanosecond)
 	}
 }
@@ -338,8 +360,9 @@ type branch struct {
 	timeline katakv.TimelineID
 }
 
-// note records from which index on the shards cannot be rebuilt on the timelines of the cut that has failed.
-func (e *MissingError) note(cut *Cut, gaps map[branch]katakv.Index) {
+// recordGaps adds to gaps, for each shard that has made the plan for cut fail, the first index at which the shard
+// cannot be rebuilt on the cut's timeline. That is 0 if a copy or the timeline's record is missing.
+func (e *MissingError) recordGaps(cut *Cut, gaps map[branch]katakv.Index) {
 	from := make(map[katakv.ShardID]katakv.Index)
 	for _, problem := range e.Problems {
 		var gap *GapError

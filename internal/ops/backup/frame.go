@@ -34,7 +34,7 @@ import (
 //	| 1 B  | 1 B      | uvarint; 0: never        | uvarint length, bytes| the same          |
 //	+------+----------+--------------------------+----------------------+-------------------+
 //
-// Form 0 is a string. Form 1 is a piece of a collection ([patch.Piece]); its pieces follow one another. A new form
+// Form 0 is a string. Form 1 is a chunk of a collection ([patch.Chunk]); its chunks follow one another. A new form
 // needs a higher Format.
 const (
 	kindHead      = 1
@@ -53,14 +53,14 @@ const (
 	frameBytes = 256 << 10
 	// MaxFrameBytes bounds a frame. The largest key with the largest value or element may come after other records.
 	MaxFrameBytes = 2*frameBytes + katakv.MaxCommandBytes + katakv.MaxKeyBytes
-	// maxViewBytes bounds the frame with the heads of all shards: it has room for more shards than any cluster has.
+	// maxViewBytes bounds the frame with the heads of all shards: it is enough for more shards than any cluster has.
 	maxViewBytes = 64 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errCut says that a file or stream ends within a frame, or without its last frame.
-var errCut = errors.New("it is truncated")
+// errTruncated says that a file or stream ends within a frame, or without its last frame.
+var errTruncated = errors.New("it is truncated")
 
 // errChecksum says that a frame is damaged. The frames after it may be intact.
 var errChecksum = errors.New("frame checksum mismatch")
@@ -102,13 +102,14 @@ func (f Frame) decode(kind byte, into any) error {
 	return nil
 }
 
-// ReadFrame reads the next frame and checks it. It uses the memory of buffer if that is large enough. At the end of in
-// the error is io.EOF. After any other error the returned frame must not be used.
+// ReadFrame reads the next frame of a backup file or stream, and verifies its length and checksum. It uses the memory
+// of buffer if that is large enough. At the end of in, the error is io.EOF. After any other error the frame's content
+// must not be used. With a checksum mismatch the frame is still returned, so that the caller can skip its length.
 func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	var header [frameHeaderBytes + 1]byte
 	if _, err := io.ReadFull(in, header[:]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errCut
+			err = errTruncated
 		}
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	copy(frame, header[:])
 	if _, err := io.ReadFull(in, frame[len(header):]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-			err = errCut
+			err = errTruncated
 		}
 		return nil, err
 	}
@@ -141,7 +142,7 @@ func ReadFrame(in io.Reader, buffer []byte) (Frame, error) {
 	return frame, nil
 }
 
-// Record is a key with its value, or with a piece of its collection.
+// Record is a key with its value, or with a chunk of its collection.
 type Record = logical.Exported
 
 // maxRecordHead is the most that a record takes in addition to key and value.
@@ -188,7 +189,7 @@ func (f Frame) Records(visit func(Record)) error {
 			return errRecord
 		}
 		if r.Collects {
-			p, err := patch.DecodePiece(r.Value)
+			p, err := patch.DecodeChunk(r.Value)
 			if err != nil {
 				return fmt.Errorf("%w: %w", errRecord, err)
 			}
@@ -199,7 +200,8 @@ func (f Frame) Records(visit func(Record)) error {
 	return nil
 }
 
-// cut splits off the bytes that follow their length.
+// cut splits a byte string with a uvarint length prefix off the front of data. ok is false if data is malformed or too
+// short.
 func cut(data []byte) (taken, rest []byte, ok bool) {
 	size, n := binary.Uvarint(data)
 	if n <= 0 || size > uint64(len(data)-n) {
@@ -209,11 +211,11 @@ func cut(data []byte) (taken, rest []byte, ok bool) {
 	return data[n:end:end], data[end:], true
 }
 
-// continues reports whether a record is a later piece of a collection.
-func continues(r *Record) bool { return r.Collects && patch.PieceContinues(r.Value) }
+// continues reports whether a record is a chunk of a collection other than its first.
+func continues(r *Record) bool { return r.Collects && patch.ChunkContinues(r.Value) }
 
-// continuesCollection reports whether the first record is a later piece of a collection. Then the frame before must be
-// written first.
+// continuesCollection reports whether the frame's first record is a later chunk of a collection that began in an
+// earlier frame. A restore must then write the previous frame first, because chunks must arrive in order.
 func (f Frame) continuesCollection() bool {
 	later, known := false, false
 	_ = f.Records(func(r Record) { // the node that writes the frame reports errors
@@ -222,8 +224,9 @@ func (f Frame) continuesCollection() bool {
 	return later
 }
 
-// withoutOrphans returns the frame without the later pieces with which it begins, or nil if it has nothing else. They
-// must not be written if the frame before is lost.
+// withoutOrphans is for restoring the frame that follows a damaged one. It returns a copy without the leading chunks
+// that continue a collection from the lost frame, or nil if no other record remains. Those chunks must not be written,
+// since the collection would lack elements.
 func (f Frame) withoutOrphans() (Frame, error) {
 	kept := beginFrame(nil, kindRecords)
 	empty := len(kept)

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// filesAtOnce is how many files are read in turns, so that several shards of the new cluster are busy.
+	// filesAtOnce is how many files are read round-robin, so that several shards of the new cluster are busy.
 	filesAtOnce = 16
-	// memoryPieces of pieceBytes each bound the memory of frames that are read and not yet written, except for one
-	// frame.
-	memoryPieces = 128
-	pieceBytes   = 1 << 20
+	// memoryTokens tokens of tokenBytes each bound the memory of frames that are read and not yet written, except for
+	// one frame.
+	memoryTokens = 128
+	tokenBytes   = 1 << 20
 )
 
 // restoreRun is a running restore. It passes the frames of all files to the senders, and knows up to where each file is
@@ -33,7 +33,7 @@ type restoreRun struct {
 	target   Target
 	cluster  *Cluster
 	options  *RestoreOptions
-	memory   chan struct{} // semaphore: one value for each piece of memory in use
+	memory   chan struct{} // semaphore: one token for each tokenBytes in use
 
 	mu      sync.Mutex
 	sources []*source
@@ -49,16 +49,16 @@ type source struct {
 	readTo int64
 	// Invariant: all frames before writtenTo are written. pending are the frames from there to readTo, in order.
 	writtenTo int64
-	pending   []*part
+	pending   []*pendingFrame
 }
 
-// part is a frame that was read, with what is needed to write it.
-type part struct {
+// pendingFrame is a frame that was read, and that the saved progress does not cover yet.
+type pendingFrame struct {
 	source   *source
-	frame    Frame // nil once it is written
-	pieces   int   // how many pieces of memory it uses
-	end      int64 // position in the file after it
-	previous *part // must be written first, or nil
+	frame    Frame         // nil once it is written
+	tokens   int           // how many tokens of restoreRun.memory it holds
+	end      int64         // position in the file after it
+	previous *pendingFrame // must be written first, or nil
 	finished chan struct{}
 	done     bool
 	written  Written
@@ -79,7 +79,7 @@ type progress struct {
 func newRestoreRun(dir string, m *Manifest, target Target, cluster *Cluster, options *RestoreOptions) *restoreRun {
 	f := &restoreRun{
 		dir: dir, manifest: m, target: target, cluster: cluster, options: options,
-		memory: make(chan struct{}, memoryPieces),
+		memory: make(chan struct{}, memoryTokens),
 	}
 	for i := range m.Files {
 		f.sources = append(f.sources, &source{file: &m.Files[i]})
@@ -90,7 +90,9 @@ func newRestoreRun(dir string, m *Manifest, target Target, cluster *Cluster, opt
 // identity returns a text that no other backup has.
 func (m *Manifest) identity() string { return fmt.Sprintf("%s %d", m.Cluster, m.From.UnixNano()) }
 
-// loadProgress continues an earlier restore if its progress file exists. It reports whether it does.
+// loadProgress resumes an interrupted restore: it loads each file's position and the counts from the progress file, and
+// reports whether there was one. It rejects the progress of another backup, cluster or choice of databases, which would
+// skip keys that were never written.
 func (f *restoreRun) loadProgress() (bool, error) {
 	if f.options.Restart {
 		return false, nil
@@ -119,28 +121,34 @@ func (f *restoreRun) loadProgress() (bool, error) {
 	return true, nil
 }
 
-// run writes all frames that are not written yet.
+// run writes all frames of the backup that are not written yet. One goroutine reads the files, and several senders
+// write the frames to the cluster. The first error cancels all of them. The progress is saved at the end, also after an
+// error, so that the restore can resume.
 func (f *restoreRun) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if err := f.save(); err != nil { // before the first key is written
+	// The progress file must exist before the first key does. Without it, the next run after a crash would reject the
+	// cluster as not empty.
+	if err := f.save(); err != nil {
 		return err
 	}
-	parts := make(chan *part)
+	frames := make(chan *pendingFrame)
 	var group sync.WaitGroup
 	group.Go(func() {
-		defer close(parts)
-		if err := f.readAll(ctx, parts); err != nil {
+		defer close(frames)
+		if err := f.readAll(ctx, frames); err != nil {
 			cancel(err)
 		}
 	})
-	f.runSenders(ctx, cancel, parts)
+	f.runSenders(ctx, cancel, frames)
 	group.Wait()
 	return errors.Join(context.Cause(ctx), f.save())
 }
 
-// readAll reads the frames of all files and passes them to parts. It reads several files in turns.
-func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
+// readAll reads the frames of all backup files, and sends them to the senders' channel. It reads up to filesAtOnce
+// files round-robin: each holds the keys of one shard, so this keeps several shards of the target busy. Each frame
+// first takes its tokens of the memory semaphore, which its sender releases.
+func (f *restoreRun) readAll(ctx context.Context, frames chan<- *pendingFrame) error {
 	var active []*source
 	defer func() {
 		for _, s := range active {
@@ -148,7 +156,7 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 		}
 	}()
 	waiting := f.sources
-	for turn := 0; ; turn++ {
+	for round := 0; ; round++ {
 		for len(active) < filesAtOnce && len(waiting) > 0 {
 			s := waiting[0]
 			waiting = waiting[1:]
@@ -165,8 +173,8 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 		if len(active) == 0 {
 			return nil
 		}
-		at := turn % len(active)
-		p, err := f.nextPart(active[at])
+		at := round % len(active)
+		p, err := f.nextFrame(active[at])
 		if err != nil {
 			return err
 		}
@@ -175,7 +183,7 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 			active = append(active[:at], active[at+1:]...)
 			continue
 		}
-		for range p.pieces {
+		for range p.tokens {
 			select {
 			case f.memory <- struct{}{}:
 			case <-ctx.Done():
@@ -183,20 +191,20 @@ func (f *restoreRun) readAll(ctx context.Context, parts chan<- *part) error {
 			}
 		}
 		select {
-		case parts <- p:
+		case frames <- p:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
-func (f *restoreRun) releaseMemory(p *part) {
-	for range p.pieces {
+func (f *restoreRun) releaseMemory(p *pendingFrame) {
+	for range p.tokens {
 		<-f.memory
 	}
 }
 
-// openSource opens a file at the position from which to read on.
+// openSource opens a backup file, and seeks to where the restore starts or resumes in it.
 func (f *restoreRun) openSource(s *source) (err error) {
 	if f.options.SkipDamaged { // then a wrong size does not matter
 		s.in, err = os.Open(filepath.Join(f.dir, s.file.Name))
@@ -213,8 +221,10 @@ func (f *restoreRun) openSource(s *source) (err error) {
 	return nil
 }
 
-// nextPart returns the next frame that has records, or nil at the end of the file.
-func (f *restoreRun) nextPart(s *source) (*part, error) {
+// nextFrame reads a backup file's next frame with records, and appends it to the file's pending frames. It returns nil
+// at the end of the file. If the frame continues a collection, it is linked to its predecessor, which must be written
+// first. With SkipDamaged, a frame with a wrong checksum is skipped, and any other read error ends the file.
+func (f *restoreRun) nextFrame(s *source) (*pendingFrame, error) {
 	for gap := false; ; {
 		frame, err := ReadFrame(s.reader, nil)
 		switch {
@@ -226,14 +236,14 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 			return nil, nil // the length may be wrong, so the next frame cannot be found
 		}
 		s.readTo += int64(len(frame))
-		if err == nil && gap { // a collection may have lost pieces in the gap
+		if err == nil && gap { // a collection may have lost chunks in the gap
 			frame, err = frame.withoutOrphans()
 		}
 		if gap = gap || err != nil; err != nil || frame == nil || frame.kind() != kindRecords {
 			continue
 		}
-		p := &part{
-			source: s, frame: frame, pieces: min(len(frame)/pieceBytes+1, memoryPieces), end: s.readTo,
+		p := &pendingFrame{
+			source: s, frame: frame, tokens: min(len(frame)/tokenBytes+1, memoryTokens), end: s.readTo,
 			finished: make(chan struct{}),
 		}
 		f.mu.Lock()
@@ -246,8 +256,9 @@ func (f *restoreRun) nextPart(s *source) (*part, error) {
 	}
 }
 
-// finishPart records that a part is written, and saves the progress now and then.
-func (f *restoreRun) finishPart(p *part) error {
+// finishFrame records that a frame is written, and saves the progress now and then. Frames finish out of order, so a
+// file's position only advances over an unbroken run of written ones.
+func (f *restoreRun) finishFrame(p *pendingFrame) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(p.finished)
@@ -282,7 +293,8 @@ func (f *restoreRun) save() error {
 	return f.saveLocked()
 }
 
-// saveLocked writes the progress file. The caller holds f.mu.
+// saveLocked atomically replaces the progress file, from which an interrupted restore resumes. It stores the offset up
+// to which each backup file is written. The caller holds f.mu.
 func (f *restoreRun) saveLocked() error {
 	p := progress{
 		Format: formatBeforeStreams, Cluster: f.cluster.ID, Backup: f.manifest.identity(), Choice: f.options.Choice,

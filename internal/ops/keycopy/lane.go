@@ -16,11 +16,12 @@ type change struct {
 	offset   int64  // behind it
 }
 
-// lane is a part of the queue, for one worker.
+// lane is the partition of the queue that one worker processes.
 type lane struct {
 	added chan struct{} // has an element when keys may wait
-	taken chan struct{} // has an element when there may be room
-	// widened has an element when there may be room for changes only; see recordingRoom.
+	taken chan struct{} // signaled when capacity may have become free
+	// widened is signaled when the capacity for changes, but not for scanned keys, may have grown; see
+	// recordingCapacityFactor.
 	widened   chan struct{}
 	recording atomic.Pointer[recording] // of the key that the worker reads in pages
 
@@ -50,9 +51,9 @@ func (l *lane) add(q *queue, e entry) bool {
 	if e.task == taskWrite {
 		return l.addWritten(q, e)
 	}
-	limit, room := maxWaitingScanned, 1
+	limit, factor := maxWaitingScanned, 1
 	if e.task >= taskChanged {
-		limit, room = maxWaitingChanged, q.room()
+		limit, factor = maxWaitingChanged, q.capacityFactor()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +61,7 @@ func (l *lane) add(q *queue, e entry) bool {
 		e.task, e.change = taskChanged, nil
 	}
 	number, waits := l.mu.places[e.key]
-	if (!waits || e.change != nil) && (len(l.mu.waiting) >= room*limit || l.mu.bytes >= room*maxChangeBytes) {
+	if (!waits || e.change != nil) && (len(l.mu.waiting) >= factor*limit || l.mu.bytes >= factor*maxChangeBytes) {
 		return false
 	}
 	e.number = q.number(e.key, e.task)

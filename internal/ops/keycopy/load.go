@@ -46,13 +46,13 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 	defer cancel(nil)
 	report := sync.OnceFunc(func() { reporter.Go(func() { _ = r.reportProgress(ctx) }) })
 	var batch []read
-	bytes, room := 0, make(chan struct{}, loadWriters)
+	bytes, semaphore := 0, make(chan struct{}, loadWriters)
 	flush := func() {
 		values := batch
 		batch, bytes = nil, 0
-		room <- struct{}{}
+		semaphore <- struct{}{}
 		writers.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-semaphore }()
 			database := values[0].entry.key.Database
 			if err := r.insist(ctx, func() error { return r.write(ctx, database, values) }); err != nil {
 				cancel(err)
@@ -86,7 +86,7 @@ func (r *run) loadPass(ctx context.Context, records Records, t task) error {
 // skipped handles a record without a value. It loads a function library or search indexes, and lists a key that cannot
 // be imported for the report at the end.
 func (r *run) skipped(ctx context.Context, key Key, record *rdb.Record, t task) error {
-	if t != taskCopy { // the first pass has noted it
+	if t != taskCopy { // the first pass has handled it
 		return nil
 	}
 	if _, ok := r.config.Target.(Searchable); ok && record.Indexes != nil {

@@ -17,8 +17,8 @@ const (
 	maxWaitingChanged = 1 << 18
 	// maxChangeBytes bounds the commands that wait in each lane.
 	maxChangeBytes = 8 << 20
-	// maxNoted bounds the changed keys that are noted for a later comparison, of all lanes together.
-	maxNoted = 1 << 20
+	// maxDirtyKeys bounds the dirty keys of all lanes together: those that have changed and must be compared again.
+	maxDirtyKeys = 1 << 20
 )
 
 // task says what to do with a key. The higher ones include the lower ones.
@@ -61,10 +61,11 @@ type queue struct {
 	mu struct {
 		sync.Mutex
 		last uint64 // the number of the latest entry, also of keys that waited already
-		// noted are the keys that changed since startNoting, with the number of the latest change; nil: none are noted.
-		noted    map[Key]uint64
-		overflow bool // some changed keys were not noted
-		// before are those noted before that, since differences that were found then may not be judged yet.
+		// dirty has the keys that changed since rotateDirty, each with the number of its latest change. It is nil until
+		// the first rotateDirty.
+		dirty    map[Key]uint64
+		overflow bool // some changed keys did not fit into dirty
+		// before is the previous dirty set. Differences that were found in its time may not be judged yet.
 		before map[Key]uint64
 		// whole has the number of the latest entry when a database was last emptied or swapped, or copied after that.
 		whole map[int]uint64
@@ -82,7 +83,7 @@ func newQueue(lanes int) *queue {
 	return q
 }
 
-// signal makes a later receive from a channel with room for one element return.
+// signal wakes the current or next receiver of a channel with capacity 1. It never blocks.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -144,15 +145,14 @@ func (q *queue) addEntry(ctx context.Context, e entry) error {
 // compares reports whether a difference between the two sides counts.
 func (t task) compares() bool { return t == taskExtra || t == taskCheck || t == taskRecheck }
 
-// number returns the number of a new entry. If the key has changed, it also adds the key to those that startNoting
-// returns next.
+// number returns the sequence number of a new entry. If the task stems from a change, it also marks the key dirty.
 func (q *queue) number(key Key, t task) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++
-	if t >= taskChanged && q.mu.noted != nil {
-		if _, noted := q.mu.noted[key]; noted || len(q.mu.noted) < maxNoted {
-			q.mu.noted[key] = q.mu.last
+	if t >= taskChanged && q.mu.dirty != nil {
+		if _, dirty := q.mu.dirty[key]; dirty || len(q.mu.dirty) < maxDirtyKeys {
+			q.mu.dirty[key] = q.mu.last
 		} else {
 			q.mu.overflow = true
 		}
@@ -183,40 +183,41 @@ func (q *queue) finished() uint64 {
 	return finished
 }
 
-// startNoting notes from now on which keys change. It returns those noted before, and whether these are all.
-func (q *queue) startNoting() (changed map[Key]uint64, complete bool) {
+// rotateDirty starts a new, empty set of dirty keys. It returns the previous set, and whether that has all keys that
+// changed in its time.
+func (q *queue) rotateDirty() (changed map[Key]uint64, complete bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	changed, complete = q.mu.noted, !q.mu.overflow
-	q.mu.before, q.mu.noted, q.mu.overflow = q.mu.noted, map[Key]uint64{}, false
+	changed, complete = q.mu.dirty, !q.mu.overflow
+	q.mu.before, q.mu.dirty, q.mu.overflow = q.mu.dirty, map[Key]uint64{}, false
 	return changed, complete
 }
 
-// noteAgain notes a key whose comparison was put off.
-func (q *queue) noteAgain(key Key) {
+// markDirty marks a key whose comparison was postponed, so that the next recheck includes it.
+func (q *queue) markDirty(key Key) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch _, noted := q.mu.noted[key]; {
-	case noted, q.mu.noted == nil:
-	case len(q.mu.noted) >= maxNoted:
+	switch _, dirty := q.mu.dirty[key]; {
+	case dirty, q.mu.dirty == nil:
+	case len(q.mu.dirty) >= maxDirtyKeys:
 		q.mu.overflow = true
 	default:
-		q.mu.noted[key] = 0 // it has not changed since
+		q.mu.dirty[key] = 0 // it has not changed since
 	}
 }
 
-// notesHalfFull reports whether it is time to compare the noted keys, before there are too many.
-func (q *queue) notesHalfFull() bool {
+// dirtyHalfFull reports whether it is time to compare the dirty keys, before their set overflows.
+func (q *queue) dirtyHalfFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.mu.noted) >= maxNoted/2
+	return len(q.mu.dirty) >= maxDirtyKeys/2
 }
 
-// changedSince reports whether a key has changed, or may have, behind the entry with a number.
+// changedSince reports whether a key has changed, or may have, after the entry with this number.
 func (q *queue) changedSince(key Key, number uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return max(q.mu.noted[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
+	return max(q.mu.dirty[key], q.mu.before[key], q.mu.whole[key.Database]) > number || q.mu.overflow
 }
 
 // followed returns the keys of a database whose changes are executed.
@@ -234,8 +235,8 @@ func (q *queue) followed(database int) []Key {
 	return keys
 }
 
-// noteWhole notes that any key of a database may have changed until now.
-func (q *queue) noteWhole(database int) {
+// markDatabaseDirty records that any key of a database may have changed until now.
+func (q *queue) markDatabaseDirty(database int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.last++

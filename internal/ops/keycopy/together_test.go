@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/base/clock"
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/ops/keycopy/dump"
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // TestLaneKeepsWrittenValuesInOrder adds a key that waits to be read, is written by a transaction and changes again. The
@@ -144,7 +144,7 @@ func TestComparisonWaitsForTransactions(t *testing.T) {
 		}
 	}
 	r.queue.together, r.mu.suspects = true, map[Key]suspect{}
-	r.queue.startNoting()
+	r.queue.rotateDirty()
 	changed, lost := Key{0, "changed"}, Key{0, "lost"}
 	for _, key := range []Key{changed, lost} {
 		if err := r.queue.add(t.Context(), key, taskCheck); err != nil {

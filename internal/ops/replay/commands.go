@@ -19,11 +19,12 @@ import (
 const (
 	// maxNameBytes is above the length of any command's name, also of a secret one from rename-command.
 	maxNameBytes = 1 << 10
-	// pieceArgs and pieceBytes bound the pieces of a variadic command, which a shard applies within milliseconds.
-	pieceArgs, pieceBytes = 4000, 128 << 10
+	// chunkArgs and chunkBytes bound the chunks of a variadic command, which a shard applies within milliseconds.
+	chunkArgs, chunkBytes = 4000, 128 << 10
 )
 
-// ignored are the commands that change no data. Transactions are complete: see [replay.scan].
+// ignored are the commands that change no data. MULTI and EXEC can be dropped because [replay.scan] has cut off an
+// incomplete transaction, and a failed load is discarded.
 var ignored = map[string]bool{
 	"multi": true, "exec": true, "ping": true, "publish": true, "spublish": true, "replconf": true, "pfdebug": true,
 }
@@ -40,7 +41,8 @@ var perKey = map[string]struct {
 	args int
 }{"del": {"del", 1}, "unlink": {"unlink", 1}, "mset": {"set", 2}}
 
-// loadCommands executes the commands of a file.
+// loadCommands replays the commands of an AOF file on the node, up to the end of its last complete transaction. SELECT
+// and SWAPDB are not sent: they only determine the database to which later commands go.
 func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	in := aof.NewReader(io.NewSectionReader(p.file.Reader(), 0, p.commandsTo), p.commandsFrom)
 	r.out.at.logged = true
@@ -62,7 +64,8 @@ func (r *replay) loadCommands(ctx context.Context, p filePlan) error {
 	}
 }
 
-// readName begins the next command, and returns its original name in lower case. That is also r.args[0].
+// readName advances to the next command of an AOF, and returns its name in lower case, with Redis's rename-command
+// undone. It resets r.args to that name. The arguments stay unread, so that a huge command can be sent in chunks.
 func (r *replay) readName(in *aof.Reader) (name []byte, err error) {
 	if _, err = in.Next(); err != nil {
 		return nil, err
@@ -77,7 +80,8 @@ func (r *replay) readName(in *aof.Reader) (name []byte, err error) {
 	return r.args[0], nil
 }
 
-// readArgs adds count arguments to r.args, and returns all.
+// readArgs reads the next count arguments of the current AOF command into r.args, and returns all of r.args. It fails
+// if a value or the command exceeds what the node accepts.
 func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) {
 	for range count {
 		start := len(r.argBytes)
@@ -85,7 +89,7 @@ func (r *replay) readArgs(in *aof.Reader, count int) (args [][]byte, err error) 
 		if tooLarge, ok := errors.AsType[*aof.TooLargeError](err); ok {
 			err = fmt.Errorf("%s: %w, and a value may have %d MiB",
 				describe(r.args), tooLarge, katakv.MaxValueBytes>>20)
-		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+pieceBytes {
+		} else if len(r.args) >= katakv.MaxCommandArgs || len(r.argBytes) > katakv.MaxCommandBytes+chunkBytes {
 			err = fmt.Errorf("%s is too large: %s", describe(r.args), rewriteAdvice)
 		}
 		if err != nil {
@@ -108,7 +112,9 @@ func describe(args [][]byte) string {
 	return fmt.Sprintf("%s %.100q", name, args[1])
 }
 
-// switchDatabase executes SELECT or SWAPDB, and returns the selected database.
+// switchDatabase handles a SELECT or SWAPDB of an AOF, and returns the database number that is selected afterwards. The
+// node cannot swap its database 0, so SWAPDB moves no keys. It only changes the mapping from Redis's numbers to the
+// node's, which is set up so that each database is loaded under its final number.
 func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
 	args, err := r.readArgs(in, in.Left())
 	if err != nil {
@@ -126,7 +132,9 @@ func (r *replay) switchDatabase(in *aof.Reader, selected int64) (int64, error) {
 	return 0, fmt.Errorf("the AOF is damaged: %s names no database", describe(args))
 }
 
-// loadCommand executes the command whose name was read.
+// loadCommand reads the arguments of the current AOF command, whose name was read, and sends the command to the node.
+// selected is Redis's current database. Multi-key and variadic commands are divided, because they may exceed the node's
+// limits; a load need not be atomic. Search commands, stream writes and RESTORE are rewritten where necessary.
 func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, selected int64) error {
 	database, err := r.findDatabase(selected)
 	switch string(name) {
@@ -138,7 +146,7 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	}
 	if each, ok := perKey[string(name)]; ok && in.Left() > each.args && in.Left()%each.args == 0 {
 		r.args[0] = []byte(each.name)
-		return r.sendInPieces(in, database, each.args, each.args)
+		return r.sendInChunks(in, database, each.args, each.args)
 	}
 	if group := variadic[string(name)]; group > 0 && in.Left() > group {
 		return r.sendVariadic(in, database, group)
@@ -164,13 +172,14 @@ func (r *replay) loadCommand(ctx context.Context, in *aof.Reader, name []byte, s
 	return r.out.send(database, args)
 }
 
-// sendVariadic sends a command whose key and options are followed by groups of arguments.
+// sendVariadic sends an AOF command such as RPUSH or HSET in chunks of bounded size. Every chunk repeats the key and
+// the options. group is the number of arguments that belong together, such as 2 for a field and its value.
 func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 	if _, err := r.readArgs(in, 1); err != nil {
 		return err
 	}
 	if string(r.args[0]) != "zadd" {
-		return r.sendInPieces(in, database, group, pieceArgs)
+		return r.sendInChunks(in, database, group, chunkArgs)
 	}
 	for in.Left() > 0 { // ZADD has options before its first score
 		args, err := r.readArgs(in, 1)
@@ -181,21 +190,22 @@ func (r *replay) sendVariadic(in *aof.Reader, database int64, group int) error {
 			break
 		}
 	}
-	return r.sendPiecesAfter(in, database, len(r.args)-1, group, pieceArgs)
+	// The loop has also read the first score, which is not part of the repeated prefix.
+	return r.sendChunksAfter(in, database, len(r.args)-1, group, chunkArgs)
 }
 
-// sendInPieces is sendPiecesAfter for a prefix that consists of all arguments so far.
-func (r *replay) sendInPieces(in *aof.Reader, database int64, group, maxArgs int) error {
-	return r.sendPiecesAfter(in, database, len(r.args), group, maxArgs)
+// sendInChunks is sendChunksAfter for a prefix that consists of all arguments so far.
+func (r *replay) sendInChunks(in *aof.Reader, database int64, group, maxArgs int) error {
+	return r.sendChunksAfter(in, database, len(r.args), group, maxArgs)
 }
 
-// sendPiecesAfter sends the rest of a command as several, which repeat the first prefix arguments, and have whole
-// groups of up to maxArgs further ones.
-func (r *replay) sendPiecesAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
+// sendChunksAfter sends the rest of a variadic command as several commands. Each repeats the first prefix arguments,
+// followed by about maxArgs more at most. A group of arguments, such as a field and its value, is never divided.
+func (r *replay) sendChunksAfter(in *aof.Reader, database int64, prefix, group, maxArgs int) error {
 	prefixBytes := len(r.argBytes)
 	for {
 		count := len(r.args) - prefix
-		full := count > 0 && count%group == 0 && (count >= maxArgs || len(r.argBytes)-prefixBytes >= pieceBytes)
+		full := count > 0 && count%group == 0 && (count >= maxArgs || len(r.argBytes)-prefixBytes >= chunkBytes)
 		if !full && in.Left() > 0 {
 			if _, err := r.readArgs(in, 1); err != nil {
 				return err
@@ -211,7 +221,9 @@ func (r *replay) sendPiecesAfter(in *aof.Reader, database int64, prefix, group, 
 
 var errNotLogged = errors.New("this is no command that Redis writes to an AOF, so it is not executed")
 
-// prepare refuses a command that does more than read or change data, and maps the database that it names.
+// prepare checks a command of an AOF before it is replayed. It refuses administrative, blocking and other commands that
+// Redis never logs, so that a file can do nothing but read and change data. In MOVE and COPY it replaces the target
+// database by the number under which the node loads that database.
 func (r *replay) prepare(args [][]byte) error {
 	spec, refusal := command.Resolve(args)
 	if refusal != nil {

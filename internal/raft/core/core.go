@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 	"github.com/katakv/katakv/internal/store/quota"
 	"github.com/katakv/katakv/internal/store/raftlog"
 	"github.com/katakv/katakv/internal/store/space"
@@ -54,26 +54,27 @@ type Config struct {
 	WindowBytes int
 	// Cores is the number of the node's cores. They pool their WindowBytes, and divide them by slots. Zero means one.
 	Cores int
-	// PartCacheBytes bounds the collection parts that the leaders cache together; zero means [partcache.MaxBytes].
-	PartCacheBytes int
+	// SubkeyCacheBytes bounds the collection subkeys that the leaders cache together; zero means
+	// [subkeycache.MaxBytes].
+	SubkeyCacheBytes int
 	// MaxSnapshots bounds concurrent outgoing snapshots; zero means the default.
 	MaxSnapshots int
 	// Boot counts the node's starts.
 	Boot katakv.BootID
 	// Seed is drawn at random at each start of the node: see [replica.Config.Seed].
 	Seed uint64
-	// QuietUntil is the monotonic time until which promises from earlier runs of the node may last. Before it, the
-	// node's replicas neither vote nor campaign.
+	// QuietUntil is the monotonic time until which lease grants from earlier runs of the node may still be in force.
+	// Before it, the node's replicas neither vote nor campaign.
 	QuietUntil time.Duration
-	// AwaitWalls makes leaders evaluate no writes until SetWalls has reported what a majority's wall clocks show. After
-	// a restart, leaders cannot tell by themselves how long the node was down, and keys written then would expire too
-	// early.
-	AwaitWalls bool
-	// Leases lets leaders answer strong reads without asking a majority, as long as the promises of other nodes last.
+	// AwaitClocks makes leaders evaluate no writes until SetClockAgreement has reported what a majority's wall clocks
+	// show. After a restart, leaders cannot tell by themselves how long the node was down, and keys written then would
+	// expire too early.
+	AwaitClocks bool
+	// Leases lets leaders answer strong reads without asking a majority, as long as the grants of other nodes last.
 	Leases bool
-	// Tickets receives the read tickets of replicas, during Pass and other calls. Tickets let readers use the engine
+	// ReadLeases receives the read leases of replicas, during Pass and other calls. They let readers use the engine
 	// without the core; nil means that no reader does.
-	Tickets replica.Tickets
+	ReadLeases replica.ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
 	// Owns reports whether this core serves a shard; nil: it serves all.
@@ -98,7 +99,7 @@ type member struct {
 	*replica.Replica
 	// dirty is set while the replica is in Core.dirty, to be served by the next round.
 	dirty bool
-	// resting is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip resting
+	// resting is set by a tick that finds this replica idle, until something happens to the replica. Ticks skip such
 	// replicas, which are most of those on an idle node.
 	resting bool
 	// named is set while the map names this replica as a voter on this node that may lead. Only then does it answer
@@ -108,7 +109,7 @@ type member struct {
 	short bool
 	// preferred is the node that should lead the shard.
 	preferred katakv.NodeID
-	// lastLeader is the last known leader, and silent the number of ticks since it was heard.
+	// lastLeader is the last known leader, and silent the number of ticks since its last append or heartbeat.
 	lastLeader katakv.ReplicaID
 	silent     int
 	// campaignDelay is how many ticks beyond an election timeout the leader must be silent before the next campaign.
@@ -136,9 +137,9 @@ type member struct {
 
 // Core is the state machine that the package comment describes.
 type Core struct {
-	cfg    Config
-	writer *kv.Writer
-	parts  *partcache.Pool
+	cfg         Config
+	writer      *kv.Writer
+	subkeyCache *subkeycache.Pool
 
 	members map[katakv.ShardID]*member
 	ordered []*member // by shard, so that nothing depends on map order
@@ -174,7 +175,7 @@ type Core struct {
 	replicasOn map[katakv.NodeID][]raftlog.ReplicaKey
 
 	now      replica.Time
-	walls    walls
+	clocks   wallClocks
 	out      replica.Output
 	outboxes outboxes
 
@@ -184,9 +185,9 @@ type Core struct {
 
 	ticks      uint64
 	evacuating bool
-	// stalled is set while writes to the log's disk make no progress.
+	// stalled is set while writes to the Raft log's disk make no progress.
 	stalled bool
-	// suspects are the nodes that are believed to be dead or cut off.
+	// suspects are the nodes that are believed to be dead or unreachable.
 	suspects map[katakv.NodeID]bool
 	// stopping are the nodes that are about to stop.
 	stopping map[katakv.NodeID]bool
@@ -202,8 +203,8 @@ type Core struct {
 	// retiring are the replicas that have to leave their shards or are quarantined. They lead only until another
 	// replica can.
 	retiring map[katakv.ReplicaID]bool
-	promises promises
-	// usages are the sizes of all shards, if they share a limit.
+	grants   grants
+	// usages are the sizes of all shards, if all databases share one memory limit.
 	usages []quota.Usage
 }
 
@@ -217,23 +218,23 @@ type awaitingBatch struct {
 func New(cfg Config) *Core {
 	cfg.setDefaults()
 	c := &Core{
-		cfg:        cfg,
-		writer:     kv.NewWriter(cfg.Engine),
-		parts:      partcache.NewPool(cmp.Or(cfg.PartCacheBytes, partcache.MaxBytes)),
-		members:    make(map[katakv.ShardID]*member),
-		nodeOf:     make(map[katakv.ReplicaID]katakv.NodeID),
-		replicasOn: make(map[katakv.NodeID][]raftlog.ReplicaKey),
-		suspects:   make(map[katakv.NodeID]bool),
-		stopping:   make(map[katakv.NodeID]bool),
-		full:       make(map[katakv.NodeID]bool),
-		reserves:   make(map[katakv.NodeID]space.Reserve),
-		slow:       make(map[katakv.NodeID]bool),
-		reindexing: make(map[katakv.NodeID][]katakv.ShardID),
-		retiring:   make(map[katakv.ReplicaID]bool),
+		cfg:         cfg,
+		writer:      kv.NewWriter(cfg.Engine),
+		subkeyCache: subkeycache.NewPool(cmp.Or(cfg.SubkeyCacheBytes, subkeycache.MaxBytes)),
+		members:     make(map[katakv.ShardID]*member),
+		nodeOf:      make(map[katakv.ReplicaID]katakv.NodeID),
+		replicasOn:  make(map[katakv.NodeID][]raftlog.ReplicaKey),
+		suspects:    make(map[katakv.NodeID]bool),
+		stopping:    make(map[katakv.NodeID]bool),
+		full:        make(map[katakv.NodeID]bool),
+		reserves:    make(map[katakv.NodeID]space.Reserve),
+		slow:        make(map[katakv.NodeID]bool),
+		reindexing:  make(map[katakv.NodeID][]katakv.ShardID),
+		retiring:    make(map[katakv.ReplicaID]bool),
 	}
 	c.windowBudget = cfg.WindowBytes
 	c.writer.Observe(cfg.Indexes)
-	c.promises = promises{core: c, given: make(map[katakv.NodeID]wire.Session)}
+	c.grants = grants{core: c, given: make(map[katakv.NodeID]wire.Session)}
 	return c
 }
 
@@ -251,7 +252,8 @@ func (c *Core) AddReplicas(shards []katakv.ShardID, recovered []raftlog.Recovere
 	return nil
 }
 
-// addReplica opens the replica of a shard that the engine holds.
+// addReplica starts the replica of a shard from its state in the engine, and from what the Raft log held for it at
+// startup, if anything. It registers the replica with the core, so that the next pass serves it.
 func (c *Core) addReplica(shard katakv.ShardID) error {
 	machine, err := kv.Open(c.cfg.Engine, shard)
 	if err != nil {
@@ -274,17 +276,18 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 		Warn:           c.cfg.Warn,
 		Busy:           c.cfg.Busy,
 		Backlogged:     c.backlogged,
-		PartCache:      c.parts,
+		SubkeyCache:    c.subkeyCache,
 		Now:            &c.now,
-		Promises:       &c.promises,
-		AwaitWalls:     c.cfg.AwaitWalls,
+		Grants:         &c.grants,
+		AwaitClocks:    c.cfg.AwaitClocks,
 		Leases:         c.cfg.Leases,
 		Subscribers:    c.cfg.Subscribers,
-		Tickets:        c.cfg.Tickets,
+		ReadLeases:     c.cfg.ReadLeases,
 	}, shard, machine, logged)
 	if err != nil {
 		return err
 	}
+	// What stays in recovered are logs without a running replica: see forgetOrphans.
 	c.recovered = slices.DeleteFunc(c.recovered, func(found raftlog.RecoveredReplica) bool {
 		return found.Shard == shard && found.Replica == r.ID()
 	})
@@ -298,8 +301,9 @@ func (c *Core) addReplica(shard katakv.ShardID) error {
 	return nil
 }
 
-// maySnapshot reports whether a replica may take a snapshot to send. It counts those that are taken but not yet handed
-// over for sending, since many replicas may take one in the same pass.
+// maySnapshot reports whether a leader may take another Raft snapshot for a follower within Config.MaxSnapshots.
+// Besides the running streams, it counts snapshots that are taken but not yet handed over for sending, since many
+// replicas may take one in the same pass.
 func (c *Core) maySnapshot() bool {
 	n := c.streams + len(c.out.Sends)
 	for _, m := range c.ordered {
@@ -310,7 +314,7 @@ func (c *Core) maySnapshot() bool {
 	return n < c.cfg.MaxSnapshots
 }
 
-// markDirty lets the next round serve a replica that has work.
+// markDirty schedules a replica for the next round of a pass, which serves only replicas that may have work.
 func (c *Core) markDirty(m *member) {
 	m.resting = false
 	if !m.dirty {
@@ -319,8 +323,8 @@ func (c *Core) markDirty(m *member) {
 	}
 }
 
-// Submit takes a request, and the effects of a later pass return its completion. The core keeps the request until then.
-// If req.Cancels is set, Submit cancels that request instead.
+// Submit passes a request to this node's replica of its shard. The core keeps the request until the effects of a later
+// pass return its completion. If req.Cancels is set, Submit cancels that earlier request instead.
 func (c *Core) Submit(req *replica.Request) {
 	m, ok := c.members[req.Shard]
 	if req.Cancels != nil {
@@ -330,6 +334,7 @@ func (c *Core) Submit(req *replica.Request) {
 		}
 		return
 	}
+	// A learner or a quarantined replica, or one that is being removed, must not serve follower reads.
 	if !ok || (req.Read.Anywhere() && !m.named) {
 		c.out.Completions = append(c.out.Completions, replica.Completion{
 			Request: req,
@@ -346,7 +351,7 @@ func (c *Core) Submit(req *replica.Request) {
 	c.markDirty(m)
 }
 
-// ResumeWrites ends the time for which the leader of a shard holds back writes.
+// ResumeWrites ends the short pause in which the leader of a shard proposes no writes while a restore point is taken.
 func (c *Core) ResumeWrites(shard katakv.ShardID) {
 	if m := c.members[shard]; m != nil {
 		m.Pause.ResumeWrites()
@@ -354,7 +359,8 @@ func (c *Core) ResumeWrites(shard katakv.ShardID) {
 	}
 }
 
-// ReportWritten sets whether passes report the keys that leaders here write, in Effects.Written.
+// ReportWritten sets whether passes report the keys that leaders here write, in Effects.Written. Client-side caching
+// needs those reports to invalidate keys.
 func (c *Core) ReportWritten(wanted bool) {
 	c.reportsWritten = wanted
 	for _, m := range c.ordered {
@@ -363,8 +369,8 @@ func (c *Core) ReportWritten(wanted bool) {
 	}
 }
 
-// Receive takes Raft messages from a peer node. It drops messages for replicas that are not here, and those whose
-// sending replica is not on that node.
+// Receive passes the Raft messages from a peer node to their replicas. It drops messages for replicas that are not
+// here, and those whose sending replica is not on that node according to the cluster map.
 func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 	for i := range batch.Items {
 		item := &batch.Items[i]
@@ -372,7 +378,8 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 		if !ok || c.nodeOf[katakv.ReplicaID(item.Message.GetFrom())] != from {
 			continue
 		}
-		// The message may say that its sender leads no more. If the shard is vacant then, it gets a new leader.
+		// A leader that steps down announces that with a revocation, which Raft never sees. If no election is under way
+		// yet, the designated successor campaigns without waiting for an election timeout.
 		if revokes, vacant := m.Election.Revokes(item.Message); revokes {
 			if vacant {
 				c.campaignAtOnce(m, katakv.ReplicaID(item.Message.GetFrom()))
@@ -387,13 +394,15 @@ func (c *Core) Receive(from katakv.NodeID, batch *wire.RaftBatch) {
 	}
 }
 
-// LogDurable reports that all log batches up to seq are on disk.
+// LogDurable reports that all log batches up to seq are synced. It releases the Raft messages that had to wait for
+// that, such as acknowledgements of appends and votes.
 func (c *Core) LogDurable(seq uint64) {
 	if seq > c.seq {
 		invariant.Check(false, "log batch %d is durable, but only %d were issued", seq, c.seq)
 	}
 	c.durable = max(c.durable, seq)
 	n := 0
+	// Responses are released in the order of their batches, which Raft requires of asynchronous storage.
 	for n < len(c.awaiting) && c.awaiting[n].seq <= seq {
 		c.deliver(c.awaiting[n].waiting)
 		c.awaiting[n] = awaitingBatch{}
@@ -402,7 +411,8 @@ func (c *Core) LogDurable(seq uint64) {
 	c.awaiting = c.awaiting[n:]
 }
 
-// deliver gives replicas the responses that waited for the disk. It skips replicas that were destroyed since.
+// deliver gives replicas the Raft responses that waited for a log sync, to be sent or handled now. It skips replicas
+// that were destroyed since, even if their shard has a new replica here.
 func (c *Core) deliver(waiting []replica.Awaiting) {
 	for i := range waiting {
 		a := &waiting[i]
@@ -423,8 +433,9 @@ func (c *Core) PeerUnreachable(node katakv.NodeID) {
 	}
 }
 
-// SnapshotReceived takes a staged snapshot that a peer sent for one of this core's replicas. The core owns staged from
-// here on, and aborts it if it cannot be used.
+// SnapshotReceived passes a Raft snapshot, which a peer has sent and which is staged on disk, to its replica. The core
+// owns staged from here on. It aborts the snapshot if the replica is not here, the sending replica is not on that node,
+// or another local replica still holds some of the snapshot's slots, as before it has applied a split.
 func (c *Core) SnapshotReceived(
 	from katakv.NodeID, shard katakv.ShardID, message *raftpb.Message, staged replica.Installation,
 ) {
@@ -438,7 +449,8 @@ func (c *Core) SnapshotReceived(
 	c.markDirty(m)
 }
 
-// SnapshotInstalled reports that a snapshot from Effects.Installs is durable in the engine.
+// SnapshotInstalled reports that a Raft snapshot from Effects.Installs is durable in the engine, so that its replica
+// continues from that state. If the cluster map has removed the replica meanwhile, it is destroyed now.
 func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 	m := c.members[shard]
 	c.markDirty(m)
@@ -447,9 +459,11 @@ func (c *Core) SnapshotInstalled(shard katakv.ShardID) error {
 		return err
 	}
 	c.replicasChanged()
+	// The snapshot may be from after a split that this replica has missed. The replica of the split-off shard could not
+	// be created while this one held its slots, or had no state yet.
 	c.freed = c.freed || before != nil && (first || *before != *m.Slots())
 	if c.superseded(shard, m.ID()) {
-		return c.follow() // follow kept the replica while the snapshot was being installed
+		return c.follow() // a replica is not destroyed while it installs a snapshot
 	}
 	return nil
 }
@@ -475,6 +489,7 @@ func (c *Core) Pass() (Effects, error) {
 	if c.failed != nil {
 		return Effects{}, c.failed
 	}
+	// A round can cause more work. What is left after maxRounds sets Effects.More, so that new events get their turn.
 	for round := 0; round < maxRounds && len(c.dirty) > 0 && !c.out.Exhausted; round++ {
 		if err := c.round(); err != nil {
 			return Effects{}, err
@@ -483,7 +498,8 @@ func (c *Core) Pass() (Effects, error) {
 	return c.effects(), nil
 }
 
-// round lets every dirty replica collect its work, commits the engine once for all, and then lets each finish.
+// round serves all dirty replicas in three steps: each proposes and applies entries (Collect), the engine commits one
+// batch for all, and each answers its requests (Finish).
 func (c *Core) round() error {
 	batch := c.dirty
 	c.dirty = nil
@@ -494,6 +510,10 @@ func (c *Core) round() error {
 		}
 		m.Snapshots.DropUnaccepted()
 	}
+	// Invariant: no replica answers for an entry before the engine shows its effects. Finish releases replies, runs
+	// reads and publishes read leases, so it must follow the commit: otherwise a client could miss its own acknowledged
+	// write. The commit is not synced. The entries are durable in the logs of a majority, and a restart applies them
+	// again.
 	if err := c.writer.Commit(); err != nil {
 		return fmt.Errorf("commit to the state engine: %w", err)
 	}

@@ -20,9 +20,9 @@ import (
 func archived(t *testing.T) *harness {
 	h := newHarness(t, 3, 1)
 	m := *h.m
-	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.Level9
+	m.Nodes, m.FeatureLevel = slices.Clone(m.Nodes), feature.ChangeLog
 	for i := range m.Nodes {
-		m.Nodes[i].FeatureLevel = feature.Level9
+		m.Nodes[i].FeatureLevel = feature.ChangeLog
 	}
 	h.m = &m
 	h.elect()
@@ -153,7 +153,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 // A reader that stands still must not take the last space of a disk.
-func TestHistoryLeavesRoomOnNearlyFullDisks(t *testing.T) {
+func TestHistoryLeavesSpaceOnNearlyFullDisks(t *testing.T) {
 	h := archived(t)
 	h.change(placement.Change{SetHistoryBytes: &placement.SetHistoryBytes{HistoryBytes: placement.DefaultHistoryBytes}})
 	h.settle()
@@ -166,7 +166,7 @@ func TestHistoryLeavesRoomOnNearlyFullDisks(t *testing.T) {
 	}
 	h.take(30)
 	if _, changes := h.history(leader); changes != 30 {
-		t.Fatalf("%d changes are kept while there is room, want all 30", changes)
+		t.Fatalf("%d changes are kept while the disk has space, want all 30", changes)
 	}
 	h.nearlyFull((leader+1)%len(h.cores), true)
 	h.settle()

@@ -53,14 +53,14 @@ func TestLeadersWithoutAMajorityProposeNothing(t *testing.T) {
 	write(katakv.CodeTryAgain)
 	leader.ClearSuspicion(first)
 	write(0)
-	// Before anybody is suspected, that the others promise nothing any more says the same.
-	promises := map[katakv.NodeID]replica.Promise{first: {Until: 10 * time.Second}, second: {Until: 10 * time.Second}}
+	// Expired lease grants have the same effect, before anybody is suspected.
+	grants := map[katakv.NodeID]replica.Grant{first: {Until: 10 * time.Second}, second: {Until: 10 * time.Second}}
 	leader.ClearSuspicion(second)
-	leader.SetPromises(promises)
+	leader.SetGrants(grants)
 	leader.SetTime(replica.Time{Monotonic: 10 * time.Second})
 	write(0)
 	leader.SetTime(replica.Time{Monotonic: 11 * time.Second})
 	write(katakv.CodeTryAgain)
-	leader.SetPromises(map[katakv.NodeID]replica.Promise{first: {Until: 11 * time.Second}, second: promises[second]})
+	leader.SetGrants(map[katakv.NodeID]replica.Grant{first: {Until: 11 * time.Second}, second: grants[second]})
 	write(0)
 }

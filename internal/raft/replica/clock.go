@@ -15,8 +15,8 @@ type Time struct {
 	Monotonic time.Duration
 	// Wall is the wall clock in milliseconds since 1970. It can jump, and be wrong.
 	Wall int64
-	// Walls says how far Wall can be trusted.
-	Walls Walls
+	// Agreement says how far Wall can be trusted.
+	Agreement ClockAgreement
 	// Latest is set if the nodes' wall clocks differ: it is the highest time among those that may be right, in
 	// milliseconds. Zero means the same as Wall.
 	Latest int64
@@ -27,8 +27,7 @@ type Time struct {
 	LoadTime int64
 }
 
-// WallAhead returns by how much the wall clock is ahead of the monotonic clock. It changes when somebody sets the wall
-// clock.
+// WallAhead returns by how much the wall clock is ahead of the monotonic clock. It changes when the wall clock is set.
 func (t Time) WallAhead() time.Duration {
 	return time.Duration(t.Wall)*time.Millisecond - t.Monotonic
 }
@@ -36,30 +35,31 @@ func (t Time) WallAhead() time.Duration {
 // WallStep is by how much the wall clock may be set before earlier comparisons with other nodes are void.
 const WallStep = time.Second
 
-// Walls is the result of comparing the wall clocks of a majority of nodes.
-type Walls uint8
+// ClockAgreement is the result of comparing the wall clocks of a majority of nodes.
+type ClockAgreement uint8
 
 // Results of the comparison.
 const (
-	WallsUnknown Walls = iota // this node does not know the clocks of a majority yet
-	WallsAgree                // a majority shows the same time
-	WallsDiffer               // no majority shows the same time
-	WallsAlone                // no other node has answered for a while: this node's own clock counts
+	ClocksUnknown ClockAgreement = iota // this node does not know the clocks of a majority yet
+	ClocksAgree                         // a majority shows the same time
+	ClocksDiffer                        // no majority shows the same time
+	ClocksAlone                         // no other node has answered for a while: this node's own clock counts
 )
 
 // trusted reports whether shards may set their time to the chosen clock.
-func (w Walls) trusted() bool { return w == WallsAgree || w == WallsAlone }
+func (w ClockAgreement) trusted() bool { return w == ClocksAgree || w == ClocksAlone }
 
-// Judged returns t with the wall clock that the comparison of nodes has chosen. That clock was ahead of the monotonic
-// one by ahead. If it is trusted, Wall becomes its time, whatever this node's clock shows or is set to. If the clocks
-// differ, ahead belongs to the latest one, and Latest is set from it.
-func (t Time) Judged(walls Walls, ahead time.Duration) Time {
-	t.Walls, t.Latest = walls, 0
+// Judged returns t corrected by the comparison of the nodes' wall clocks, so that one node's wrong clock does not
+// expire keys. ahead is the offset of the chosen wall clock from this node's monotonic clock. If the agreement is
+// trusted, and this node's clock is off by more than WallStep, Wall becomes the chosen time. If no majority agrees,
+// ahead belongs to the latest of the clocks, and only Latest is set from it.
+func (t Time) Judged(agreement ClockAgreement, ahead time.Duration) Time {
+	t.Agreement, t.Latest = agreement, 0
 	wrong := (t.WallAhead() - ahead).Abs() > WallStep
 	switch {
-	case walls == WallsDiffer:
+	case agreement == ClocksDiffer:
 		t.Latest = (t.Monotonic + ahead).Milliseconds()
-	case wrong && walls.trusted():
+	case wrong && agreement.trusted():
 		t.Wall = (t.Monotonic + ahead).Milliseconds()
 	}
 	return t
@@ -86,17 +86,21 @@ type clocks struct {
 	stepped *layout.ClockStep
 }
 
-// note records the shard's clocks after an entry was applied.
-func (c *clocks) note(meta *layout.Meta, now Time) {
-	c.requests.note(meta.Clock, now)
+// record stores the shard's two clocks (for request ids and for key expiry) after an entry was applied, with the
+// monotonic time. The timestamps of later entries are measured from there.
+func (c *clocks) record(meta *layout.Meta, now Time) {
+	c.requests.record(meta.Clock, now)
 	if meta.Time != c.keys.seen.clock { // else the time since it last moved would look like a leap of the wall clock
-		c.keys.note(meta.Time, now)
+		c.keys.record(meta.Time, now)
 	}
-	c.noteHold(meta.Applied, now)
+	c.recordHold(meta.Applied, now)
 }
 
-// noteHold updates heldFrom. index is that of the entry that is being applied, or of the next one.
-func (c *clocks) noteHold(index katakv.Index, now Time) {
+// recordHold maintains heldFrom: the first index that was written while nodes kept their earlier time after a forward
+// leap of the wall clock (see [Time.Holding]). If the shard later follows the leap, the expiry times written from that
+// index on move with it, which preserves their TTLs. index is that of the entry that is being applied, or of the next
+// one.
+func (c *clocks) recordHold(index katakv.Index, now Time) {
 	switch {
 	case isStep(now.Wall - c.keys.current(now)): // the entry is old, or the leap has just been followed
 	case !now.Holding:
@@ -155,8 +159,8 @@ type moment struct {
 	since time.Duration
 }
 
-// note records the shard's clock after an entry was applied.
-func (p *pace) note(clock int64, now Time) {
+// record stores the shard's clock after an entry was applied.
+func (p *pace) record(clock int64, now Time) {
 	p.seen = moment{clock, now.Monotonic}
 	if !p.own || clock > p.last.clock {
 		p.last, p.own = p.seen, false
@@ -166,7 +170,8 @@ func (p *pace) note(clock int64, now Time) {
 // beginTerm must be called when a leadership begins.
 func (p *pace) beginTerm() { p.last, p.own = p.seen, false }
 
-// stamp returns the stamp of an entry that is proposed now. Stamps of one leadership never decrease.
+// stamp returns the timestamp of an entry that is proposed now, and makes it the reference for the next one. Stamps of
+// one leadership never decrease.
 func (p *pace) stamp(now Time) int64 {
 	if next := p.next(now); next > p.last.clock { // otherwise keep last, until a full millisecond has passed since
 		p.last, p.own = moment{next, now.Monotonic}, true
@@ -174,8 +179,12 @@ func (p *pace) stamp(now Time) int64 {
 	return p.last.clock
 }
 
-// next returns the stamp of an entry that would be proposed now.
+// next returns the timestamp, in milliseconds, that an entry would get if it were proposed now. That is the wall clock,
+// limited so that the shard's clock runs at half to twice the speed of the monotonic clock: a wrong wall clock then
+// neither stops it nor expires everything at once. Only the clock for key expiry may jump ahead, and only to a trusted
+// time: one that a majority of nodes agrees on, or that of a node that is alone.
 func (p *pace) next(now Time) int64 {
+	// The shard's first stamp has nothing to be measured from.
 	if p.last.clock == 0 {
 		return max(now.Wall, now.Latest)
 	}
@@ -183,14 +192,15 @@ func (p *pace) next(now Time) int64 {
 	slowest := p.last.clock + (elapsed / clockRate).Milliseconds()
 	fastest := p.last.clock + (elapsed * clockRate).Milliseconds()
 	switch current := p.current(now); {
-	case p.steps && !now.Walls.trusted() && isStep(now.Wall-current):
+	case p.steps && !now.Agreement.trusted() && isStep(now.Wall-current):
 		// Nodes follow a step of their clocks at slightly different moments. If an entry in between counted all the
 		// time for which the shard has been idle, keys would lose that much of their TTLs.
 		adjustable := min(elapsed, maxDisputedIdle).Milliseconds()
 		return min(max(now.Wall, current-adjustable+adjustable/clockRate), current+adjustable*(clockRate-1))
-	case !p.leaps || !now.Walls.trusted():
+	case !p.leaps || !now.Agreement.trusted():
 		return min(max(now.Wall, slowest), fastest)
 	case p.steps && now.Wall > current && isStep(now.Wall-current):
+		// A large jump is left to a clock step, an entry of its own that can preserve TTLs.
 		return current
 	}
 	return max(now.Wall, slowest)
@@ -206,16 +216,17 @@ func (p *pace) restart(at moment) { p.seen, p.last, p.own = at, at, true }
 
 // highest returns the highest stamp that an entry could get now, whatever becomes known of other wall clocks.
 func (p *pace) highest(now Time) int64 {
-	now.Walls = WallsAgree
+	now.Agreement = ClocksAgree
 	return max(p.next(now), now.Wall)
 }
 
-// alarm returns a warning when the wall clock begins to differ too much from the last stamp, otherwise "". It does not
-// warn if a majority of nodes shows the same time: the shard then only had no entries for that long.
+// alarm returns a warning when this node's wall clock begins to differ from the shard's last timestamp by more than
+// clockAlarm, otherwise "". It warns only while the nodes' clocks disagree. If a majority shows the same time, the
+// difference only means that the shard had no entries for that long.
 func (p *pace) alarm(now Time) string {
 	apart := now.Wall - p.last.clock
 	was := p.alarmed
-	p.alarmed = now.Walls == WallsDiffer && (apart > clockAlarm || apart < -clockAlarm)
+	p.alarmed = now.Agreement == ClocksDiffer && (apart > clockAlarm || apart < -clockAlarm)
 	if !p.alarmed || was {
 		return ""
 	}

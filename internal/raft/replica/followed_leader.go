@@ -10,7 +10,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Election decides when a replica votes and campaigns, so that it keeps its node's promises.
+// Election decides when a replica votes and campaigns, so that it honors its node's lease grants.
 type Election struct {
 	cfg    *Config
 	raft   *raftNode
@@ -22,12 +22,12 @@ type Election struct {
 	revoking katakv.Term
 }
 
-// followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's promise to that leader's
-// node holds, this replica neither campaigns nor votes: leases depend on that. Raft cannot be asked for this leader,
-// since it forgets its leader with any message of a later term.
+// followedLeader is the leader whose append or heartbeat Raft accepted last. While this node's lease grant to that
+// leader's node holds, this replica neither campaigns nor votes: leases depend on that. Raft cannot be asked for this
+// leader, since it forgets its leader with any message of a later term.
 //
-// It is replaced by a leader of a later term. It ends with the promise, or when that leader itself says that it no
-// longer leads.
+// It is replaced by a leader of a later term. It ends with the grant, or when that leader itself says that it no longer
+// leads.
 type followedLeader struct {
 	leader katakv.ReplicaID // zero: none
 	term   katakv.Term
@@ -40,7 +40,7 @@ type followedLeader struct {
 // campaignTransfer is the context by which Raft marks requests for votes from the target of a transfer.
 const campaignTransfer = "CampaignTransfer"
 
-// stamp says for which leader and term an acknowledgement counts, and in which session of this node's promise.
+// stamp says for which leader and term an acknowledgement counts, and in which session of this node's lease grant.
 type stamp struct {
 	leader  katakv.ReplicaID
 	term    katakv.Term
@@ -56,9 +56,10 @@ func (s *stamp) sessionOf(m *raftpb.Message) wire.Session {
 	return s.session
 }
 
-// noteLeaderMessage records the sender of an append or heartbeat as the followed leader, after Raft has handled the
-// message.
-func (e *Election) noteLeaderMessage(m *raftpb.Message) {
+// recordLeader records the sender of an append or heartbeat as the followed leader, if Raft has just accepted it as
+// leader. While this node's lease grant to that leader's node holds, this replica votes for no other. Vote requests
+// that were withheld are dropped, since the leader is evidently alive.
+func (e *Election) recordLeader(m *raftpb.Message) {
 	leader, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	if e.followed.leader != leader || e.followed.term != term {
 		if s := e.raft.BasicStatus(); s.Lead != m.GetFrom() || s.GetTerm() != m.GetTerm() {
@@ -72,7 +73,7 @@ func (e *Election) noteLeaderMessage(m *raftpb.Message) {
 // stopFollowing forgets the followed leader, so that this replica may vote and campaign again.
 func (e *Election) stopFollowing() { e.followed.leader, e.followed.term = 0, 0 }
 
-// Release makes this replica stop following a leader, because the promise to its node or its leadership has ended. It
+// Release makes this replica stop following a leader, because the grant to its node or its leadership has ended. It
 // reports whether the replica followed that leader. Raft still remembers the leader; see [Election.ForgetLeader].
 func (e *Election) Release(leader katakv.ReplicaID) bool {
 	if e.followed.leader != leader {
@@ -82,29 +83,31 @@ func (e *Election) Release(leader katakv.ReplicaID) bool {
 	return true
 }
 
-// WithholdsVote reports whether a promise forbids this replica to vote and to campaign: that to the followed leader's
-// node or, for a while after a start, any that this node gave before.
-func (e *Election) WithholdsVote() bool { return e.cfg.Promises.Quiet() || e.keepsPromise() }
+// WithholdsVote reports whether a lease grant forbids this replica to vote and to campaign: the grant to the followed
+// leader's node or, for a while after a start, any that the previous process may have given.
+func (e *Election) WithholdsVote() bool { return e.cfg.Grants.Quiet() || e.boundByGrant() }
 
-// keepsPromise reports whether this node's promise to the followed leader's node holds.
-func (e *Election) keepsPromise() bool {
-	return e.followed.leader != 0 && e.cfg.Promises.Given(e.followed.leader) != (wire.Session{})
+// boundByGrant reports whether this node's lease grant to the followed leader's node is in force.
+func (e *Election) boundByGrant() bool {
+	return e.followed.leader != 0 && e.cfg.Grants.Given(e.followed.leader) != (wire.Session{})
 }
 
-// isFollowedWithPromise reports whether a message is from the followed leader, in its term, while the promise to its
-// node holds.
-func (e *Election) isFollowedWithPromise(m *raftpb.Message) bool {
+// fromGrantedLeader reports whether a message is from the followed leader, in its term, while the grant to its node
+// holds.
+func (e *Election) fromGrantedLeader(m *raftpb.Message) bool {
 	f := &e.followed
-	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.keepsPromise()
+	return uint64(f.leader) == m.GetFrom() && uint64(f.term) == m.GetTerm() && e.boundByGrant()
 }
 
-// currentStamp returns the stamp for acknowledgements that are created now. An acknowledgement waits for the disk, and
-// may be sent after this replica has voted in a later term. So it must get its stamp before it waits.
+// currentStamp returns the leader, term and lease grant session under which this replica acknowledges appends now; zero
+// if it follows no leader under a grant. The leader counts the grant toward its lease only after an acknowledgement
+// with that session. An acknowledgement waits for the log sync, and may be sent after this replica has voted in a later
+// term. So it must get its stamp before it waits.
 func (e *Election) currentStamp() stamp {
 	if e.followed.leader == 0 {
 		return stamp{}
 	}
-	session := e.cfg.Promises.Given(e.followed.leader)
+	session := e.cfg.Grants.Given(e.followed.leader)
 	if session == (wire.Session{}) {
 		return stamp{}
 	}
@@ -115,7 +118,8 @@ func (e *Election) currentStamp() stamp {
 	return stamp{leader: e.followed.leader, term: e.followed.term, session: session}
 }
 
-// stepVote handles a request for a vote, or keeps it for later.
+// stepVote handles a vote or pre-vote request. While a lease grant forbids this replica to vote, the request is kept
+// for later: the current leader may still serve reads under its lease.
 func (e *Election) stepVote(m *raftpb.Message) {
 	if !e.mayVote() {
 		return
@@ -125,8 +129,8 @@ func (e *Election) stepVote(m *raftpb.Message) {
 	if m.GetTerm() > uint64(e.followed.term) && e.Release(from) {
 		e.ForgetLeader()
 	}
-	// The target of a transfer may be answered in spite of the promise: the former leader has given up its lease.
-	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Promises.Quiet()
+	// The target of a transfer may be answered in spite of the grant: the former leader has given up its lease.
+	transfer := string(m.GetContext()) == campaignTransfer && !e.cfg.Grants.Quiet()
 	if e.WithholdsVote() && !transfer {
 		e.withhold(m)
 		return
@@ -134,7 +138,7 @@ func (e *Election) stepVote(m *raftpb.Message) {
 	e.answerVote(m)
 }
 
-// answerVote lets Raft decide about a vote.
+// answerVote lets Raft grant or reject a vote request that no lease grant holds back any more.
 func (e *Election) answerVote(m *raftpb.Message) {
 	if e.voteAfterRemoval(m) {
 		return
@@ -144,13 +148,13 @@ func (e *Election) answerVote(m *raftpb.Message) {
 	// the members agree on cannot win without this vote, and otherwise all would wait for Raft's timers. That includes
 	// a pre-candidate, whose own requests may have been lost.
 	s := e.raft.BasicStatus()
-	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.outruns(m) {
+	if s.RaftState != raft.StateCandidate && s.Lead == raft.None && e.logIsAheadOf(m) {
 		e.Campaign()
 	}
 }
 
-// outruns reports whether this replica's log goes further than a candidate's.
-func (e *Election) outruns(candidate *raftpb.Message) bool {
+// logIsAheadOf reports whether this replica's log is more up to date than a candidate's.
+func (e *Election) logIsAheadOf(candidate *raftpb.Message) bool {
 	last := e.raft.window.last()
 	term, err := e.raft.window.Term(last)
 	return err == nil &&
@@ -164,7 +168,8 @@ func (e *Election) withhold(m *raftpb.Message) {
 	e.followed.withheld = append(list, m)
 }
 
-// stepWithheld answers the withheld requests for votes once this replica may vote again.
+// stepWithheld answers the vote requests that were held back by a lease grant, once the grant has ended. So a candidate
+// need not wait for a timeout and ask again.
 func (e *Election) stepWithheld() {
 	if len(e.followed.withheld) == 0 || e.WithholdsVote() {
 		return
@@ -174,23 +179,25 @@ func (e *Election) stepWithheld() {
 	}
 }
 
-// stepTimeoutNow handles the message that makes the target of a transfer campaign.
+// stepTimeoutNow handles Raft's MsgTimeoutNow, which makes the target of a leadership transfer campaign at once. It is
+// ignored shortly after a restart, while lease grants of the previous process may still be in force.
 func (e *Election) stepTimeoutNow(m *raftpb.Message) {
-	if e.cfg.Promises.Quiet() {
+	if e.cfg.Grants.Quiet() {
 		return
 	}
-	// The followed leader has given up its lease for the rest of the term, so the promise to it ends.
+	// The followed leader has given up its lease for the rest of the term, so the grant to it ends.
 	if katakv.ReplicaID(m.GetFrom()) == e.followed.leader && m.GetTerm() == uint64(e.followed.term) {
 		e.stopFollowing()
 	}
 	e.raft.step(m)
 }
 
-// A leader that steps down while its node lives tells the other members. Otherwise they would keep their promise to its
-// node, and elect nobody. The message is a MsgForgetLeader with the term that has ended. Raft never sees it.
+// A leader that steps down while its node lives tells the other members. Otherwise they would honor their lease grant
+// to its node, and elect nobody. The message is a MsgForgetLeader with the term that has ended. Raft never sees it.
 
-// revoke tells all voters that this replica no longer leads. It does so with every tick until there is another leader.
-// After a transfer there usually is one before the first tick.
+// revoke notifies all voters that this replica has stepped down. Their lease grants are to its node, which is still
+// alive, so without this revocation they would elect no successor. It is repeated with every tick until there is
+// another leader. After a transfer there usually is one before the first tick.
 func (e *Election) revoke() {
 	if e.revoking == 0 {
 		return
@@ -206,8 +213,10 @@ func (e *Election) revoke() {
 	}
 }
 
-// Revokes handles m if it is a leader's message that it no longer leads. revokes says whether it was, and vacant
-// whether another replica should campaign.
+// Revokes handles m if it is a revocation: a former leader's notice that it has stepped down, which frees this replica
+// to vote in spite of its lease grant. revokes reports whether m was such a message. vacant reports whether the shard
+// now needs an election. A revocation from another replica than the followed leader, or of an earlier term, has no
+// effect.
 func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
 	if m.GetType() != raftpb.MsgForgetLeader || m.GetTo() != uint64(e.raft.id) {
 		return false, false
@@ -220,7 +229,7 @@ func (e *Election) Revokes(m *raftpb.Message) (revokes, vacant bool) {
 	return true, e.raft.BasicStatus().GetTerm() <= m.GetTerm()
 }
 
-// Campaign starts an election now, unless it cannot be won or a promise forbids it.
+// Campaign starts an election now, unless a lease grant forbids that or Raft refuses.
 func (e *Election) Campaign() {
 	if e.WithholdsVote() {
 		return
@@ -256,7 +265,8 @@ func (e *Election) hasLeft() bool {
 		slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners()), uint64(e.raft.id))
 }
 
-// voteAfterRemoval answers a request for a vote if this replica has left the shard, and reports whether it did.
+// voteAfterRemoval lets a replica that has applied its own removal from the shard still vote for the remaining members,
+// bypassing Raft. It reports whether it has granted the vote; otherwise Raft decides as usual.
 func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 	// The candidate asks because it does not know of the removal yet. Raft would refuse, if the log here goes further
 	// than the candidate's. That may be so for every member, and they would never elect a leader. So this replica votes
@@ -277,11 +287,11 @@ func (e *Election) voteAfterRemoval(m *raftpb.Message) bool {
 	return true
 }
 
-// mayConfirmCommit removes the question from a leader's heartbeat, so that the answer confirms nothing, unless this
-// replica keeps its promise to that leader's node. Without a promise its timers run, and it would campaign against a
-// leader that sleeps.
-func (e *Election) mayConfirmCommit(m *raftpb.Message) {
-	if len(m.GetContext()) > contextBytes && !e.isFollowedWithPromise(m) {
+// filterQuiesceRequest removes an idle leader's request to quiesce (see quiesce.go) from its heartbeat, unless this
+// node's lease grant to that leader's node is in force. The response then confirms nothing, and the leader keeps
+// sending heartbeats. Without a grant this replica's timers run, and it would campaign against a quiesced leader.
+func (e *Election) filterQuiesceRequest(m *raftpb.Message) {
+	if len(m.GetContext()) > contextBytes && !e.fromGrantedLeader(m) {
 		m.Context = nil
 	}
 }

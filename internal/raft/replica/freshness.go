@@ -14,8 +14,8 @@ type freshness struct {
 	known bool
 }
 
-// note records that the state reflects everything that was acknowledged before sent.
-func (f *freshness) note(sent time.Duration) {
+// record must be called when the state is known to reflect everything that was acknowledged before sent.
+func (f *freshness) record(sent time.Duration) {
 	if !f.known || sent > f.since {
 		f.since, f.known = sent, true
 	}
@@ -25,7 +25,8 @@ func (f *freshness) note(sent time.Duration) {
 // to a measured time. Ages are right as long as clocks lose less than that.
 const driftShare = 16
 
-// age returns an upper bound of the state's age now.
+// age returns an upper bound of how stale the replica's state is now, with an allowance for a slow clock, or
+// [katakv.UnknownAge].
 func (f *freshness) age(now time.Duration) time.Duration {
 	if !f.known {
 		return katakv.UnknownAge

@@ -14,16 +14,19 @@ func (r *Replica) Leadership() Leadership {
 	return Leadership{Shard: r.raft.shard, Term: r.raft.term, Leader: r.raft.leader, Leads: r.raft.leads}
 }
 
-// noteLeadership takes over what Raft knows of the leader. If this replica has lost its leadership, it refuses the
-// requests that only a leader may answer.
-func (r *Replica) noteLeadership(out *Output) {
+// updateLeadership adopts the term and leader that Raft knows, reports a change in out, and resets everything that
+// belongs to one leadership. A replica that has lost its leadership refuses the requests that only a leader may answer,
+// and begins to notify the voters that it has stepped down.
+func (r *Replica) updateLeadership(out *Output) {
 	s := r.raft.BasicStatus()
 	term, leader := katakv.Term(s.GetTerm()), katakv.ReplicaID(s.Lead)
 	leads := s.RaftState == raft.StateLeader
 	if term == r.raft.term && leader == r.raft.leader && leads == r.raft.leads {
 		return
 	}
-	r.Lease.RenewTicket()
+	// This runs before the messages of the pass are sent. So the read lease is gone before this replica's vote can
+	// elect another leader. Its own vote is part of its lease, and no grant protects that one.
+	r.Lease.ResetReadLease()
 	r.writes.endEvaluating()
 	lost, ended := r.raft.leads && (!leads || term != r.raft.term), r.raft.term
 	r.raft.term, r.raft.leader, r.raft.leads = term, leader, leads
@@ -34,6 +37,7 @@ func (r *Replica) noteLeadership(out *Output) {
 	if lost {
 		r.refuseUnproposed(out)
 	}
+	// A read index round that was addressed to the previous leader would never be answered.
 	r.reads.pending.restart()
 	r.quiescence.wake()
 	r.Audit.sendChecksum()
@@ -46,8 +50,8 @@ func (r *Replica) noteLeadership(out *Output) {
 		r.members.lastAtChange = katakv.Index(r.raft.window.last())
 		return
 	}
-	r.reads.refuseQuestions()
-	r.raft.state.ForgetTraces()
+	r.reads.refuseIndexRequests()
+	r.raft.state.ForgetAccessStats()
 	if lost {
 		r.Election.revoking = ended
 	}
@@ -60,10 +64,11 @@ func (r *Replica) noteLeadership(out *Output) {
 // The first commit of a term is sent at once: clients of the former leader wait for it, because only the log tells the
 // outcome of their writes.
 func (r *Replica) onlyCommit(m *raftpb.Message) bool {
-	return len(m.GetEntries()) == 0 && !r.probes && r.raft.current() && r.raft.replicating(katakv.ReplicaID(m.GetTo()))
+	return len(m.GetEntries()) == 0 && !r.probes && r.raft.termApplied() &&
+		r.raft.replicating(katakv.ReplicaID(m.GetTo()))
 }
 
-// CanCatchUpByLog reports whether a voter can catch up with the log alone, without a snapshot.
+// CanCatchUpByLog reports whether a member is a voter that can catch up from the log alone, without a snapshot.
 func (r *Replica) CanCatchUpByLog(id katakv.ReplicaID) bool {
 	p, voter := r.raft.progress(id)
 	return voter && p.State != tracker.StateSnapshot

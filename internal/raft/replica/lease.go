@@ -10,45 +10,45 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// Promise is the promise of another node not to vote, until some time by this node's clock, against leaders on this
-// node. It holds for leaders whose appends that node has acknowledged in the same session.
-type Promise struct {
+// Grant is a lease grant from another node: until a time by this node's clock, it does not vote against leaders on this
+// node. It covers only leaders whose appends that node has acknowledged in the same session.
+type Grant struct {
 	Session wire.Session
 	Until   time.Duration
 }
 
-// Promises gives access to the promises between this node and the nodes of other members. The core keeps them.
-type Promises interface {
-	// Given returns the session in which this node's promise to the node of a member holds; zero: there is none.
+// Grants gives access to the lease grants between this node and the nodes of other members. The core keeps them.
+type Grants interface {
+	// Given returns the session in which this node's grant to the node of a member holds; zero: there is none.
 	Given(member katakv.ReplicaID) wire.Session
-	// Received returns the newest promise of each other node. The map never changes.
-	Received() map[katakv.NodeID]Promise
+	// Received returns the newest grant of each other node. The map never changes.
+	Received() map[katakv.NodeID]Grant
 	// Node returns the node of a member; zero: unknown.
 	Node(member katakv.ReplicaID) katakv.NodeID
-	// Suspects reports whether the node of a member seems to be down or cut off.
+	// Suspects reports whether the node of a member seems to be down or unreachable.
 	Suspects(member katakv.ReplicaID) bool
-	// Quiet reports whether promises that this node gave before its last start may still hold.
+	// Quiet reports whether grants that this node gave before its last start may still hold.
 	Quiet() bool
 }
 
-// Lease records what gives a leader the right to answer strong reads without asking a quorum: a majority of voters has
-// acknowledged an append of its term, each in the session in which its node still promises. It publishes the tickets
-// that extend this right to other goroutines.
+// Lease is a leader's right to answer strong reads without asking a quorum. The leader has it while a majority of
+// voters has acknowledged an append of its term, each in a session whose lease grant has not expired. Lease also
+// publishes the [ReadLease], which extends this right to other goroutines.
 type Lease struct {
 	cfg        *Config
 	raft       *raftNode
 	quiescence *quiescence
 
 	// givenUp is the last term in which this replica began to transfer its leadership. Voters vote for the target of a
-	// transfer in spite of their promises.
+	// transfer in spite of their grants.
 	givenUp katakv.Term
 	// acknowledged holds, for each member, the term and session of its latest acknowledgement.
 	acknowledged map[katakv.ReplicaID]acknowledgement
 	// requested holds, for each member, the session in which it was last asked for an acknowledgement.
 	requested map[katakv.ReplicaID]wire.Session
 
-	grant     *grant // for the next tickets; nil: it must be built anew
-	published bool   // a ticket is published, and valid
+	quorum    *leaseQuorum // for the next read leases; nil: it must be built anew
+	published bool         // a read lease is published, and valid
 }
 
 // acknowledgement is the term of an acknowledged append, and the session in which it was acknowledged.
@@ -64,21 +64,27 @@ func (l *Lease) beginTerm() {
 	clear(l.requested)
 }
 
-// noteAcknowledgement records the session in which a member acknowledges an append.
-func (l *Lease) noteAcknowledgement(m *raftpb.Message, session wire.Session) {
+// recordAcknowledgement records that a follower has acknowledged an append during a session, an unbroken series of
+// lease grants from its node. From then on the grants of that session count toward this leader's lease, so the read
+// lease is rebuilt.
+func (l *Lease) recordAcknowledgement(m *raftpb.Message, session wire.Session) {
 	member, term := katakv.ReplicaID(m.GetFrom()), katakv.Term(m.GetTerm())
 	delete(l.requested, member)
+	// A grant is between nodes, and names no shard or term. An accepted append ties it to this leadership: the member
+	// followed this leader during that session, and withholds its vote until the session ends. Without one, it may have
+	// voted for another candidate before the grant began.
 	if session == (wire.Session{}) || m.GetReject() {
 		return
 	}
 	// Acknowledgements may arrive in any order.
 	if last := l.acknowledged[member]; term > last.term || term == last.term && last.session.Before(session) {
 		l.acknowledged[member] = acknowledgement{term: term, session: session}
-		l.RenewTicket()
+		l.ResetReadLease()
 	}
 }
 
-// Until returns until when this replica may answer strong reads without asking a quorum; zero: not at all.
+// Until returns the monotonic time at which this leader's lease expires. Until then it may answer strong reads without
+// asking a quorum. Zero means that it has no lease.
 func (l *Lease) Until() time.Duration {
 	if !l.possible() {
 		return 0
@@ -86,27 +92,30 @@ func (l *Lease) Until() time.Duration {
 	if s := l.raft.BasicStatus(); s.RaftState != raft.StateLeader || katakv.Term(s.GetTerm()) != l.raft.term {
 		return 0 // Raft has learnt in this pass that this replica no longer leads
 	}
-	return l.currentGrant().LeaseUntil(l.cfg.Promises.Received())
+	return l.currentQuorum().LeaseUntil(l.cfg.Grants.Received())
 }
 
-// possible reports whether this replica has a lease once enough nodes promise. It need not check for the installation
-// of a snapshot, since a leader never installs one.
+// possible reports whether this replica has a lease once it has the grants of a majority. It need not check for the
+// installation of a snapshot, since a leader never installs one.
 func (l *Lease) possible() bool {
+	// Before it has applied an entry of its own term, a leader may lack writes that its predecessor acknowledged. After
+	// it has begun a transfer, its voters' grants no longer keep them from electing the target.
 	return l.cfg.Leases && l.raft.mayConfirm() && l.givenUp != l.raft.term && !l.raft.quarantined
 }
 
-// holds reports whether this replica may answer strong reads now.
+// holds reports whether the lease is valid at the time of this pass, so that strong reads need no quorum.
 func (l *Lease) holds() bool { return l.cfg.now().Monotonic < l.Until() }
 
-// wantAcknowledgements makes Raft ask voters to acknowledge an append in the present session, if none is on its way to
-// them.
+// wantAcknowledgements regains the lease of an idle shard after a voter's node has begun a new session of lease grants,
+// as after a restart. A grant counts only once the voter has acknowledged an append in its session, and an idle shard
+// sends none. So Raft is made to send an empty append, once for each session, unless an append is on its way.
 func (l *Lease) wantAcknowledgements() {
 	if !l.cfg.Leases || l.givenUp == l.raft.term {
 		return
 	}
 	for _, id := range l.raft.voters() {
 		member := katakv.ReplicaID(id)
-		session := l.cfg.Promises.Received()[l.cfg.Promises.Node(member)].Session
+		session := l.cfg.Grants.Received()[l.cfg.Grants.Node(member)].Session
 		current := acknowledgement{term: l.raft.term, session: session}
 		if session == (wire.Session{}) || l.acknowledged[member] == current ||
 			l.requested[member] == session {
@@ -115,7 +124,8 @@ func (l *Lease) wantAcknowledgements() {
 		if l.raft.caughtUp(member) {
 			l.requested[member] = session
 			l.quiescence.wake()
-			// Raft then looks for the end of the member's log again, with an empty append after the next heartbeat.
+			// Raft has no call for an empty append. But it probes a member that is reported unreachable, with an empty
+			// append after the next heartbeat.
 			l.raft.ReportUnreachable(id)
 		}
 	}
@@ -125,5 +135,5 @@ func (l *Lease) wantAcknowledgements() {
 // since the message that makes the target campaign may still be on its way.
 func (l *Lease) giveUp() {
 	l.givenUp = l.raft.term
-	l.withdrawTicket()
+	l.withdrawReadLease()
 }

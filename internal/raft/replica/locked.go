@@ -6,10 +6,10 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Between the log entry of a transaction's part and its decision, the keys of the part are locked. Requests that use
-// one of them wait here, and are evaluated again whenever a transaction has released its keys. Parts of transactions
-// that may wait do the same. Another leader would not know of them, so the end of a leadership refuses them like
-// everything that was not proposed.
+// A participant in a cross-shard transaction locks its keys from the entry that prepares it until the decision.
+// Requests that use a locked key wait here, and are evaluated again whenever a transaction releases keys. So do
+// participants of other transactions that are allowed to wait. Another leader would not know of these requests, so the
+// end of a leadership refuses them like everything that was not proposed.
 
 // blocked holds the requests that wait for locked keys.
 type blocked struct {
@@ -19,36 +19,37 @@ type blocked struct {
 	tried []*Request
 	// releases is the number of [kv.Evaluator.Releases] at which all requests were blocked.
 	releases int
-	// allKeys is set while one of the requests waits for all parts.
+	// allKeys is set while one of the requests waits for all prepared participants.
 	allKeys bool
-	// scheduled is set if a blocked or queued request may be a scheduled part.
+	// scheduled is set if a blocked or queued request may be a scheduled participant.
 	scheduled bool
 }
 
-// block makes a request wait for locked keys. If it is one like FLUSHALL, which waits for all parts in its slots, no
-// further part is accepted until it was executed.
+// block makes a request wait for locked keys. If it needs all keys of its slots, like FLUSHALL, no further participant
+// is prepared until it was executed: it could starve otherwise.
 func (w *writePath) block(req *Request) {
 	req.reserved = req.reserved || w.evaluator.BlockedByReservation()
 	req.scheduledAt = w.evaluator.BlockedUntil()
 	w.blocked.scheduled = w.blocked.scheduled || req.scheduledAt != 0
 	w.blocked.tried = append(w.blocked.tried, req)
 	w.blocked.allKeys = w.blocked.allKeys || slices.ContainsFunc(req.Operations, needsAllKeys)
-	w.refuseParts()
+	w.refuseParticipants()
 }
 
-// refuseParts tells the evaluator whether to reject new parts: while a request, a snapshot or a clock step waits for
-// all open ones.
-func (w *writePath) refuseParts() {
+// refuseParticipants tells the evaluator whether to reject new participants of cross-shard transactions. It must while
+// a request, a consistent snapshot or a clock step waits for all prepared ones to be decided.
+func (w *writePath) refuseParticipants() {
 	if w.evaluator != nil {
-		w.evaluator.RefuseParts = w.blocked.allKeys || w.pause.frozen() ||
+		w.evaluator.RefuseParticipants = w.blocked.allKeys || w.pause.frozen() ||
 			!w.raft.state.Meta().Step.Pending && w.wantsShift()
 	}
 }
 
 func needsAllKeys(op command.Operation) bool { return op.Writes() && op.UsesKeyspace() }
 
-// settleBlocked makes final which requests wait since the last entry. If a transaction has released its keys since, all
-// of them return to the front of the queue, in the order of their arrival.
+// settleBlocked is called once an evaluation is final. The requests that met a locked key in it join the list of
+// blocked requests. If a transaction has released keys since the last call, all blocked requests return to the front of
+// the queue, in the order of their arrival, to be evaluated again.
 func (w *writePath) settleBlocked() {
 	b := &w.blocked
 	b.requests, b.tried = append(b.requests, b.tried...), nil
@@ -64,20 +65,21 @@ func (w *writePath) mustYield() bool {
 	return len(w.blocked.requests)+len(w.blocked.tried) > 0 && w.evaluator.Releases() != w.blocked.releases
 }
 
-// retryReserved lets blocked requests be evaluated again if they may wait for a reservation, which may have expired,
-// or for their scheduled time.
+// retryReserved is called with each tick. It evaluates the blocked requests again if they may be waiting for time
+// alone: for the reservation of a key to expire, or for the scheduled time of a transaction. No event signals either.
 func (w *writePath) retryReserved() {
 	if w.evaluator != nil && (w.evaluator.HasReservations() || w.blocked.scheduled) && !w.blocked.allKeys {
 		w.unblock()
 	}
 }
 
-// unblock lets all blocked requests be evaluated again.
+// unblock moves all requests that wait for locked keys to the front of the queue, so that they are evaluated again
+// before newer ones.
 func (w *writePath) unblock() {
 	b := &w.blocked
 	if len(b.requests) > 0 {
 		w.proposals.queue = slices.Concat(b.requests, w.proposals.queue)
 	}
 	b.requests, b.tried, b.allKeys = nil, nil, false
-	w.refuseParts()
+	w.refuseParticipants()
 }

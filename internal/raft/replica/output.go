@@ -43,8 +43,8 @@ type Effects struct {
 	Expired int
 	// ClockStep is a step that a replica has just applied because a wall clock was wrong, or nil.
 	ClockStep *layout.ClockStep
-	// Counts are requests to answer outside the core, because they take long.
-	Counts []*Count
+	// LongReads are requests to answer outside the core, because they take long.
+	LongReads []*LongRead
 	// Measures are counts of what databases with a limit hold, to be made outside the core; see [Replica.Measured].
 	Measures []*kv.Measure
 	// Sizes are the sizes of such databases.
@@ -53,7 +53,7 @@ type Effects struct {
 	Held []katakv.ShardID
 	// Pins are the states of shards for consistent snapshots. Store them before the completions are passed on.
 	Pins []Pin
-	// Unfinished are transactions over several slots that somebody has to finish.
+	// Unfinished are cross-shard transactions whose coordinator seems lost, and which this node must finish.
 	Unfinished []Unfinished
 	// Installs are received snapshots to be made durable in the engine.
 	Installs []SnapshotInstall
@@ -91,7 +91,7 @@ type Awaiting struct {
 type Outgoing struct {
 	Shard   katakv.ShardID
 	Message *raftpb.Message
-	// Session is the session of the promise that covers the append which Message acknowledges; zero: none.
+	// Session is the session of the lease grant that covers the append which Message acknowledges; zero: none.
 	Session wire.Session
 }
 

@@ -32,7 +32,8 @@ type raftNode struct {
 
 	// unlogged counts the entries that were proposed here and are not in the window yet.
 	unlogged uint64
-	// stalled is set when Raft has refused a proposal, until an event after which it may accept one.
+	// stalled is set when a proposal was refused, because too much is uncommitted or a transfer is under way. The next
+	// message or tick clears it.
 	stalled bool
 	// outbox has the messages that Raft has not created itself, until the next Finish.
 	outbox []*raftpb.Message
@@ -65,21 +66,22 @@ func (n *raftNode) nextIndex() katakv.Index {
 	return katakv.Index(n.window.last() + n.unlogged + 1)
 }
 
-// current reports whether an entry of the present term is applied here.
-func (n *raftNode) current() bool { return n.state.Meta().AppliedTerm == n.term }
+// termApplied reports whether an entry of the present term is applied here, and with it everything that earlier leaders
+// have committed.
+func (n *raftNode) termApplied() bool { return n.state.Meta().AppliedTerm == n.term }
 
 // mayConfirm reports whether this replica leads and has applied an entry of its own term. Before that, its commit index
 // can be behind what earlier leaders acknowledged. Raft checks that too, except in a group with a single voter, whose
 // commit index can be behind its log after a restart.
-func (n *raftNode) mayConfirm() bool { return n.leads && n.current() }
+func (n *raftNode) mayConfirm() bool { return n.leads && n.termApplied() }
 
 // notLeader returns the error that sends a request to the leader. The request had no effect.
 func (n *raftNode) notLeader() *katakv.Error {
 	return katakv.Errorf(katakv.CodeNotLeader, "%v of %v is not the leader: retry on %v", n.id, n.shard, n.leader)
 }
 
-// progress returns how far a member's log reaches, as far as this leader knows, and whether it is a voter. For replicas
-// that are no members it returns zero values.
+// progress returns Raft's replication progress for a member, as this leader knows it, and whether the member is a
+// voter. For replicas that are not members it returns zero values.
 func (n *raftNode) progress(member katakv.ReplicaID) (found tracker.Progress, voter bool) {
 	n.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		if id == uint64(member) {
@@ -120,7 +122,9 @@ func (n *raftNode) hearsMajority(lost func(katakv.ReplicaID) bool) bool {
 	return n.hears(conf.GetVoters(), lost) && n.hears(conf.GetVotersOutgoing(), lost)
 }
 
-// hears reports whether a majority of one half of a configuration is not lost. An empty half needs none.
+// hears reports whether this replica can reach a majority of voters. lost reports whether another member is
+// unreachable; this replica always counts. An empty list, like the outgoing voters of a configuration that is not
+// joint, needs no majority.
 func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool {
 	heard := 0
 	for _, id := range voters {
@@ -131,9 +135,10 @@ func (n *raftNode) hears(voters []uint64, lost func(katakv.ReplicaID) bool) bool
 	return len(voters) == 0 || 2*heard > len(voters)
 }
 
-// noteCommon lets a leader find the entry up to which all members have the log. It tells followers in the Index field
-// of its heartbeats, which Raft leaves unused and earlier releases ignore.
-func (n *raftNode) noteCommon() {
+// updateCommonIndex computes, on a leader, the index up to which all members have the log, so that those entries can be
+// dropped from memory. The leader sends it to followers in the Index field of its heartbeats, which Raft leaves unused
+// and earlier releases ignore.
+func (n *raftNode) updateCommonIndex() {
 	if !n.leads {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 	"github.com/katakv/katakv/internal/store/raftlog"
 )
 
@@ -35,8 +35,8 @@ const (
 	// windowSlack is how many times its budget a window may grow while the receiver of a snapshot needs the entries
 	// after it.
 	windowSlack = 4
-	// commonShare is the part of a window's budget, as a divisor, for entries that all members have. They are kept only
-	// so that the window is trimmed in larger steps.
+	// commonShare is the share of a window's budget, as a divisor, for entries that all members have. They are kept
+	// only so that the window is trimmed in larger steps.
 	commonShare = 16
 )
 
@@ -61,18 +61,18 @@ type Config struct {
 	Busy func()
 	// Backlogged, unless nil, reports whether new writes must wait for the search indexes.
 	Backlogged func(katakv.ShardID) bool
-	// PartCache is where a leader caches parts of collections; nil: it caches none.
-	PartCache *partcache.Pool
+	// SubkeyCache is where a leader caches subkeys of collections; nil: it caches none.
+	SubkeyCache *subkeycache.Pool
 	// Now points to the present time, which the core keeps up to date; nil in tests without time.
 	Now *Time
-	// Promises are the promises between this node and others not to vote against leaders.
-	Promises Promises
-	// AwaitWalls makes a leader evaluate no writes until this node has compared its wall clock with those of others.
-	AwaitWalls bool
-	// Leases lets a leader answer strong reads without asking a quorum, while promises of other nodes give it a lease.
+	// Grants are the lease grants between this node and others.
+	Grants Grants
+	// AwaitClocks makes a leader evaluate no writes until this node has compared its wall clock with those of others.
+	AwaitClocks bool
+	// Leases lets a leader answer strong reads without asking a quorum, while it has the lease grants of a majority.
 	Leases bool
-	// Tickets is where a leader with a lease publishes its ticket; nil: all reads go through the core.
-	Tickets Tickets
+	// ReadLeases is where a leader publishes its read lease; nil: all reads go through the core.
+	ReadLeases ReadLeases
 	// Subscribers counts the receivers of the messages that scripts publish; nil: there are none.
 	Subscribers command.SubscriberCounter
 }
@@ -131,14 +131,16 @@ func New(
 	meta := state.Meta()
 	r := &Replica{cfg: cfg, raft: raftNode{shard: shard, id: meta.Replica, state: state}}
 	r.connect()
+	// Round numbers differ at each start, so that a late response to the previous process confirms no read.
 	r.reads.pending.context = cfg.Boot.Numbers()
+	// Only the clock for key expiry may jump to the wall clock; the one for request ids never does.
 	r.clocks.keys.leaps = true
-	r.noteClocks()
+	r.recordClocks()
 	if err := checkReaches(recovered, meta.Applied); err != nil {
 		return nil, fmt.Errorf("start %v of %v: %w", meta.Replica, shard, err)
 	}
 	r.raft.restoreLog(recovered)
-	r.split.noteEntries(r.raft.window.entries)
+	r.split.findSplit(r.raft.window.entries)
 	r.raft.window.initialConf = meta.ConfState
 
 	rn, err := raft.NewRawNode(&raft.Config{
@@ -150,7 +152,7 @@ func New(
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  maxApplyBytes,
-		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasRoomFor
+		MaxUncommittedEntriesSize: maxUncommittedBytes + katakv.MaxEntryBytes, // see hasCapacityFor
 		MaxInflightMsgs:           maxInflightAppends,
 		MaxInflightBytes:          maxInflightBytes,
 		CheckQuorum:               true,
@@ -167,8 +169,8 @@ func New(
 	return r, nil
 }
 
-// connect builds the components. Each calls only those before it. The queues of writes and reads are plain data, which
-// earlier components use too.
+// connect builds the replica's components and wires them together. Each calls only those that are built before it. The
+// queues of writes and reads are plain data, which earlier components use too.
 func (r *Replica) connect() {
 	cfg, n, target, proposals := &r.cfg, &r.raft, &r.target, &r.writes.proposals
 	r.trace = tracer{cfg: cfg, raft: n}
@@ -229,8 +231,9 @@ func (r *Replica) Status() Status {
 	}
 }
 
-// Submit accepts a request. It is refused at once if only a leader may answer it and this replica does not lead, or if
-// this replica has no state or is quarantined.
+// Submit queues a request for the next pass: a write for evaluation, and a read for its read barrier. It is refused at
+// once if only a leader may answer it and this replica does not lead, or if this replica has no state or is
+// quarantined.
 func (r *Replica) Submit(req *Request, out *Output) {
 	invariant.Check(req.Shard == r.raft.shard, "request for %v submitted to %v", req.Shard, r.raft.shard)
 	writes := req.Writes()
@@ -244,20 +247,25 @@ func (r *Replica) Submit(req *Request, out *Output) {
 		out.refuse(req, r.raft.notLeader())
 	case writes:
 		r.writes.proposals.queue = append(r.writes.proposals.queue, req)
+		// A pause for a restore point or a consistent snapshot must not make this write miss its deadline.
 		r.Pause.endHoldFor(req)
 		r.Pause.thawFor(req)
 	default:
+		// The requests that begin such pauses are strong reads. For any other read, these two calls do nothing.
 		r.Pause.freezeFor(req)
 		q := read{Request: req, prepared: r.Pause.holdWrites(req, out)}
 		r.reads.pending.queue = append(r.reads.pending.queue, q)
 	}
 }
 
-// Tick advances Raft's timers by one tick, unless they are stopped, and ends what has waited for too long.
+// Tick advances Raft's timers by one tick, unless a lease grant or quiescence has stopped them. It also handles the
+// replica's own timeouts: of a leadership transfer, queued writes, blocked clients and waiting reads.
 func (r *Replica) Tick() {
+	// In the next pass, a leader tries again to propose, and a follower applies the committed entries that it has
+	// buffered.
 	r.raft.stalled = false
 	r.committed.due = len(r.committed.messages) > 0
-	if !r.timersStand() {
+	if !r.timersStopped() {
 		r.excuseFollowers()
 		r.raft.Tick()
 	}
@@ -273,16 +281,17 @@ func (r *Replica) Tick() {
 	}
 }
 
-// timersStand reports whether Raft's timers are stopped. A follower's timer starts elections, which a promise forbids;
-// a leader's sends heartbeats, which an idle shard does not need.
-func (r *Replica) timersStand() bool {
+// timersStopped reports whether Raft's timers are stopped. A follower's timer starts elections, which a lease grant
+// forbids; a leader's sends heartbeats, which an idle shard does not need.
+func (r *Replica) timersStopped() bool {
 	if r.raft.leads {
 		return r.quiescence.mayQuiesce(r.mustStayAwake())
 	}
 	return r.Election.WithholdsVote()
 }
 
-// HasWork reports whether Collect would do something.
+// HasWork reports whether a pass would do something for this replica, so that the core must schedule it. While a Raft
+// snapshot is being installed, only finished replies count, since everything else waits.
 func (r *Replica) HasWork() bool {
 	if r.Snapshots.installing {
 		return len(r.writes.answered) > 0
@@ -294,8 +303,9 @@ func (r *Replica) HasWork() bool {
 		r.reads.pending.statusOverdue(r.cfg.now().Monotonic) || r.looksForUnfinished()
 }
 
-// Collect proposes what waits, drains Raft's Ready into out, and applies committed entries to w. While a snapshot is
-// being installed it does nothing.
+// Collect is the first half of a pass for this replica. It proposes queued writes and internal entries, begins a read
+// index round, and drains Raft's Ready: log updates and messages go to out, and committed entries are applied to w. The
+// core then commits w and calls Finish. While a snapshot is being installed it does nothing.
 func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if r.Snapshots.installing {
 		return nil
@@ -307,13 +317,14 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if err := r.History.propose(); err != nil {
 		return err
 	}
+	// Entries that a follower has let wait are applied after a tick, or as soon as something depends on them.
 	if r.committed.due || r.raft.leads || r.Snapshots.received != nil || r.reads.pending.waiting(r.raft.applied()) {
 		if err := r.applyWaiting(w); err != nil {
 			return err
 		}
 	}
 	r.members.propose()
-	r.writes.refuseParts()
+	r.writes.refuseParticipants()
 	if err := r.writes.propose(); err != nil {
 		return err
 	}
@@ -322,6 +333,9 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	if !r.raft.HasReady() {
 		return nil
 	}
+	// Storage is asynchronous: Ready asks for appends and applies with messages, and each carries the responses to
+	// deliver when it is done. Raft hands out a committed entry only once it is synced here too, so applying never
+	// takes the engine beyond the local log.
 	rd := r.raft.Ready()
 	for _, s := range rd.ReadStates {
 		r.reads.finishRound(s.RequestCtx, katakv.Index(s.Index))
@@ -336,8 +350,8 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 			return err
 		}
 	}
-	r.raft.unlogged = 0
-	r.members.noteChange()
+	r.raft.unlogged = 0 // the window has all proposals now
+	r.members.recordChangeIndex()
 	r.trace.ready(rd.Messages, r.writes.proposals.numbered)
 	// Raft lets a candidate ask for votes before its own term is on disk, since its own vote does not count until then.
 	// That is not safe: elected by the others, it could lead, crash, forget the term, and be elected in the same term
@@ -346,16 +360,18 @@ func (r *Replica) Collect(w *kv.Writer, out *Output) error {
 	invariant.Check(len(r.writes.proposals.unnumbered) == 0, "%v: a proposal of term %d has no entry",
 		r.raft.shard, r.raft.term)
 	if rd.SoftState != nil || rd.HardState != nil {
-		r.noteLeadership(out)
+		r.updateLeadership(out)
 	}
 	r.probes = false
 	return nil
 }
 
-// noteClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
-func (r *Replica) noteClocks() { r.clocks.note(r.raft.state.Meta(), r.cfg.now()) }
+// recordClocks records the shard's clocks after they may have moved. Later stamps are measured from them.
+func (r *Replica) recordClocks() { r.clocks.record(r.raft.state.Meta(), r.cfg.now()) }
 
-// handle acts on one message of a Ready.
+// handle dispatches one message of Raft's Ready. With asynchronous storage, Raft also uses messages to ask for log
+// appends and for applying entries. Messages for other members go to out, except redundant appends: those that carry
+// only a commit index, or that the resend filter drops.
 func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 	switch m.GetType() {
 	case raftpb.MsgStorageAppend:
@@ -369,7 +385,8 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 			out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 		}
 	case raftpb.MsgHeartbeat:
-		r.raft.noteCommon()
+		// Raft leaves Index unused in heartbeats. It carries the index up to which followers may free their entries.
+		r.raft.updateCommonIndex()
 		m.Index = new(r.raft.window.common)
 		out.Messages = append(out.Messages, Outgoing{Shard: r.raft.shard, Message: m})
 	case raftpb.MsgReadIndex:
@@ -384,8 +401,8 @@ func (r *Replica) handle(m *raftpb.Message, w *kv.Writer, out *Output) error {
 // SetWindowBytes changes the budget for log entries in memory.
 func (r *Replica) SetWindowBytes(budget int) { r.cfg.WindowBytes = budget }
 
-// SetWindowLimit lets entries that a member lacks exceed that budget, up to limit bytes. It reports whether the limit
-// has fallen below what is held, so that a pass should trim the window.
+// SetWindowLimit lets the log entries in memory exceed Config.WindowBytes, up to limit bytes, while a member still
+// lacks them. It reports whether the limit has fallen below what is held, so that a pass should drop entries.
 func (r *Replica) SetWindowLimit(limit int) (trim bool) {
 	limit = max(limit, r.cfg.WindowBytes)
 	trim = limit < min(r.windowLimit, r.raft.window.bytes)

@@ -6,10 +6,14 @@ import (
 	"slices"
 )
 
-// Insert adds an element, whose key must not exist.
+// Insert adds an element, whose key must not exist, to the B-tree. It updates the counts of the nodes above the
+// element, and splits those whose weight (the cost of scanning their children) exceeds the limit.
 func (c *Counted) Insert(key, value []byte) {
 	c.findPath(key)
-	c.store.SetPart(c.briefName(0, key), value)
+	c.store.SetSubkey(c.scratchName(0, key), value)
+	// Update the path from the leaf up. Every node gains an element. Weight counts only direct children, so above the
+	// leaf a node gains weight only if its child was split. split reads a node's children from the store, so the
+	// element and each lower level must be written before the next level is handled.
 	child, weight, divided := key, weightOf(key, value), false
 	for i := range c.path {
 		n := &c.path[i]
@@ -29,14 +33,16 @@ func (c *Counted) Insert(key, value []byte) {
 		c.addLevel(child)
 		divided = true
 	}
-	if divided {
+	if divided { // the key may now belong to a new node, so the cached path is invalid
 		c.path = c.path[:0]
 	}
 }
 
-// Replace changes the value of an existing element from old to value.
+// Replace changes the value of an existing element from old to value. A long value weighs more, so the weight of the
+// element's leaf may change too. Replace never splits: a leaf that becomes too heavy is split by the next Insert into
+// it.
 func (c *Counted) Replace(key, old, value []byte) {
-	c.store.SetPart(c.briefName(0, key), value)
+	c.store.SetSubkey(c.scratchName(0, key), value)
 	growth := weightOf(key, value) - weightOf(key, old)
 	switch {
 	case growth == 0:
@@ -49,9 +55,10 @@ func (c *Counted) Replace(key, old, value []byte) {
 	}
 }
 
-// Remove removes an existing element, which has the given value.
+// Remove removes an existing element from the B-tree, lowers the counts of the nodes above it, and removes those that
+// become empty. value must be the element's stored value, which determines how much weight its leaf loses.
 func (c *Counted) Remove(key, value []byte) {
-	c.store.DeletePart(c.briefName(0, key))
+	c.store.DeleteSubkey(c.scratchName(0, key))
 	if c.levels == 0 {
 		c.weight -= weightOf(key, value)
 		return
@@ -71,27 +78,32 @@ func (c *Counted) Remove(key, value []byte) {
 	for i := empty; i < len(c.path); i++ {
 		c.setNode(i+1, &c.path[i])
 	}
+	// If nodes were removed, the cached path names them and is invalid.
 	if c.shrink(); empty > 0 {
 		c.path = c.path[:0]
 	}
 }
 
-// findPath sets path to the nodes that cover a key. Commands often change neighbours, so it searches only if the last
-// path is known not to cover the key.
+// findPath sets c.path to the nodes that cover a key, one for each level. Commands often change neighbouring elements,
+// so it keeps the previous path if that is known to cover the key.
 func (c *Counted) findPath(key []byte) {
 	if len(c.path) != c.levels || c.levels > 0 && !c.covers(key) {
 		c.searchPath(key)
 	}
 }
 
-// covers reports whether the last path is known to cover a key.
+// covers reports whether the cached path of B-tree nodes is known to cover a key, so that a search can be skipped.
+// Finding where the leaf ends costs a seek of its own, so it returns false until two consecutive searches have found
+// the same leaf (c.repeated).
 func (c *Counted) covers(key []byte) bool {
+	// Only the leaf's range is checked. That of each ancestor includes it, because every key of a level is also a key
+	// on the level below.
 	if !c.repeated || bytes.Compare(key, c.path[0].from) < 0 {
 		return false
 	}
 	if !c.endKnown {
 		c.end, c.endKnown = nil, true
-		c.store.Names(c.partName(1, Successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
+		c.store.Names(c.subkeyName(1, Successor(c.path[0].from)), c.upperBound(1, nil), func(name []byte) bool {
 			c.end = slices.Clone(name[1:])
 			return false
 		})
@@ -99,11 +111,13 @@ func (c *Counted) covers(key []byte) bool {
 	return c.end == nil || bytes.Compare(key, c.end) < 0
 }
 
+// searchPath reads the nodes that cover a key into path. On each level that is the last node whose key is not greater,
+// so one reverse seek finds it, without a descent from the root. There always is one: the first has the empty key.
 func (c *Counted) searchPath(key []byte) {
 	known := len(c.path) == c.levels
 	c.repeated, c.endKnown = false, false
 	c.path = slices.Grow(c.path[:0], c.levels)[:c.levels]
-	c.name = append(c.briefName(0, key), 0) // the successor of key
+	c.name = append(c.scratchName(0, key), 0) // the successor of key
 	for i := range c.path {
 		c.name[0] = c.firstByte + byte(i+1)
 		name, value, found := c.store.Last(c.name[:1], c.name)
@@ -112,9 +126,11 @@ func (c *Counted) searchPath(key []byte) {
 			c.ReportMissing()
 			continue
 		}
+		// A node that the previous search found too keeps its copy of the key. If it is the leaf, covers may use the
+		// cached path from now on.
 		from := c.path[i].from
 		if same := known && bytes.Equal(name[1:], from); !same {
-			from = c.keep(name[1:])
+			from = c.stableCopy(name[1:])
 		} else if i == 0 {
 			c.repeated = true
 		}
@@ -126,48 +142,54 @@ func (c *Counted) searchPath(key []byte) {
 func (c *Counted) setNode(level int, n *node) {
 	var buffer [2 * binary.MaxVarintLen64]byte
 	value := binary.AppendUvarint(binary.AppendUvarint(buffer[:0], uint64(n.weight)), uint64(n.elements))
-	c.store.SetPart(c.briefName(level, n.from), c.keep(value))
+	c.store.SetSubkey(c.scratchName(level, n.from), c.stableCopy(value))
 }
 
-// removeEmptyNodes removes the nodes of the path that have become empty, up to a level. The first child of a node has
-// the node's key and cannot be removed, so it takes over the contents of the next child, which is removed instead.
+// removeEmptyNodes removes the nodes of the path on levels 1 to level, which have all become empty, and lowers the
+// weight of their parent. The caller stores the parent.
 func (c *Counted) removeEmptyNodes(level int) {
+	// Each of these nodes is the only child of the one above it, so they all have the same key.
 	from, parent := c.path[0].from, &node{weight: c.weight}
 	if level < c.levels {
 		parent = &c.path[level]
 	}
 	parent.weight--
 	removed := from
+	// A first child shares its key with its parent. If it were deleted, the keys up to its next sibling would fall to a
+	// node under another parent, or to none. So the sibling and its first descendants move to this key, and their old
+	// subkeys are deleted instead. Their counts stay right, because no element lies between the two keys.
 	if bytes.Equal(from, parent.from) && parent.weight > 0 {
 		c.ascend(level, Successor(from), nil, func(name, _ []byte) bool {
 			removed = slices.Clone(name)
 			return false
 		})
 		for l := 1; l <= level; l++ {
-			value, _ := c.store.Part(c.partName(l, removed))
-			c.store.SetPart(c.partName(l, from), slices.Clone(value))
+			value, _ := c.store.Subkey(c.subkeyName(l, removed))
+			c.store.SetSubkey(c.subkeyName(l, from), slices.Clone(value))
 		}
 	}
 	for l := 1; l <= level; l++ {
-		c.store.DeletePart(c.partName(l, removed))
+		c.store.DeleteSubkey(c.subkeyName(l, removed))
 	}
 	if level == c.levels {
 		c.weight = parent.weight
 	}
 }
 
-// shrink removes uppermost levels that have a single node, unless that node would soon be split again.
+// shrink lowers the B-tree after a removal: while the root has at most one child, it deletes the top level, and the
+// root takes over that child's children. It keeps a child that is more than half full, because the level would soon
+// have to be added again.
 func (c *Counted) shrink() {
 	for c.levels > 0 && c.weight <= 1 {
 		top := node{}
 		if c.weight == 1 {
-			value, _ := c.store.Part(c.partName(c.levels, nil))
+			value, _ := c.store.Subkey(c.subkeyName(c.levels, nil))
 			top = c.readNode(value)
 		}
 		if top.weight > c.maxWeight/2 {
 			return
 		}
-		c.store.DeletePart(c.partName(c.levels, nil))
+		c.store.DeleteSubkey(c.subkeyName(c.levels, nil))
 		c.weight = top.weight
 		c.levels--
 	}

@@ -6,18 +6,18 @@ import (
 	"sort"
 )
 
-// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. Descend visits them in
-// reverse order. A nil to means no upper bound. key and value are valid during the call of visit, which must not change
-// the sequence.
+// Ascend visits the elements whose keys lie in [from, to), in order, until visit returns false. It reads leaf by leaf
+// from the store's cache, and scans the rest of the range directly from the first leaf that is not cached. A nil to
+// means no upper bound. key and value are valid during the call of visit, which must not change the sequence.
 func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
-		leaf, elements := c.keptLeaf(goal{by: atKey, key: from}, from, to)
+		leaf, elements := c.cachedLeaf(goal{by: atKey, key: from}, from, to)
 		if elements == nil {
 			c.ascend(0, from, to, visit)
 			return
 		}
 		for i, end := elements.between(from, to); i < end; i++ {
-			if !c.visitKept(elements, i, visit) {
+			if !c.visitCached(elements, i, visit) {
 				return
 			}
 		}
@@ -27,26 +27,30 @@ func (c *Counted) Ascend(from, to []byte, visit func(key, value []byte) bool) {
 	}
 }
 
-// Descend is described at Ascend.
+// Descend visits the elements whose keys lie in [from, to), in reverse order, until visit returns false. It reads leaf
+// by leaf from the store's cache, and scans the rest of the range directly from the first leaf that is not cached. The
+// arguments are as for [Counted.Ascend].
 func (c *Counted) Descend(from, to []byte, visit func(key, value []byte) bool) {
 	for to == nil || bytes.Compare(from, to) < 0 {
-		leaf, elements := c.keptLeaf(goal{by: beforeKey, key: to}, from, to)
+		leaf, elements := c.cachedLeaf(goal{by: beforeKey, key: to}, from, to)
 		if elements == nil {
 			c.descend(0, from, to, visit)
 			return
 		}
 		for first, i := elements.between(from, to); i > first; i-- {
-			if !c.visitKept(elements, i-1, visit) {
+			if !c.visitCached(elements, i-1, visit) {
 				return
 			}
 		}
+		// Only the first leaf has the empty key.
 		if to = leaf.from; len(to) == 0 {
 			return
 		}
 	}
 }
 
-// Rank returns how many elements have smaller keys.
+// Rank returns how many elements have smaller keys. The counts in the B-tree's nodes give the number before the key's
+// leaf, so only the elements of that leaf are searched.
 func (c *Counted) Rank(key []byte) int {
 	if len(key) == 0 {
 		return 0
@@ -76,7 +80,8 @@ func (c *Counted) At(rank int) (key, value []byte, found bool) {
 	return at.key, at.value, at.found
 }
 
-// AscendAt is Ascend from the element with a rank on.
+// AscendAt visits the elements in order, starting at a rank (counted from 0), until visit returns false. The counts in
+// the B-tree's nodes lead to the leaf with that rank, so only elements of that leaf are skipped one by one.
 func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 	if rank < 0 {
 		return
@@ -91,7 +96,7 @@ func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 		return
 	}
 	for i := rank - leaf.before; i < elements.len(); i++ {
-		if !c.visitKept(elements, i, visit) {
+		if !c.visitCached(elements, i, visit) {
 			return
 		}
 	}
@@ -100,8 +105,8 @@ func (c *Counted) AscendAt(rank int, visit func(key, value []byte) bool) {
 	}
 }
 
-// visitKept visits an element of a group, and reports whether to go on.
-func (c *Counted) visitKept(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
+// visitCached charges the i-th element of a cached group to the read limit, visits it, and reports whether to continue.
+func (c *Counted) visitCached(elements packedGroup, i int, visit func(key, value []byte) bool) bool {
 	key, value := elements.child(i)
 	return c.store.MayRead(len(key)+len(value)) && visit(key, value)
 }
@@ -121,7 +126,8 @@ const (
 	beforeKey // just before it; a nil key is the end of the sequence
 )
 
-// precedes reports whether the goal lies before a node, which has a key and so many elements before it.
+// precedes reports whether the position that a B-tree search looks for lies before the node with this key. before is
+// the rank of the node's first element. The search descends into the last child for which the result is false.
 func (g goal) precedes(key []byte, before int) bool {
 	switch g.by {
 	case atRank:
@@ -133,55 +139,58 @@ func (g goal) precedes(key []byte, before int) bool {
 	}
 }
 
-// cover is what a node covers: the keys in [from, to), before which lie so many elements. The zero value is the root's.
+// cover is the range of keys [from, to) that a node covers; a nil to means no upper bound. before is the number of
+// elements with smaller keys. The zero value is the root's.
 type cover struct {
 	from, to []byte
 	before   int
 }
 
-// findLeaf returns the node on level 1 that covers a goal, and its elements if the store keeps them.
+// findLeaf descends from the root to the leaf that covers a goal. It also returns the leaf's elements if the store
+// caches them.
 func (c *Counted) findLeaf(g goal) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
-		child, ok := c.keptChild(level, at, g, rankReads)
+		child, ok := c.cachedChild(level, at, g, rankReads)
 		if !ok {
 			child = c.scanChild(level, at, g)
 		}
 		at = child
 	}
-	return at, c.keptElements(at, rankReads)
+	return at, c.cachedElements(at, rankReads)
 }
 
-// keptLeaf is findLeaf for a read of the keys in [from, to). It gives up where the store keeps nothing: then elements
-// is nil.
-func (c *Counted) keptLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
+// cachedLeaf is findLeaf for a read of the keys in [from, to), using only cached groups. If one is not cached, elements
+// is nil, and the caller scans the elements directly.
+func (c *Counted) cachedLeaf(g goal, from, to []byte) (at cover, elements packedGroup) {
 	for level := c.levels; level > 0; level-- {
 		var ok bool
-		if at, ok = c.keptChild(level, at, g, rangeReads); !ok {
+		if at, ok = c.cachedChild(level, at, g, rangeReads); !ok {
 			return at, nil
 		}
 	}
-	// Beyond the ends of a queue lie many deleted elements, which the engine skips slowly. A read that would not pass
-	// them must not do so for the sake of a group.
+	// Beyond the ends of a queue lie many tombstones, which the engine skips slowly. Without Ends, loading the first or
+	// last leaf into the cache would scan them, so that is only done for a read that would scan them anyway.
 	if c.Ends == nil && (len(at.from) == 0 && len(from) > 0 || at.to == nil && to != nil) {
 		return at, nil
 	}
-	return at, c.keptElements(at, rangeReads)
+	return at, c.cachedElements(at, rangeReads)
 }
 
-// keptElements returns the elements that a node on level 1 covers, or nil if the store does not keep them.
-func (c *Counted) keptElements(leaf cover, reads int) packedGroup {
-	if c.Ends != nil && len(leaf.from) == 0 {
-		leaf.from = c.Ends.FirstKey()
+// cachedElements returns the elements of a leaf, or nil if the store does not cache them. reads is [Group.Reads].
+func (c *Counted) cachedElements(at cover, reads int) packedGroup {
+	if c.Ends != nil && len(at.from) == 0 {
+		at.from = c.Ends.FirstKey()
 	}
-	if c.Ends != nil && leaf.to == nil {
-		leaf.to = c.Ends.BehindLastKey()
+	if c.Ends != nil && at.to == nil {
+		at.to = c.Ends.BehindLastKey()
 	}
-	return c.store.Kept(Group{First: c.firstByte, From: leaf.from, To: leaf.to, Reads: reads, Pack: packElements})
+	return c.store.CachedGroup(Group{First: c.firstByte, From: at.from, To: at.to, Reads: reads, Pack: packElements})
 }
 
-// keptChild returns the child of a node that covers a goal, if the store keeps the children. They lie on a level.
-func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
-	nodes := packedGroup(c.store.Kept(Group{
+// cachedChild returns the child of parent that covers a goal, by binary search in the cached group of its children.
+// level is that of the children. ok is false if they are not cached.
+func (c *Counted) cachedChild(level int, parent cover, g goal, reads int) (child cover, ok bool) {
+	nodes := packedGroup(c.store.CachedGroup(Group{
 		First: c.firstByte + byte(level), From: parent.from, To: parent.to, Reads: reads, Pack: packNodes,
 	}))
 	if nodes == nil {
@@ -202,7 +211,9 @@ func (c *Counted) keptChild(level int, parent cover, g goal, reads int) (child c
 	return child, true
 }
 
-// scanChild is keptChild that reads the children one after the other.
+// scanChild returns the key range and first rank of the child of parent that covers a goal, for one step of a descent
+// through the B-tree. It scans the children, which are on the given level, in the store and adds up their element
+// counts. It is the fallback of cachedChild.
 func (c *Counted) scanChild(level int, parent cover, g goal) cover {
 	child, before := parent, parent.before
 	child.from = slices.Clone(parent.from)

@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/list"
 	"github.com/katakv/katakv/internal/store/datatype/zset"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // damages are ways in which something that was stored comes to be another thing.
@@ -28,28 +28,28 @@ var damages = []func(*rand.Rand, []byte) []byte{
 	},
 }
 
-// damage changes the head, how many elements there are, a part, or a part's name.
+// damage changes the head, how many elements there are, a subkey, or a subkey's name.
 func damage(rng *rand.Rand, s *collectiontest.Store) (what string) {
 	size, head := s.Size(), bytes.Clone(s.Head())
 	change := damages[rng.IntN(len(damages))]
 	place := rng.IntN(4)
-	if place >= 2 && s.Parts() > 0 {
+	if place >= 2 && s.SubkeyCount() > 0 {
 		var name, value []byte
-		skip := rng.IntN(s.Parts())
+		skip := rng.IntN(s.SubkeyCount())
 		s.Ascend(nil, nil, func(n, v []byte) bool {
 			name, value = bytes.Clone(n), bytes.Clone(v)
 			skip--
 			return skip >= 0
 		})
 		if place == 2 && len(value) > 0 {
-			s.SetPart(name, change(rng, bytes.Clone(value)))
-			return fmt.Sprintf("the part %q, which was %q", name, value)
+			s.SetSubkey(name, change(rng, bytes.Clone(value)))
+			return fmt.Sprintf("the subkey %q, which was %q", name, value)
 		}
-		s.DeletePart(name)
+		s.DeleteSubkey(name)
 		if rng.IntN(2) == 0 {
-			s.SetPart(change(rng, bytes.Clone(name)), value)
+			s.SetSubkey(change(rng, bytes.Clone(name)), value)
 		}
-		return fmt.Sprintf("the name of the part %q", name)
+		return fmt.Sprintf("the name of the subkey %q", name)
 	}
 	if place == 1 {
 		s.Set([]int{1, size - 1, size + 1, 1 << 31}[rng.IntN(4)], head)
@@ -108,7 +108,7 @@ var uses = map[string]struct {
 	},
 }
 
-// element returns the name of an element; some are too long for that of a part.
+// element returns the name of an element; some are too long to appear in full in a subkey's name.
 func element(i int) []byte {
 	name := fmt.Appendf(nil, "element %d", i)
 	if i%7 == 0 {

@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// Group stands for the children of one node of a [Counted]. A [Store] may keep them packed while the collection does
-// not change, so that a search takes neither an iterator nor a look at each of them.
+// Group identifies the children of one node of a [Counted]. A [Store] may cache them as one packed value while the
+// collection does not change, so that a search is a binary search in memory instead of a scan of the engine.
 type Group struct {
 	// First is the first byte of their names, and the rest lies in [From, To). A nil To means no upper bound. While the
 	// collection does not change, First and From determine To and Pack.
@@ -16,8 +16,8 @@ type Group struct {
 	From, To []byte
 	// Reads is how often the group must be asked for without a change in between before it is worth packing.
 	Reads int
-	// Pack returns the parts as the Store is to keep them, or nil if it should not.
-	Pack func(parts iter.Seq2[[]byte, []byte]) []byte
+	// Pack encodes the subkeys for the cache, or returns nil if they should not be cached.
+	Pack func(subkeys iter.Seq2[[]byte, []byte]) []byte
 }
 
 // Bounds returns the range [from, to) in which the whole names lie.
@@ -30,8 +30,8 @@ func (g Group) Bounds() (from, to []byte) {
 }
 
 const (
-	// rankReads is [Group.Reads] for ranks: without the group, half of its parts are read anyway. rangeReads is that
-	// for ranges, which mostly read a tenth of them.
+	// rankReads is [Group.Reads] for ranks: without the cache, half of the group is read anyway. rangeReads is that for
+	// ranges, which mostly read a tenth of it.
 	rankReads, rangeReads = 2, 16
 
 	// maxGroupBytes is how large a packed group may be: a little more than a node covers, unless it has one large
@@ -50,13 +50,15 @@ const (
 // The value of a node is how many elements the nodes before it in the group cover (u64).
 type packedGroup []byte
 
-// packElements is [Group.Pack] for elements.
-func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
+// packElements is [Group.Pack] for the elements of one B-tree leaf. It encodes them as a packedGroup, whose table of
+// offsets allows a binary search in the cache. It returns nil, so that nothing is cached, if they exceed maxGroupBytes.
+func packElements(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	packed, offsets := make([]byte, 0, usualGroupBytes), make([]byte, 0, offsetBytes*MaxNodeWeight)
-	for name, value := range parts {
+	for name, value := range subkeys {
 		if len(packed)+len(name)+len(value) > maxGroupBytes {
 			return nil
 		}
+		// The first byte of a subkey's name is only the level in the tree.
 		key := name[1:]
 		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(len(packed)))
 		packed = append(append(binary.AppendUvarint(packed, uint64(len(key))), key...), value...)
@@ -64,12 +66,14 @@ func packElements(parts iter.Seq2[[]byte, []byte]) []byte {
 	return binary.LittleEndian.AppendUint32(append(packed, offsets...), uint32(len(packed)))
 }
 
-// packNodes is [Group.Pack] for nodes. It returns nil if one is damaged: the scan that follows reports that.
-func packNodes(parts iter.Seq2[[]byte, []byte]) []byte {
+// packNodes is [Group.Pack] for the child nodes of one B-tree node. It replaces each child's counts by the number of
+// elements in the children before it, so that a binary search can find a rank. It returns nil if a node is corrupt: the
+// caller then scans the store, which reports the corruption.
+func packNodes(subkeys iter.Seq2[[]byte, []byte]) []byte {
 	sound := true
 	packed := packElements(func(yield func(name, value []byte) bool) {
 		before, encoded := 0, []byte(nil)
-		for name, value := range parts {
+		for name, value := range subkeys {
 			var n node
 			encoded = binary.LittleEndian.AppendUint64(encoded[:0], uint64(before))
 			if n, sound = decodeNode(value); !sound || !yield(name, encoded) {
@@ -112,8 +116,8 @@ func (g packedGroup) below(key []byte) int {
 	})
 }
 
-// between returns the indexes of the first child whose key lies in [from, to), and of the child behind the last one. A
-// nil to means no upper bound.
+// between returns the index range [first, end) of the children whose keys lie in [from, to). A nil to means no upper
+// bound.
 func (g packedGroup) between(from, to []byte) (first, end int) {
 	if to == nil {
 		return g.below(from), g.len()

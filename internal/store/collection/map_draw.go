@@ -12,14 +12,15 @@ type Element struct{ Name, Value []byte }
 // drawCost is how many elements a scan visits in the time of one call of [Map.Random].
 const drawCost = 64
 
-// Draw returns n random elements, with repetitions. It returns none if the map is empty.
+// Draw returns n random elements, with repetitions, for HRANDFIELD and SRANDMEMBER with a negative count. It returns
+// none if the map is empty. A few elements of a large map are sampled one by one; otherwise one scan is cheaper.
 func (m *Map) Draw(n int, random func() uint64) []Element {
 	size := m.Len()
 	if size == 0 {
 		return nil
 	}
 	drawn := make([]Element, 0, n)
-	if m.inParts() && n < m.size/drawCost {
+	if m.hasSubkeys() && n < m.size/drawCost {
 		for len(drawn) < n {
 			name, value, found := m.Random(random)
 			if !found {
@@ -29,7 +30,8 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 		}
 		return drawn
 	}
-	// One scan finds all: answer i gets the element at a random position.
+	// Choose a random position for each result, and sort by position, so that one scan finds all. answer remembers the
+	// index in the result, which keeps its order random.
 	type draw struct{ answer, position int }
 	draws := make([]draw, n)
 	for i := range draws {
@@ -51,7 +53,8 @@ func (m *Map) Draw(n int, random func() uint64) []Element {
 	return drawn
 }
 
-// DrawDistinct returns n different random elements, or all if there are fewer.
+// DrawDistinct returns n different random elements, or all if there are fewer. A few elements of a large map are
+// sampled one by one, skipping duplicates. Otherwise, or if there are too many duplicates, one scan chooses them.
 func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	left := m.Len()
 	n = min(n, left)
@@ -59,7 +62,7 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 		return nil
 	}
 	drawn := make([]Element, 0, n)
-	if m.inParts() && n < m.size/drawCost {
+	if m.hasSubkeys() && n < m.size/drawCost {
 		seen := make(map[string]bool, n)
 		for range 2*n + drawCost { // few are drawn twice, unless names were chosen to have similar hashes
 			name, value, found := m.Random(random)
@@ -74,6 +77,7 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 		drawn = drawn[:0]
 	}
 	m.All(func(name, value []byte) bool {
+		// Selection sampling: taking each element with probability (still wanted) / (still unseen) gives exactly n.
 		if random()%uint64(left) < uint64(n-len(drawn)) {
 			drawn = append(drawn, Element{bytes.Clone(name), bytes.Clone(value)})
 		}
@@ -83,13 +87,16 @@ func (m *Map) DrawDistinct(n int, random func() uint64) []Element {
 	return drawn
 }
 
-// Pop removes n random members from a set, or all if there are fewer, and returns them. Within the budget it draws
-// the same members as DrawDistinct. Call Save afterwards.
+// Pop removes n random members from a set, or all if there are fewer, and returns them, for SPOP. It deletes a few
+// members one by one, many in one scan, and with a range deletion if they exceed the store's [Budget]. Within the
+// budget it draws the same members as DrawDistinct. Call Save afterwards.
 func (m *Map) Pop(n int, random func() uint64) [][]byte {
-	if n = min(n, m.size); m.inParts() && min(n, m.size-n)*2*PartCost > m.store.Budget().Available() {
+	// A range deletion makes later draws less uniform, so it is the last resort: for when both deleting the popped
+	// members and rewriting the others would exceed the budget.
+	if n = min(n, m.size); m.hasSubkeys() && min(n, m.size-n)*2*SubkeyCost > m.store.Budget().Available() {
 		return m.popRun(n, random)
 	}
-	if m.inParts() && n >= m.size/drawCost && n*PartCost > SmallRemoval {
+	if m.hasSubkeys() && n >= m.size/drawCost && n*SubkeyCost > SmallRemoval {
 		return m.popMany(n, random)
 	}
 	drawn := m.DrawDistinct(n, random)
@@ -107,17 +114,21 @@ func (m *Map) Pop(n int, random func() uint64) [][]byte {
 	return names
 }
 
-// popMany is Pop in one scan. It writes either a deletion for each member or the remaining ones, whichever are fewer.
+// popMany removes n random members from a large set in one scan, and returns them. It either deletes each popped
+// member, or clears the set and writes the remaining members again, whichever makes the smaller log entry. It returns
+// nil if the command is refused because it reads or returns too much.
 func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	var popped, kept Batch
 	left, rewrite, keptBytes := m.size, m.size-n < n, 0
 	m.store.Skim(func() {
 		m.All(func(name, _ []byte) bool {
+			// Selection sampling: taking each member with probability (still wanted) / (still unseen) gives exactly n,
+			// and every subset is equally likely.
 			if popped.Len() < n && random()%uint64(left) < uint64(n-popped.Len()) {
 				popped.Add(nil, name)
 			} else if rewrite {
 				kept.Add(nil, name)
-				if keptBytes += len(name); len(name) > MaxShortName { // its part holds the name twice
+				if keptBytes += len(name); len(name) > MaxShortName { // its subkey holds the name twice
 					keptBytes += MaxShortName
 				}
 			}
@@ -131,40 +142,43 @@ func (m *Map) popMany(n int, random func() uint64) [][]byte {
 	}
 	names := popped.Values()
 	if rewrite {
-		m.store.ClearParts()
+		m.store.ClearSubkeys()
 		m.size, m.changed = 0, true
 		m.Fill(kept.Values())
 		return names
 	}
-	var part []byte
+	var subkey []byte
 	for _, name := range names {
-		part = AppendPartName(part[:0], name)
-		m.deletePart(part, 0)
+		subkey = AppendSubkeyName(subkey[:0], name)
+		m.deleteSubkey(subkey, 0)
 	}
 	return names
 }
 
-// popRun is Pop of members that follow each other from a random hash on, so that they can be deleted as a range. The
-// order of hashes is unrelated to the members' meaning.
+// popRun removes and returns n members of a large set that are consecutive in hash order, starting at a random hash, so
+// that range deletions can remove them. Pop uses it when single deletions would exceed the budget. The order of hashes
+// is unrelated to the members' meaning.
 func (m *Map) popRun(n int, random func() uint64) [][]byte {
 	var popped Batch
 	start := HashBound(uint32(random() % Hashes))
+	// The run goes from start to the highest hash, and wraps around if that is not enough. Each range deletion must end
+	// exactly at the first member that is not popped, or the set would lose members that its size still counts.
 	for _, span := range [][2][]byte{{start, HashBound(Hashes)}, {HashBound(0), start}} {
 		if popped.Len() == n {
 			break
 		}
 		end := span[1]
 		m.store.Skim(func() {
-			m.store.Ascend(span[0], span[1], func(part, data []byte) bool {
+			m.store.Ascend(span[0], span[1], func(subkey, data []byte) bool {
 				if popped.Len() == n {
-					end = bytes.Clone(part)
+					end = bytes.Clone(subkey)
 					return false
 				}
-				popped.Add(nil, m.readPart(part, data).Name)
+				popped.Add(nil, m.decodeSubkey(subkey, data).Name)
 				return m.store.CanReturn(popped.Len(), len(popped.Data))
 			})
 		})
-		m.store.DeleteParts(span[0], end)
+		m.store.DeleteSubkeys(span[0], end)
 	}
 	m.size, m.changed = m.size-popped.Len(), true
 	return popped.Values()

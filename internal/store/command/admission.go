@@ -13,9 +13,9 @@ func (op *Operation) DeclaresWrites() bool {
 	return true
 }
 
-// DenyOOM reports whether a full database must refuse the operation before executing it. As in Redis, that holds for
-// commands with the flag denyoom, and for functions and scripts with a shebang that declare neither allow-oom nor
-// no-writes.
+// DenyOOM reports whether a database that has reached its size limit must refuse the operation before executing it. As
+// in Redis, that holds for commands with the flag denyoom, and for functions and scripts with a shebang that declare
+// neither allow-oom nor no-writes.
 func (op *Operation) DenyOOM() bool {
 	switch {
 	case op.AllowOOM, op.Internal, !op.Writes():
@@ -43,7 +43,8 @@ type ScriptFlags struct {
 	AllowOOM           bool
 }
 
-// WritesKeys reports whether a command of a part may change a key, and not only what the shard keeps for a coordinator.
+// WritesKeys reports whether a command of a transaction's participant may change a key, and not only the shard's
+// bookkeeping, such as reservations and stored replies.
 func (op *Operation) WritesKeys() bool {
 	return op.Writes() && !op.Spec.Bookkeeping
 }

@@ -19,19 +19,19 @@ import (
 //	| 1 B      | see request_id.go         | 1..3 B          | uvarint + bytes |
 //	+----------+---------------------------+-----------------+-----------------+
 //
-// From feature level 10 on, an operation that leaves no traces on its keys begins with the byte untraced, and a dated
-// read with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and
-// one that may use any slot of its shard the byte anySlot. They come in this order.
+// From feature level 10 on, an operation with [Operation.NoTouch] begins with the byte noTouchMark, and a dated read
+// with the byte dated. From level 11 on, one that reports the reads of its scripts has the byte reportsReads, and one
+// that may use any slot of its shard the byte anySlot. They come in this order.
 //
 // The highest bit of the database byte says that a request id follows. The next bit says that the access rules for its
 // scripts (uvarint + bytes) come before the count, and the third one that the operation is internal.
 const (
-	onceMark     = 0x80
-	rulesMark    = 0x40
-	internalMark = 0x20
-	allMarks     = onceMark | rulesMark | internalMark
+	requestIDMark = 0x80
+	rulesMark     = 0x40
+	internalMark  = 0x20
+	allMarks      = requestIDMark | rulesMark | internalMark
 
-	untraced, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
+	noTouchMark, dated, reportsReads, anySlot = 0x1f, 0x1e, 0x1d, 0x1c // no database has these numbers
 )
 
 // ErrMalformed is wrapped by every decoding error of this package.
@@ -41,10 +41,12 @@ var ErrMalformed = errors.New("malformed encoding")
 // execute, such as an unknown command.
 var ErrInvalidOperation = errors.New("invalid operation")
 
-// AppendOperation appends the binary form of op to dst and returns the extended slice, which does not alias op.
+// AppendOperation appends the binary form in which op is forwarded to another node, and returns the extended slice,
+// which does not alias op. Options from later feature levels are optional prefix bytes, whose values are not database
+// numbers. The others are flags in the high bits of the database byte.
 func AppendOperation(dst []byte, op *Operation) []byte {
-	if op.Untraced {
-		dst = append(dst, untraced)
+	if op.NoTouch {
+		dst = append(dst, noTouchMark)
 	}
 	if op.Dated {
 		dst = append(dst, dated)
@@ -57,9 +59,9 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	}
 	at := len(dst)
 	dst = append(dst, op.DB)
-	if op.Once != nil {
-		dst[at] |= onceMark
-		dst = appendOnce(dst, op.Once)
+	if op.Idempotent != nil {
+		dst[at] |= requestIDMark
+		dst = appendRequestID(dst, op.Idempotent)
 	}
 	if op.Internal {
 		dst[at] |= internalMark
@@ -75,23 +77,24 @@ func AppendOperation(dst []byte, op *Operation) []byte {
 	return dst
 }
 
-// DecodeOperation decodes one operation from the start of data and returns the bytes after it. The operation aliases
-// data. Errors wrap [ErrMalformed]. If one also wraps [ErrInvalidOperation], rest is valid, and op has its arguments
-// but perhaps no Spec.
+// DecodeOperation decodes and validates one forwarded operation from the start of data, and returns the bytes after it.
+// The operation aliases data. Errors wrap [ErrMalformed]. An error also wraps [ErrInvalidOperation] if the encoding is
+// intact but this program cannot execute the command. Then rest is valid, so that the caller can reject the request
+// without closing the connection, and op has its arguments but perhaps no Spec.
 func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
-	leavesNoTraces, data := takeMark(data, untraced)
+	isNoTouch, data := takeMark(data, noTouchMark)
 	isDated, data := takeMark(data, dated)
 	reports, data := takeMark(data, reportsReads)
 	usesAnySlot, data := takeMark(data, anySlot)
 	if len(data) < 2 || data[0]&^allMarks > slot.Indexes {
 		return op, nil, Malformed("operation of %d bytes", len(data))
 	}
-	var once *Once
+	var idempotent *Idempotent
 	var rules []byte
 	database, marks := data[0]&^allMarks, data[0]
 	data = data[1:]
-	if marks&onceMark != 0 {
-		if once, data, err = takeOnce(data); err != nil {
+	if marks&requestIDMark != 0 {
+		if idempotent, data, err = takeRequestID(data); err != nil {
 			return op, nil, err
 		}
 	}
@@ -112,8 +115,8 @@ func DecodeOperation(data []byte) (op Operation, rest []byte, err error) {
 		}
 	}
 	op, refusal := newOperation(args)
-	op.DB, op.Once, op.ScriptRules, op.Internal = database, once, rules, marks&internalMark != 0
-	op.Untraced, op.Dated, op.ReportsReads, op.AnySlot = leavesNoTraces, isDated, reports, usesAnySlot
+	op.DB, op.Idempotent, op.ScriptRules, op.Internal = database, idempotent, rules, marks&internalMark != 0
+	op.NoTouch, op.Dated, op.ReportsReads, op.AnySlot = isNoTouch, isDated, reports, usesAnySlot
 	if refusal != nil {
 		op.Args, err = args, Malformed("command %s: %v", syntax.Printable(args[0]), refusal)
 	} else {
@@ -133,8 +136,8 @@ func takeMark(data []byte, mark byte) (found bool, rest []byte) {
 	return false, data
 }
 
-// Check returns an error if an operation from another node has a key that is too long, or a request id that is invalid
-// or not allowed for this command. Errors wrap [ErrMalformed].
+// Check returns an error if an operation from another node has a key that is too long, is a write with the read option
+// [Operation.Dated], or has a request id that is invalid or not allowed for this command. Errors wrap [ErrMalformed].
 func (op *Operation) Check() error {
 	for i := range op.NumKeys() {
 		if key := op.Key(i); len(key) > katakv.MaxKeyBytes {
@@ -144,7 +147,7 @@ func (op *Operation) Check() error {
 	if op.Dated && op.Writes() {
 		return Malformed("dated write")
 	}
-	return checkOnce(op)
+	return checkRequestID(op)
 }
 
 // AppendBytes appends the length of b, then b.

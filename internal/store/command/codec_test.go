@@ -19,25 +19,25 @@ import (
 	"github.com/katakv/katakv/internal/testbed/commandtest"
 )
 
-// withOnce returns the operation with a request id.
-func withOnce(op command.Operation, id string, retention time.Duration) command.Operation {
-	op.Once = &command.Once{ID: []byte(id), Retention: retention}
+// withRequestID returns the operation with a request id.
+func withRequestID(op command.Operation, id string, retention time.Duration) command.Operation {
+	op.Idempotent = &command.Idempotent{ID: []byte(id), Retention: retention}
 	return op
 }
 
 // operations has those that nodes send each other beside clients' commands, and the extremes.
 func operations() []command.Operation {
-	all := withoutParts()
-	for _, p := range commandtest.Parts() {
+	all := withoutPrepares()
+	for _, p := range commandtest.Participants() {
 		all = append(all, p.Operation())
 	}
 	return append(all, txn.StepOf(txn.ID{Node: 1, Number: 2}, 3, txn.StepAsk))
 }
 
-func withoutParts() []command.Operation {
+func withoutPrepares() []command.Operation {
 	scan := internode.Scan{Slot: katakv.SlotCount - 1, Prefix: []byte("prefix"), Start: []byte{}}
 	inDatabase := command.New("get", []byte("k"))
-	inDatabase.DB, inDatabase.Untraced = 15, true
+	inDatabase.DB, inDatabase.NoTouch = 15, true
 	return []command.Operation{
 		command.New("get", commandtest.List("k")...),
 		command.New("mget", commandtest.List("a", "", "a")...),
@@ -56,8 +56,8 @@ func withoutParts() []command.Operation {
 		internode.AwaitShardStatus(7, 8),
 		internode.AskAudit(7),
 		internode.AskAuditReport(7),
-		withOnce(command.New("incr", []byte("n")), "a", time.Minute),
-		withOnce(command.New("mset", commandtest.List("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
+		withRequestID(command.New("incr", []byte("n")), "a", time.Minute),
+		withRequestID(command.New("mset", commandtest.List("k", "v", "l", "w")...), strings.Repeat("\x00", katakv.MaxRequestIDBytes), katakv.MaxRequestRetention),
 	}
 }
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/command/kata"
 	"github.com/katakv/katakv/internal/store/command/scripting"
 	"github.com/katakv/katakv/internal/testbed/commandtest"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // rows returns all commands and subcommands that shards execute.
@@ -181,7 +181,7 @@ func TestCommandsKeepTheContract(t *testing.T) {
 			wrote[spec] = wrote[spec] || s.Written > 0
 			answered[spec] = answered[spec] || reply.Kind != command.ReplyError
 			if spec.Join != command.JoinNone {
-				checkParts(t, before, s, &op, &reply)
+				checkFragments(t, before, s, &op, &reply)
 			}
 		}
 	}
@@ -209,16 +209,16 @@ func TestCommandsBearRefusals(t *testing.T) {
 	}
 }
 
-// checkParts checks that an operation on each key alone does what the whole one did, as when each lies in a shard of its own.
-func checkParts(t *testing.T, before, after *commandtest.Store, op *command.Operation, whole *command.Reply) {
+// checkFragments checks that an operation on each key alone does what the whole one did, as when each lies in a shard of its own.
+func checkFragments(t *testing.T, before, after *commandtest.Store, op *command.Operation, whole *command.Reply) {
 	t.Helper()
 	if whole.Kind == command.ReplyError {
 		return
 	}
 	joined := command.Reply{Kind: whole.Kind}
 	for i := range op.NumKeys() {
-		part := op.Part([]int{i})
-		reply := before.Run(&part)
+		fragment := op.Fragment([]int{i})
+		reply := before.Run(&fragment)
 		switch op.Spec.Join {
 		case command.JoinSum:
 			joined.Int += reply.Int
@@ -227,10 +227,10 @@ func checkParts(t *testing.T, before, after *commandtest.Store, op *command.Oper
 		}
 	}
 	if !reflect.DeepEqual(&joined, whole) {
-		t.Fatalf("%q: the parts answer %s, the whole %s", op.Args, commandtest.Show(&joined), commandtest.Show(whole))
+		t.Fatalf("%q: the fragments answer %s, the whole %s", op.Args, commandtest.Show(&joined), commandtest.Show(whole))
 	}
 	if !maps.EqualFunc(before.Records, after.Records, func(a, b kata.Record) bool { return slices.Equal(a.Value, b.Value) }) {
-		t.Fatalf("%q: the parts leave %v, the whole %v", op.Args, before.Records, after.Records)
+		t.Fatalf("%q: the fragments leave %v, the whole %v", op.Args, before.Records, after.Records)
 	}
 }
 

@@ -19,7 +19,7 @@ func DefaultLimits() Limits {
 }
 
 // Check returns CodeTooLarge if a key or another argument of op exceeds its limit. It is called before anything is
-// applied.
+// applied. An argument that encodes a value, such as the payload of RESTORE, may be longer by [Spec.ValueOverhead].
 func (l Limits) Check(op *Operation) *katakv.Error {
 	s := op.Spec
 	keys := s.keyPositions(op.Args)
@@ -53,7 +53,7 @@ func ValueTooLarge(size, limit int) *katakv.Error {
 }
 
 // ValueLimitAdvice tells a user how to store a value of size bytes that exceeds the cluster's limit. It suggests a
-// power of two, which leaves room for similar values.
+// power of two, which leaves headroom for similar values.
 func ValueLimitAdvice(size int) string {
 	if size > katakv.MaxValueBytes {
 		return fmt.Sprintf("the limit is at most %dMiB, so split the value over several keys", katakv.MaxValueBytes>>20)

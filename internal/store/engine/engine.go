@@ -22,7 +22,7 @@ type Reader interface {
 	ScanDown(span Span, visit func(key, value []byte) bool) error
 }
 
-// Keeper is a Reader that keeps data which callers derive from its records, as long as it has room. The key of such
+// Keeper is a Reader that keeps data which callers derive from its records, as long as it has capacity. The key of such
 // data is that of the first record, with DerivedBit set in its first byte. An ingestion drops the data of its spans;
 // after other changes the caller must notice that the data is out of date.
 type Keeper interface {
@@ -48,8 +48,9 @@ func (s Span) Contains(key []byte) bool {
 // Partitions is the number of partitions.
 const Partitions = 1 << 16
 
-// Partition returns the first two bytes of a key as a number: the kind of the record and the upper half of its slot.
-// Partitions are in key order.
+// Partition returns the first two bytes of a key as a number: the kind of the record and the high byte of its hash
+// slot. Memtables keep one small B-tree for each partition. Shorter keys are padded with zeros, so that partitions
+// are in key order.
 func Partition(key []byte) int {
 	switch len(key) {
 	case 0:
@@ -64,11 +65,11 @@ func Partition(key []byte) int {
 // copy what they are given.
 type Batch interface {
 	Set(key, value []byte)
-	// SetDeferred is Set without a copy: it returns room for a key and a value inside the batch, which the
-	// caller fills before its next use of the batch and does not keep.
+	// SetDeferred is Set without a copy: it returns buffers for a key and a value inside the batch, which the caller
+	// fills before its next use of the batch and does not keep.
 	SetDeferred(keyBytes, valueBytes int) (key, value []byte)
 	// SetShared is Set without a copy: record is a key and its value in a row, and remains with the engine. The caller
-	// may write behind it, to set a longer value later, but must not change it. Bytes does not count the value.
+	// may append to it, to set a longer value later, but must not change it. Bytes does not count the value.
 	SetShared(record []byte, keyBytes int)
 	// ExpectReads says that the key that was set last will soon be read with GetShared.
 	ExpectReads()
@@ -141,7 +142,7 @@ type Metrics struct {
 	ValueCacheBytes        int64
 	CacheHits, CacheMisses uint64
 	TableMapBytes          int64 // of the filters and indexes that are kept beside the cache of blocks
-	DirectReads            int64 // of blocks, past the kernel's page cache
+	DirectReads            int64 // of blocks, bypassing the kernel's page cache
 	Flushes                int64
 	Compactions            int64
 	WriteStalls            int64

@@ -14,20 +14,24 @@ var errDatabaseFull = &katakv.Error{
 	Code: katakv.CodeFull, Message: "command not allowed when used memory > 'maxmemory'.",
 }
 
-// mayExecute returns the reason why a command is refused whatever its keys hold, or nil.
+// mayExecute is the admission check before a command runs. It returns an error if the shard accepts no writes, the disk
+// is nearly full, the command would change a CDC stream, or the database is over its size limit. Otherwise it returns
+// nil.
 func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	e := t.writer
 	if e == nil {
 		return nil
 	}
 	if t.sandbox != nil {
+		// A sandbox does not know the state of the shards. They repeat these checks when the results are committed.
 		t.sandbox.Demands.add(op)
 	}
-	if e.WriteRefusal != nil && e.draft.trial == nil && op.DeclaresWrites() {
+	// pending.trial is set while a committed cross-shard transaction is applied, which must not be refused any more.
+	if e.WriteRefusal != nil && e.pending.trial == nil && op.DeclaresWrites() {
 		t.refuse(e.WriteRefusal) // also the transaction or script that contains the command
 		return e.WriteRefusal
 	}
-	if e.Shortage != nil && e.draft.trial == nil {
+	if e.Shortage != nil && e.pending.trial == nil {
 		if err := t.mayUseReserve(op); err != nil {
 			t.refuse(err)
 			return err
@@ -44,14 +48,14 @@ func (t *tx) mayExecute(op *command.Operation) *katakv.Error {
 	return nil
 }
 
-// databaseFull reports whether the current command sees its database as full. The commands of a part do not: they were
-// checked before its trial, and must do the same when it is applied.
+// databaseFull reports whether the current command sees its database as full. A transaction participant's commands
+// never do: the limit was checked before their trial, and they must have the same results when they are applied.
 func (t *tx) databaseFull() bool {
 	if t.sandbox != nil {
 		return t.sandbox.limits.Full
 	}
-	l := t.writer.limited
-	return l != nil && !t.locks.inPart && (l.full(t.database) || l.counts(t.database) && t.writer.sharedLimitFull())
+	e, l := t.writer, t.writer.limited
+	return l != nil && !t.locks.inParticipant && (l.full(t.database) || l.counts(t.database) && e.sharedLimitFull())
 }
 
 // full reports whether a database is over its limit and nothing can be evicted from it. The answer does not change
@@ -72,7 +76,7 @@ func FeedDatabase(m *placement.Map) uint8 {
 
 // FeedStreams returns the streams that the cluster fills with changes.
 func FeedStreams(m *placement.Map) []cdc.FeedStream {
-	if m.FeatureLevel < feature.Level9 {
+	if m.FeatureLevel < feature.ChangeLog {
 		return nil
 	}
 	// The node that was asked for the setting has checked it. A later release may have allowed more.
@@ -81,15 +85,15 @@ func FeedStreams(m *placement.Map) []cdc.FeedStream {
 }
 
 // An entry is at most katakv.MaxEntryBytes long, or no follower could receive it. Commands may change much more than
-// their own size: COPY a large value, or a script one byte in each part of a long string. So a command whose changes do
-// not fit behind those of others is rolled back, and executed in a later entry. If they would not fit into any entry,
-// it is refused.
+// their own size: COPY a large value, or a script one byte in each chunk of a long string. So a command whose changes
+// do not fit after those of others is rolled back, and executed in a later entry. If they would not fit into any
+// entry, it is refused.
 
 const (
 	// maxChangeBytes limits what the commands of an entry change together. The rest is for the last reply that is
 	// remembered under a request id, and the entry's head.
 	maxChangeBytes = katakv.MaxEntryBytes - 192<<10
-	// smallEntryBytes is the size up to which an entry has room for any command on one string.
+	// smallEntryBytes is the size up to which an entry can still hold any command on one string.
 	smallEntryBytes = 256 << 10
 	// largeEntryBytes is the size from which an entry takes no further command of a pipeline: larger ones would delay
 	// other clients.
@@ -98,15 +102,16 @@ const (
 	maxSweptBytes = katakv.MaxEntryBytes / 2
 )
 
-// mustFit refuses the current command if its changes do not fit into the entry, or on the disk. alone is the error if
-// they would not fit into any other entry either.
+// mustFit refuses the current command if its changes make the pending Raft entry too large, or do not fit on the disk.
+// If the changes would fit into an entry of their own, the refusal is errNoCapacity, and the command is executed again
+// in a later entry. Otherwise the refusal is alone, which the client sees.
 func (t *tx) mustFit(alone *katakv.Error) {
 	t.mustFitReserve()
-	switch size, before := t.writer.draft.bytes, t.writer.before.bytes; {
+	switch size, before := t.writer.pending.bytes, t.writer.before.bytes; {
 	case size <= maxChangeBytes:
 	case size-before > maxChangeBytes:
 		t.refuse(alone)
 	default:
-		t.refuse(errNoRoom)
+		t.refuse(errNoCapacity)
 	}
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/partcache"
+	"github.com/katakv/katakv/internal/store/kv/subkeycache"
 )
 
 const (
-	// maxVisitedParts limits the parts that one command reads. Reading so many takes a second on Pebble, during which
-	// other commands may have to wait.
-	maxVisitedParts = 1 << 20
-	// maxBriefParts is how much of collections is read while other commands wait: about a millisecond's worth. A part
-	// counts once, and once more for each briefPartBytes.
-	maxBriefParts, briefPartBytes = 4096, 512
-	// visitedAtOnce is how many parts are read before the command checks again whether its reply is still wanted.
+	// maxVisitedSubkeys limits the subkeys that one command reads. Reading so many takes a second on Pebble, during
+	// which other commands may have to wait.
+	maxVisitedSubkeys = 1 << 20
+	// maxBriefSubkeys is how much of collections is read while other commands wait: about a millisecond's worth. A
+	// subkey counts once, and once more for each briefSubkeyBytes.
+	maxBriefSubkeys, briefSubkeyBytes = 4096, 512
+	// visitedAtOnce is how many subkeys are read before the command checks again whether its reply is still wanted.
 	visitedAtOnce = 1024
 )
 
@@ -33,9 +33,9 @@ var (
 		Code:    katakv.CodeNotLeader,
 		Message: "the read is too large for the fast path: retry it",
 	}
-	errChanged   = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
-	errManyParts = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
-		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedParts)}
+	errChanged     = &katakv.Error{Code: katakv.CodeNotLeader, Message: "the shard changed during the read: retry it"}
+	errManySubkeys = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
+		"the command reads more than %d elements: nothing was changed; read a smaller range", maxVisitedSubkeys)}
 	errLargeChange = &katakv.Error{Code: katakv.CodeTooLarge, Message: fmt.Sprintf(
 		"the command changes more than %d MiB: nothing was changed; modify fewer elements per command",
 		maxChangeBytes>>20)}
@@ -49,19 +49,20 @@ type elements struct {
 	key  []byte
 	kind byte
 	slot katakv.Slot
-	// record caches the record of the key, with the parts that were written since it was read. It is up to date if
-	// changes equals tx.changes, or while changing is set: then the command has written parts, and will call Set.
+	// record caches the record of the key, with the subkeys that were written since it was read. It is up to date if
+	// changes equals tx.changes, or while changing is set: then the command has written subkeys, and will call Set.
 	record   layout.Record
 	changes  int
 	changing bool
-	// looking is set if the elements are read only to see whether they have expired. Damage is then only recorded in
-	// damaged: the next command that uses them reports it.
+	// looking is set if the elements are read only to see whether they have expired. Corruption then only sets damaged
+	// and refuses nothing: the next command that uses the elements reports it.
 	looking, damaged bool
 	// journal has the edits since the last Set; nil: nobody records them.
 	journal *collection.Journal
 }
 
-// Collection implements [command.Tx].
+// Collection implements [command.Tx]. It opens the collection under a key, which is empty if the key is absent. It
+// starts a savepoint, because a command can exceed a read limit after it has written elements.
 func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	t.allowRollback()
 	t.opened = true
@@ -70,7 +71,9 @@ func (t *tx) Collection(key []byte, of command.Type) collection.Store {
 	return c
 }
 
-// load returns the key's record, which it reads unless the cached one is up to date.
+// load returns the record of the collection's key, or an empty record if the key is absent. It reads the record again
+// only if some key was written since the last call. It keeps the cached record during a change, when that is newer than
+// the stored one. A key of another type refuses the command.
 func (c *elements) load() *layout.Record {
 	if c.changing || c.changes == c.tx.changes {
 		return &c.record
@@ -84,6 +87,7 @@ func (c *elements) load() *layout.Record {
 		c.tx.refuse(errWrongType)
 		return &c.record
 	}
+	// A borrowed head belongs to a write of the pending entry, so the command gets a copy.
 	if c.record = f.record; f.borrowed {
 		c.record.Payload = append([]byte{}, f.record.Payload...)
 	}
@@ -107,7 +111,8 @@ func (c *elements) Head() []byte {
 	return nil
 }
 
-// Expired implements [collection.Store].
+// Expired implements [collection.Store]. It reports whether the shard's time has reached the expiry time of a hash
+// field. A sandbox also notifies its host, because the command's result now depends on the time.
 func (c *elements) Expired(at int64) bool {
 	expired := c.tx.clock.reached(at)
 	if s := c.tx.sandbox; s != nil {
@@ -116,28 +121,31 @@ func (c *elements) Expired(at int64) bool {
 	return expired
 }
 
-// Damaged implements [collection.Store]. A command that was refused finds nothing any more, which is no damage.
+// Damaged implements [collection.Store]. It refuses the command because stored data is corrupt. A command that is
+// refused already sees all subkeys as absent, so its reports are ignored.
 func (c *elements) Damaged(what string) {
 	if c.damaged = true; !c.looking && c.tx.refusal == nil {
 		c.tx.refuseDamaged(c.key, fmt.Errorf("%v: %s", command.Type(c.kind), what))
 	}
 }
 
-// Part implements [collection.Store].
-func (c *elements) Part(name []byte) (value []byte, found bool) {
+// Subkey implements [collection.Store]. It returns the value of one subkey from the first source that knows it: the
+// pending entry, the leader's subkey cache, the proposed entries, or the engine. The read counts toward the command's
+// limits.
+func (c *elements) Subkey(name []byte) (value []byte, found bool) {
 	t, r := c.tx, c.load()
 	if r.Written == 0 || t.refusal != nil {
 		return nil, false
 	}
-	t.key = append(layout.AppendPartPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
-	p, ok := t.view.drafted(t.key)
+	t.key = append(layout.AppendSubkeyPrefix(t.key[:0], t.database, c.slot, r.Creation), name...)
+	p, ok := t.view.pendingWrite(t.key)
 	switch {
 	case ok:
 		value, found = append([]byte{}, p.value...), p.present
-	case t.writer != nil && r.Creation.Index() == t.writer.draft.index: // nobody else has parts of a new collection
+	case t.writer != nil && r.Creation.Index() == t.writer.pending.index: // a new collection has only pending subkeys
 	default:
 		if value, found, ok = c.cache().Get(r.ValueID(t.database, c.slot), name); !ok {
-			value, found = t.view.readBeforeDraft(t.key, t.view.partGetter())
+			value, found = t.view.readBeforePending(t.key, t.view.subkeyGetter())
 		}
 	}
 	if !t.meter.mayReadMore(len(value)) {
@@ -146,7 +154,9 @@ func (c *elements) Part(name []byte) (value []byte, found bool) {
 	return value, found
 }
 
-// Set implements [collection.Store].
+// Set implements [collection.Store]. It ends a change of the collection: it writes the key's record with the new
+// element count, head and revision, and keeps the TTL. Size 0 with a nil head deletes the key, its subkeys and its
+// expiry marker.
 func (c *elements) Set(size int, head []byte) {
 	t := c.tx
 	r := *c.load()
@@ -161,37 +171,39 @@ func (c *elements) Set(size int, head []byte) {
 	if size > 0 || head != nil {
 		t.addNewEvent(c.key)
 	}
-	absent, beside, expireAt := !old.stored, old.record.MayHaveParts(), old.record.ExpireAt
+	absent, hadSubkeys, expireAt := !old.stored, old.record.MayHaveSubkeys(), old.record.ExpireAt
 	t.last, c.changing, c.changes = found{}, false, t.changes
 	if size == 0 && head == nil {
 		if c.record = (layout.Record{}); absent && r.Written == 0 {
 			return
 		}
-		t.writer.deleteParts(c.slot, &r)
-		t.writer.records.forgetExpiry(t.database, c.key, expireAt)
-		t.writer.draft.deleteRecord(t.database, c.key)
+		t.writer.deleteSubkeys(c.slot, &r)
+		t.writer.records.deleteExpiryMarker(t.database, c.key, expireAt)
+		t.writer.pending.deleteRecord(t.database, c.key)
 		return
 	}
 	if r.Creation == 0 {
 		r.Creation = t.creation()
 	}
 	r.Kind, r.Revision, r.ExpireAt, r.Size, r.Payload = c.kind, t.writer.revision(), expireAt, size, head
-	if !t.needs(&r) {
+	if !t.requireLevel(&r) {
 		return
 	}
-	t.writer.draft.setRecord(t.database, c.key, r)
-	if expireAt != 0 && beside != r.MayHaveParts() {
-		t.writer.records.expires(t.database, c.key, &r)
+	t.writer.pending.setRecord(t.database, c.key, r)
+	// The expiry marker tells the expiry sweep whether it must also delete subkeys, so it has to be kept current.
+	if expireAt != 0 && hadSubkeys != r.MayHaveSubkeys() {
+		t.writer.records.putExpiryMarker(t.database, c.key, &r)
 	}
 	if layout.NextFieldExpiry(&old.record) != layout.NextFieldExpiry(&r) {
-		t.writer.records.noteFields(t.database, c.key, &r)
+		t.writer.records.putFieldsMarker(t.database, c.key, &r)
 	}
 	t.writer.annotateEdits(t.database, c.key, &r, c.journal)
 	c.record = r
 }
 
-// SetPart implements [collection.Store].
-func (c *elements) SetPart(name, value []byte) {
+// SetSubkey implements [collection.Store]. It adds the write of one subkey to the pending entry. The first subkey of a
+// new collection allocates the creation revision, which is part of the engine keys of all its subkeys.
+func (c *elements) SetSubkey(name, value []byte) {
 	t, r := c.tx, c.load()
 	if r.Creation == 0 && t.refusal == nil {
 		r.Creation = t.creation()
@@ -199,60 +211,65 @@ func (c *elements) SetPart(name, value []byte) {
 	if t.refusal != nil {
 		return
 	}
-	if l := t.writer.limited; l != nil && r.Written == layout.ManyParts-1 && r.IsCollection() {
-		l.noteFew(r.ValueID(t.database, c.slot)) // in case this entry also deletes it
+	// This write makes the collection large, but size accounting has no total for it yet. It must know that in case
+	// this entry also deletes the collection.
+	if l := t.writer.limited; l != nil && r.Written == layout.ManySubkeys-1 && r.IsCollection() {
+		l.markSmall(r.ValueID(t.database, c.slot))
 	}
-	c.changing, r.Written = true, min(r.Written+1, layout.ManyParts)
+	// Written saturates at ManySubkeys, from which on the subkeys are deleted as one range.
+	c.changing, r.Written = true, min(r.Written+1, layout.ManySubkeys)
 	t.writer.records.addsExtraKeys(c.slot)
 	t.meter.step()
-	t.writer.draft.set(c.draftKey(name), value)
+	t.writer.pending.set(c.engineKey(name), value)
 }
 
-// DeletePart implements [collection.Store].
-func (c *elements) DeletePart(name []byte) {
+// DeleteSubkey implements [collection.Store].
+func (c *elements) DeleteSubkey(name []byte) {
 	if r := c.load(); r.Written == 0 || c.tx.refusal != nil {
 		return
 	}
 	c.changing = true
 	c.tx.meter.step()
-	c.tx.writer.draft.delete(c.draftKey(name))
+	c.tx.writer.pending.delete(c.engineKey(name))
 }
 
-// DeleteParts implements [collection.Store].
-func (c *elements) DeleteParts(from, to []byte) {
+// DeleteSubkeys implements [collection.Store]. It deletes the subkeys with names in [from, to). A large collection gets
+// one range deletion. In a small one the subkeys are deleted one by one, which is cheaper in Pebble.
+func (c *elements) DeleteSubkeys(from, to []byte) {
 	r := c.load()
 	if r.Written == 0 || c.tx.refusal != nil || bytes.Compare(from, to) >= 0 {
 		return
 	}
-	if r.Written == layout.ManyParts {
+	if r.Written == layout.ManySubkeys {
 		c.changing = true
-		c.tx.writer.draft.deleteRange(c.draftKey(from), c.draftKey(to))
+		c.tx.writer.pending.deleteRange(c.engineKey(from), c.engineKey(to))
 		return
 	}
+	// The names are collected first, because a scan's visitor must not write to the collection.
 	var names [][]byte
 	c.Names(from, to, func(name []byte) bool {
 		names = append(names, bytes.Clone(name))
 		return true
 	})
 	for _, name := range names {
-		c.DeletePart(name)
+		c.DeleteSubkey(name)
 	}
 }
 
-// ClearParts implements [collection.Store]. Further parts get another creation revision, like those of a new value.
-func (c *elements) ClearParts() {
+// ClearSubkeys implements [collection.Store]. Further subkeys get another creation revision, like those of a new value.
+func (c *elements) ClearSubkeys() {
 	if r := c.load(); c.tx.refusal == nil {
-		c.tx.writer.deleteParts(c.slot, r)
+		c.tx.writer.deleteSubkeys(c.slot, r)
 		c.changing, r.Creation, r.Written = true, 0, 0
 	}
 }
 
-// draftKey returns the engine key of a part. It is valid until the entry is made.
-func (c *elements) draftKey(name []byte) []byte {
-	return c.tx.writer.draft.partKey(c.tx.database, c.slot, c.record.Creation, name)
+// engineKey returns the engine key of a subkey. It is valid until the pending entry is cleared.
+func (c *elements) engineKey(name []byte) []byte {
+	return c.tx.writer.pending.subkeyKey(c.tx.database, c.slot, c.record.Creation, name)
 }
 
-// creation returns a revision for a new collection or long string, which no other one has: the keys of its parts
+// creation returns a revision for a new collection or long string, which no other one has: the keys of its subkeys
 // contain it. If the entry has none left, the command is refused.
 func (t *tx) creation() katakv.Revision {
 	t.writer.records.mayCreate()
@@ -275,7 +292,8 @@ func (c *elements) Descend(from, to []byte, visit func(name, value []byte) bool)
 	c.walk(from, to, true, c.counted(visit))
 }
 
-// Last implements [collection.Store].
+// Last implements [collection.Store]. It returns the last subkey with a name in [from, to), from the leader's subkey
+// cache if possible, and otherwise by a descending scan.
 func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
 	if r := c.load(); c.mayScan(r) {
 		if name, value, found = c.cache().Last(r.ValueID(c.tx.database, c.slot), from, to); found {
@@ -285,13 +303,14 @@ func (c *elements) Last(from, to []byte) (name, value []byte, found bool) {
 	return collection.LastByDescend(c, from, to)
 }
 
-// mayScan must be called before the parts of a record are scanned. It returns false if there is nothing to visit.
+// mayScan must be called before the subkeys of a record are scanned. It returns false if there is nothing to visit.
 func (c *elements) mayScan(r *layout.Record) bool {
 	if r.Written == 0 || c.tx.refusal != nil {
 		return false
 	}
-	// After any look-up the draft merges the writes of each part, so an entry has each node of a tree only once.
-	c.tx.view.drafted([]byte{layout.PrefixPart})
+	// This look-up starts the index of pending subkeys. From then on a write replaces the earlier one of the same
+	// subkey, so the entry holds each tree node only once.
+	c.tx.view.pendingWrite([]byte{layout.PrefixSubkey})
 	return true
 }
 
@@ -302,27 +321,31 @@ func (c *elements) counted(visit func(name, value []byte) bool) func(name, value
 	}
 }
 
-// walk visits the parts between two names, including writes that are not applied yet.
+// walk visits the subkeys with names in [from, to), in descending order if down is set. It includes writes that are not
+// applied yet, and reads through the leader's subkey cache where there is one.
 func (c *elements) walk(from, to []byte, down bool, visit func(name, value []byte) bool) {
 	t, r := c.tx, c.load()
 	if !c.mayScan(r) {
 		return
 	}
-	// A list bounds its scans of elements by its ends. Beyond them lie deleted ones, which the engine skips slowly.
-	scan := partcache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
+	// Tight keeps the cache from reading beyond the range. A list bounds its scans of elements by its two ends, and
+	// beyond those lie the tombstones of popped elements, which the engine skips slowly.
+	scan := subkeycache.Range{From: from, To: to, Down: down, Tight: r.ValueType() == command.TypeList && len(from) > 1}
 	t.fail(c.cache().Scan(r.ValueID(t.database, c.slot), scan, c.scanView, visit), "read a collection")
 }
 
-// cache returns the evaluator's cache for the types whose writes scan short parts, and nil otherwise.
-func (c *elements) cache() *partcache.Cache {
+// cache returns the evaluator's cache for the types whose writes scan short subkeys, and nil otherwise.
+func (c *elements) cache() *subkeycache.Cache {
 	if c.tx.writer == nil || c.kind == layout.KindHash || command.Type(c.kind) == command.TypeStream {
 		return nil
 	}
-	return c.tx.writer.draft.cache
+	return c.tx.writer.pending.cache
 }
 
-// scanView is a [partcache.Source].
-func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
+// scanView is the [subkeycache.Source] that serves misses of the subkey cache. It scans a range of the collection's
+// subkeys in the engine, merged with the writes that are not applied yet, and passes their names without the key
+// prefix.
+func (c *elements) scanView(r subkeycache.Range, visit subkeycache.Visitor) error {
 	span, prefixBytes := c.spanOf(r.From, r.To)
 	if string(span.Start) >= string(span.End) {
 		return nil
@@ -331,15 +354,16 @@ func (c *elements) scanView(r partcache.Range, visit partcache.Visitor) error {
 	return c.tx.view.merge(span, r.Down, c.record.Creation.Index(), take)
 }
 
-// spanOf returns the span of the engine's keys of the parts between two names, and how many bytes of these keys precede
-// the names.
+// spanOf returns the span of engine keys for the subkeys with names in [from, to), and the length of the prefix that
+// precedes the name in each key. A nil to means no upper bound: the span then ends at the prefix of the next creation
+// revision.
 func (c *elements) spanOf(from, to []byte) (span engine.Span, prefixBytes int) {
-	prefix := layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation)
+	prefix := layout.AppendSubkeyPrefix(nil, c.tx.database, c.slot, c.record.Creation)
 	span = engine.Span{
 		Start: append(prefix[:len(prefix):len(prefix)], from...), End: append(prefix[:len(prefix):len(prefix)], to...),
 	}
 	if to == nil {
-		span.End = layout.AppendPartPrefix(nil, c.tx.database, c.slot, c.record.Creation+1)
+		span.End = layout.AppendSubkeyPrefix(nil, c.tx.database, c.slot, c.record.Creation+1)
 	}
 	return span, len(prefix)
 }

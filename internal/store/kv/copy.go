@@ -12,15 +12,16 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// maxInlineCopyBytes limits the parts that one log entry copies to another slot. Evaluating and applying that much
+// maxInlineCopyBytes limits the subkeys that one log entry copies to another slot. Evaluating and applying that much
 // delays a shard's other commands for some tens of milliseconds. A larger collection is staged by a workspace.
 const maxInlineCopyBytes = 2 << 20
 
 // Copy implements [command.Tx].
 func (t *tx) Copy(from, to []byte) { t.Transfer(from, t.database, to, false) }
 
-// Move implements [command.Tx]. Within a slot, parts stay where they are: their engine keys do not contain the client's
-// key.
+// Move implements [command.Tx]. It renames a key. Within a slot only the record moves: the engine keys of subkeys do
+// not contain the client's key, so the cost does not depend on the size of the value. Between slots the value is
+// copied.
 func (t *tx) Move(from, to []byte) {
 	if slot.In(t.database, from) != slot.In(t.database, to) {
 		t.Transfer(from, t.database, to, true)
@@ -39,7 +40,8 @@ func (t *tx) InDatabase(database uint8, do func()) {
 	do()
 }
 
-// Transfer implements [command.Tx].
+// Transfer implements [command.Tx]. It copies the value and TTL of the key from to the key to in the given database,
+// and replaces any value there. With move it also deletes the source.
 func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	t.allowRollback()
 	r := t.lookup(from).record
@@ -49,6 +51,7 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 		value = t.readLong(from, source.Slot, &r, 0, r.Size)
 	}
 	if move {
+		// If the source may not be written, this refuses the command before anything is copied.
 		t.mayWrite(from)
 	}
 	previous := t.useDatabase(database)
@@ -65,9 +68,12 @@ func (t *tx) Transfer(from []byte, database uint8, to []byte, move bool) {
 	}
 }
 
-// copyCollection copies a collection with all its parts. It is refused if there are more parts than a command may read.
+// copyCollection copies a collection, whose record is r, with all its subkeys to the key to. The command is refused if
+// there are more subkeys than it may read. A copy to another slot that exceeds maxInlineCopyBytes is left to the
+// cross-shard executor. That builds the copy under a temporary staging key and runs the command again, which then only
+// renames the staging key.
 func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, move bool) {
-	if t.refusal != nil || !t.needs(&r) {
+	if t.refusal != nil || !t.requireLevel(&r) {
 		return
 	}
 	t.addNewEvent(to)
@@ -81,23 +87,26 @@ func (t *tx) copyCollection(source layout.ValueID, r layout.Record, to []byte, m
 	}
 	t.clear(to, t.lookupEvenDamaged(to))
 	t.last = found{}
-	s, beside := slot.In(t.database, to), r.MayHaveParts()
+	s, hasSubkeys := slot.In(t.database, to), r.MayHaveSubkeys()
 	r.Creation, r.Revision, r.Written = t.creation(), t.writer.revision(), 0
 	bounded := stageable || t.Reach() == command.OwnShard && s != source.Slot
 	switch {
-	case !beside || t.copyParts(source, s, &r, bounded):
+	case !hasSubkeys || t.copySubkeys(source, s, &r, bounded):
 		t.writer.records.put(t.database, to, r)
 	case stageable:
 		t.sandbox.host.Stage(source, t.database, to, move)
 	default:
+		// This error makes the node repeat the command in the cross-shard executor, which can stage the copy.
 		t.refuse(command.ErrLacksSlots)
 	}
 }
 
-// copyParts copies the parts of a collection to that of the record r in a slot. If bounded is set, it gives up and
-// returns false after maxInlineCopyBytes.
-func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
-	if !bounded && !r.DataType().SharesParts && !t.meter.canRead(r.Size) {
+// copySubkeys copies all subkeys of the collection source to the new collection with the record r in slot s, and counts
+// them in r. It returns false only if bounded is set and the copy exceeds maxInlineCopyBytes. If the command is refused
+// for reading too much, the result is still true.
+func (t *tx) copySubkeys(source layout.ValueID, s katakv.Slot, r *layout.Record, bounded bool) bool {
+	// Unless elements are packed, their number shows in advance whether the copy would exceed the read limit.
+	if !bounded && !r.DataType().PacksElements && !t.meter.canRead(r.Size) {
 		return true
 	}
 	span, size := source.Span(), 0
@@ -106,33 +115,37 @@ func (t *tx) copyParts(source layout.ValueID, s katakv.Slot, r *layout.Record, b
 		if size += len(key) + len(value); bounded && size > maxInlineCopyBytes {
 			return false
 		}
-		copied := t.writer.draft.partKey(t.database, s, r.Creation, key[len(span.Start):])
-		t.writer.draft.set(copied, bytes.Clone(value))
-		r.Written = min(r.Written+1, layout.ManyParts)
+		copied := t.writer.pending.subkeyKey(t.database, s, r.Creation, key[len(span.Start):])
+		t.writer.pending.set(copied, bytes.Clone(value))
+		r.Written = min(r.Written+1, layout.ManySubkeys)
 		return t.meter.mayReadMore(len(key) + len(value))
 	}), "copy a collection")
 	return !bounded || size <= maxInlineCopyBytes
 }
 
-// detach deletes the record r of a key, but not its parts. The caller must attach it to a key of the same slot.
+// detach is the first half of a rename: it deletes the record r of a key and its expiry marker, but not its subkeys.
+// The caller must attach the record to a key of the same slot.
 func (t *tx) detach(key []byte, r *layout.Record) {
 	if !t.mayWrite(key) {
 		return
 	}
-	d, s := &t.writer.draft, slot.In(t.database, key)
-	t.writer.records.forgetExpiry(t.database, key, r.ExpireAt)
+	d, s := &t.writer.pending, slot.In(t.database, key)
+	t.writer.records.deleteExpiryMarker(t.database, key, r.ExpireAt)
 	t.last = found{}
 	d.deleteRecord(t.database, key)
-	if r.IsCollection() && r.MayHaveParts() { // tells logical decoding of the rename
-		d.delete(d.partKey(t.database, s, r.Creation, nil))
+	// The next two deletions remove nothing, because no such subkeys exist. They are marks in the Raft entry, by which
+	// logical decoding (CDC, patches) recognizes the rename and its source key.
+	if r.IsCollection() && r.MayHaveSubkeys() {
+		d.delete(d.subkeyKey(t.database, s, r.Creation, nil))
 	}
-	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Level11 || t.sandbox != nil) {
+	if r.Kind != layout.KindString && (t.writer.FeatureLevel >= feature.Annotations || t.sandbox != nil) {
 		name := append(binary.BigEndian.AppendUint64(nil, uint64(r.Creation)), key...)
-		d.delete(d.partKey(t.database, s, layout.RenameMarkCreation, name))
+		d.delete(d.subkeyKey(t.database, s, layout.RenameMarkCreation, name))
 	}
 }
 
-// attach replaces the value of a key with a detached record, and returns the new revision.
+// attach is the second half of a rename: it stores a detached record under a key, in place of any value there, and
+// returns the new revision. The record keeps its creation revision, and with that its subkeys.
 func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	if !t.mayWrite(key) {
 		return 0
@@ -144,25 +157,28 @@ func (t *tx) attach(key []byte, r layout.Record) katakv.Revision {
 	return r.Revision
 }
 
-// adoptStaged renames the staged copy of a collection to the key to. r is the present record of the collection.
+// adoptStaged completes the copy of a large collection in a sandbox. The subkeys were copied beforehand to the
+// temporary key staged, which it renames to the key to. r is the current record of the source. It returns false if the
+// staging key does not exist.
 func (t *tx) adoptStaged(staged []byte, source layout.ValueID, r layout.Record, to []byte) (adopted bool) {
 	f := *t.lookup(staged)
 	if !f.stored {
 		return false
 	}
 	t.detach(staged, &f.record)
-	// The copy was read from the shard, so it lacks what the sandbox has changed in the source.
-	d, prefix, s := &t.writer.draft, source.Span().Start, slot.In(t.database, to)
+	// The staged copy was read from the shard, so it lacks the sandbox's own changes to the source. Repeat them on the
+	// copy.
+	d, prefix, s := &t.writer.pending, source.Span().Start, slot.In(t.database, to)
 	for _, change := range d.list { // the loop does not see what it appends
 		if name, ok := bytes.CutPrefix(change.Key, prefix); ok && len(name) > 0 {
-			change.Key = d.partKey(t.database, s, f.record.Creation, name)
+			change.Key = d.subkeyKey(t.database, s, f.record.Creation, name)
 			if change.Effect == layout.EffectDeleteRange {
-				change.Value = d.partKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
+				change.Value = d.subkeyKey(t.database, s, f.record.Creation, change.Value[len(prefix):])
 			}
 			d.put(change)
 		}
 	}
-	r.Creation, r.Written = f.record.Creation, layout.ManyParts
+	r.Creation, r.Written = f.record.Creation, layout.ManySubkeys
 	t.attach(to, r)
 	return true
 }

@@ -18,58 +18,59 @@ import (
 // leader adds some of these deletions to each entry that it makes, and makes entries for them alone if there are no
 // writes.
 //
-// The engine holds an expiry note for each record that expires. Notes are sorted by time within a place: a slot of
-// database 0, or another database. Writing a note is cheap, but looking into a place costs some 40 microseconds on
-// Pebble. So places take turns. If many keys expire, each place gathers some before its next turn.
+// The engine holds an expiry marker for each record that expires: a key in an index that is sorted by expiry time.
+// There is one such index for each place, which is a slot of database 0, or another database. Writing a marker is
+// cheap, but scanning a place costs some 40 microseconds on Pebble. So the leader visits the places round-robin, and if
+// many keys expire, it lets some accumulate in a place before it returns.
 
 const (
 	// expireSteps limits the work of one entry: about half a millisecond, during which requests wait.
 	expireSteps = 400
 	// placeSteps is the cost of looking into a place, in steps. Deleting a record is one step.
 	placeSteps = 8
-	// expireInterval is the longest time between two portions of deletions. If less than a portion is due, the next one
-	// comes when it should be half full.
+	// expireInterval is the longest time between two batches of deletions. If less than a full batch is due, the next
+	// one comes when it should be half full.
 	expireInterval = 1000 // ms
 	// While there are requests, deletions may wait, so that a million keys that expire at once do not delay them.
-	// Portions then come each expireInterval until the oldest record has been due for expireLag, and then more and more
+	// Batches then come each expireInterval until the oldest record has been due for expireLag, and then more and more
 	// often, up to one each expireRest at expireMaxLag.
 	expireLag, expireMaxLag, expireRest = 30_000, 120_000, 10 // ms
 	// expirePatience is how long due deletions wait for an entry with requests, while there are any: an entry of their
 	// own costs more than all its deletions.
 	expirePatience = 100 // ms
 	// placeRest is the longest time for which a place is left alone once nothing is due there. placeGathers is how many
-	// records should have expired by its next turn: with many slots, looking into one for each key would cost ten times
-	// as much as deleting the key.
+	// records should have expired by its next visit: with many slots, looking into one for each key would cost ten
+	// times as much as deleting the key.
 	placeRest, placeGathers = 15_000, 32 // ms
 
-	// besideNote is the value of an expiry note whose record may have parts, which must be deleted with it.
-	besideNote = 1
+	// subkeysMarker is the value of an expiry marker whose record may have subkeys, which must be deleted with it.
+	subkeysMarker = 1
 
 	never = math.MaxInt64
 )
 
-// expiries is what a leader knows about the expiry notes in the engine, and when it deletes expired records next.
+// expiries is what a leader knows about the expiry markers in the engine, and when it deletes expired records next.
 type expiries struct {
 	// places are the slots of the shard, and then the databases from 1 on.
 	places []place
-	// unseen is the first slot whose notes the leader has not looked for yet, counted from the shard's first one.
+	// unseen is the first slot whose markers the leader has not looked for yet, counted from the shard's first one.
 	unseen int
-	// turn is the position of the next place to look into.
-	turn int
+	// nextPlace is the position of the next place to scan.
+	nextPlace int
 	// next is when the next record expires, or a lower bound for it. rest is until when no entry deletes expired
-	// records, and alone until when no entry is made for that purpose only. last is when the last portion was deleted.
+	// records, and alone until when no entry is made for that purpose only. last is when the last batch was deleted.
 	next, rest, alone, last int64
-	// busy is set if there were requests since the last portion.
+	// busy is set if there were requests since the last batch.
 	busy bool
-	// visited are the new states of the places that the entry being made has looked into. They count once the entry is
+	// visited are the new states of the places that the pending entry has looked into. They count once the entry is
 	// proposed.
 	visited []visited
-	// rebased is the progress after a clock step, and rebasing what it will be once the entry being made is proposed.
+	// rebased is the progress after a clock step, and rebasing what it will be once the pending entry is proposed.
 	rebased, rebasing rebaseProgress
 }
 
-// place is what a leader knows about the notes in one place: none is earlier than first, and there are none if first is
-// zero. The place is left alone until rest.
+// place is what a leader knows about the expiry markers of one slot of database 0, or of one other database. No marker
+// is earlier than first, and there are none if first is zero. The place is not scanned before rest.
 type place struct{ first, rest int64 }
 
 // due returns when to look for expired records in the place.
@@ -85,13 +86,14 @@ type visited struct {
 	place
 }
 
-// expiring is an expiry note: something in the place expires at that time.
+// expiring is an expiry marker: something in the place expires at that time.
 type expiring struct {
 	place int
 	at    int64
 }
 
-// expiryPlace returns the place in which a key's expiry note lies.
+// expiryPlace returns the number of the place, the index of expiry markers, that a key belongs to. Each slot of
+// database 0 has one, and the places of the other databases follow.
 func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	if database == 0 {
 		return int(slot.Of(key) - m.meta.Slots.First)
@@ -99,7 +101,8 @@ func (m *ShardState) expiryPlace(database uint8, key []byte) int {
 	return m.meta.Slots.Len() + int(database) - 1
 }
 
-// expirySpan returns the span of the notes in a place whose time is at least from.
+// expirySpan returns the engine keys of the expiry markers in one place whose time is at least from. Places are
+// numbered with the shard's slots of database 0 first, and then one for each other database.
 func (m *ShardState) expirySpan(place int, from int64) engine.Span {
 	database, s := uint8(0), m.meta.Slots.First+katakv.Slot(place)
 	if beyond := place - m.meta.Slots.Len(); beyond >= 0 {
@@ -119,8 +122,9 @@ func (x *expiries) prepare(m *ShardState) {
 	}
 }
 
-// note records that the engine holds an expiry note.
-func (x *expiries) note(m *ShardState, n expiring) {
+// record registers that the engine holds an expiry marker, so that the expiry sweep visits the marker's slot or
+// database when the time comes.
+func (x *expiries) record(m *ShardState, n expiring) {
 	x.prepare(m)
 	p := &x.places[n.place]
 	if p.first == 0 || n.at < p.first {
@@ -141,9 +145,11 @@ func (e *Evaluator) expiryDue(now int64) bool {
 	return e.shard.meta.Slots != nil && e.expiries.next <= now && e.expiries.rest <= now
 }
 
-// expire adds a portion of deletions of expired records to the entry.
+// expire is the active expiry sweep: it adds a bounded batch of deletions of expired keys to the pending entry, and
+// schedules the next batch. It visits the places (the expiry indexes of slots and databases) round-robin. After a clock
+// step it converts expiry times instead, and on a standby it deletes nothing.
 func (e *Evaluator) expire() {
-	x, now, left := &e.expiries, e.draft.state.Time, expireSteps
+	x, now, left := &e.expiries, e.pending.state.Time, expireSteps
 	x.prepare(e.shard)
 	x.visited = make([]visited, 0, expireSteps/placeSteps)
 	e.tx.begin()
@@ -155,31 +161,36 @@ func (e *Evaluator) expire() {
 		e.hideExpired()
 		return
 	}
+	// A new leader must first find the slots with expiry markers. That gets at most half of the work budget.
 	look := left / 2
 	e.findExpiries(&look)
 	left -= expireSteps/2 - look
 	for range x.places {
-		if p := &x.places[x.turn]; p.due() <= now {
+		if p := &x.places[x.nextPlace]; p.due() <= now {
 			if left <= 0 {
 				break
 			}
-			e.expireIn(x.turn, &left)
+			e.expireIn(x.nextPlace, &left)
 		} else if p.first != 0 && p.first <= now {
 			// The record stays for now, but the time must advance: KEYS and DBSIZE leave out expired keys by it.
-			e.draft.clocked = true
+			e.pending.clocked = true
 		}
-		x.turn = (x.turn + 1) % len(x.places)
+		x.nextPlace = (x.nextPlace + 1) % len(x.places)
 	}
 	x.pause(now, left, x.unseen == e.shard.meta.Slots.Len(), e.publishesExpired())
 }
 
-// pause sets when the next portion may follow one that has left so many steps unused. seen is set once the notes of all
-// slots are known, and subscribed if clients subscribe to events of expired keys.
+// pause schedules the next batch of the expiry sweep. left is the work budget that the last batch has not used. seen is
+// set once the expiry markers of all slots are known, and subscribed if clients subscribe to events of expired keys,
+// which shortens the pause.
 func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
+	// The sweep has caught up. Wait until half a batch should be due, at the rate at which keys have just expired.
 	if left > 0 && seen {
 		x.rest = now + min(max((now-x.last)*expireSteps/2/int64(expireSteps-left+1), expireRest), expireInterval)
 	}
 	x.alone = x.rest
+	// Client requests have priority. The sweep also waits a little longer before it gets a Raft entry of its own,
+	// because it can probably share one with them.
 	if x.busy {
 		x.rest = max(x.rest, now+restWhileBusy(now-x.next))
 		x.alone = max(x.rest, min(x.rest+expirePatience, now+expireInterval))
@@ -191,15 +202,16 @@ func (x *expiries) pause(now int64, left int, seen, subscribed bool) {
 	x.busy = false
 }
 
-// restWhileBusy returns the shortest time between two portions while there are requests, if the oldest record has been
-// due for lag.
+// restWhileBusy returns the shortest pause between two batches of the expiry sweep while there are requests, if the
+// oldest key has been due for lag milliseconds. The pause shrinks linearly as the sweep falls behind.
 func restWhileBusy(lag int64) int64 {
 	behind := min(max(lag-expireLag, 0), expireMaxLag-expireLag)
 	return expireInterval - behind*(expireInterval-expireRest)/(expireMaxLag-expireLag)
 }
 
-// settle must be called when the entry was proposed or turned out to be unnecessary. The places that it has looked into
-// then get their new states.
+// settle commits the progress of the expiry sweep, and computes when the next key expires. It must be called when the
+// pending entry was proposed or turned out to be unnecessary. Progress is kept apart until then, because the keys of a
+// discarded entry must be found again.
 func (x *expiries) settle() {
 	if x.visited == nil {
 		return
@@ -213,18 +225,22 @@ func (x *expiries) settle() {
 			x.next = min(x.next, first)
 		}
 	}
+	// Some slots were not searched for expiry markers yet, so the sweep is due at once.
 	if x.unseen < len(x.places)-slot.Single {
 		x.next = 0
 	}
 }
 
-// findExpiries looks for the first expiry note in each slot, since a new leader knows of none.
+// findExpiries finds the earliest expiry marker of each slot for a new leader, which knows of none. It continues where
+// the last call stopped, and subtracts its work from the budget *left. Each seek stops at the first marker that it
+// meets, so slots without markers cost nothing.
 func (e *Evaluator) findExpiries(left *int) {
 	x, slots := &e.expiries, *e.shard.meta.Slots
 	if x.unseen == 0 {
+		// The other databases are not searched here. Time 1 is long past, so the sweep will scan each of them.
 		for database := 1; database <= slot.Single; database++ {
 			if slots.Contains(slot.In(uint8(database), nil)) {
-				e.expiries.note(e.shard, expiring{slots.Len() + database - 1, 1})
+				e.expiries.record(e.shard, expiring{slots.Len() + database - 1, 1})
 			}
 		}
 	}
@@ -239,7 +255,7 @@ func (e *Evaluator) findExpiries(left *int) {
 			e.tx.fail(err, "look for what expires")
 			if err == nil {
 				place := e.shard.expiryPlace(0, key)
-				x.note(e.shard, expiring{place, expireAt})
+				x.record(e.shard, expiring{place, expireAt})
 				x.unseen = place + 1
 			}
 			return false
@@ -248,30 +264,31 @@ func (e *Evaluator) findExpiries(left *int) {
 	}
 }
 
-// expireIn deletes the expired records of a place, up to the steps that are left, and records when the next one
-// expires.
+// expireIn deletes the expired keys of one place, the expiry index of a slot or database, in the order of their expiry
+// times and within the work budget *left. It records the time of the first marker that remains, and when to scan the
+// place again. Keys that a cross-shard transaction has locked are skipped, and so are the fields of reserved hashes.
 func (e *Evaluator) expireIn(at int, left *int) {
-	t, x, now := &e.tx, &e.expiries, e.draft.state.Time
+	t, x, now := &e.tx, &e.expiries, e.pending.state.Time
 	from, before := x.places[at].first, *left
 	next := visited{at: at}
-	var locked int64 // when the first of the records expired that are locked
-	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(note, value []byte) bool {
-		database, expireAt, key, err := layout.SplitExpiryKey(note)
+	var locked int64 // expiry time of the first skipped key, at which the next scan must start
+	err := t.view.reader.Scan(e.shard.expirySpan(at, from), func(marker, value []byte) bool {
+		database, expireAt, key, err := layout.SplitExpiryKey(marker)
 		t.fail(err, "delete what has expired")
 		if err != nil {
 			return false
 		}
-		if expireAt > now || *left <= 0 || e.draft.bytes+e.draft.expired.Size() > maxSweptBytes {
+		if expireAt > now || *left <= 0 || e.pending.bytes+e.pending.expired.Size() > maxSweptBytes {
 			next.first = cmp.Or(locked, expireAt)
 			return false
 		}
 		*left--
-		if len(e.draft.locks) > 0 && e.draft.locks.OfKey(database, key) != nil ||
-			bytes.Equal(value, []byte{fieldsNote}) && e.isReserved(database, key) {
+		if len(e.pending.locks) > 0 && e.pending.locks.OfKey(database, key) != nil ||
+			bytes.Equal(value, []byte{fieldsMarker}) && e.isReserved(database, key) {
 			locked = cmp.Or(locked, expireAt)
 			return true
 		}
-		if !e.expireRecord(database, key, note, value, left) {
+		if !e.expireRecord(database, key, marker, value, left) {
 			next.first = cmp.Or(locked, expireAt)
 			return false
 		}
@@ -289,7 +306,8 @@ func (e *Evaluator) expireIn(at int, left *int) {
 	x.visited = append(x.visited, next)
 }
 
-// restOf returns for how long to leave a place alone in which so many records have expired within a time.
+// restOf returns for how long the expiry sweep skips a slot or database in which so many records have expired within a
+// time. At that rate about placeGathers records expire meanwhile, which pays for the next scan.
 func restOf(within int64, records int) int64 {
 	if records < 2 {
 		return placeRest
@@ -297,41 +315,45 @@ func restOf(within int64, records int) int64 {
 	return min(within*placeGathers/int64(records-1), placeRest)
 }
 
-// expireRecord deletes an expired record and its expiry note. note and value are the engine key of that and its value.
-// The note always belongs to the present record: whoever replaces a record deletes its note. For a note of a hash's
-// fields, it returns false if more fields have expired than steps are left.
-func (e *Evaluator) expireRecord(database uint8, key, note, value []byte, left *int) bool {
+// expireRecord handles one due expiry marker, whose engine key and value are marker and value: it deletes the expired
+// record and the marker. The marker always belongs to the current record, because whoever replaces a record deletes its
+// marker. If the marker is for the fields of a hash, it deletes the expired fields instead, and returns false if the
+// work budget *left did not cover them all.
+func (e *Evaluator) expireRecord(database uint8, key, marker, value []byte, left *int) bool {
 	if e.tx.refusal != nil { // an earlier record was damaged
 		e.tx.begin()
 	}
-	p, written := e.tx.view.drafted(note)
+	// The marker was read from the engine, so entries that are not applied yet may have changed it.
+	p, written := e.tx.view.pendingWrite(marker)
 	if !written {
-		p, written = e.tx.view.proposed(note)
+		p, written = e.tx.view.proposed(marker)
 	}
 	if written {
 		if !p.present {
-			return true // an entry that is not applied yet deletes the note
+			return true // an entry that is not applied yet deletes the marker
 		}
 		value = p.value
 	}
-	if len(value) > 0 && value[0] == fieldsNote {
-		return e.expireFields(database, bytes.Clone(key), bytes.Clone(note), left)
+	if len(value) > 0 && value[0] == fieldsMarker {
+		return e.expireFields(database, bytes.Clone(key), bytes.Clone(marker), left)
 	}
 	e.expiredKeys++
+	// The value is subkeysMarker: the record must be read to delete its subkeys. Other records are deleted unread.
 	if len(value) > 0 {
 		e.tx.database, e.tx.last = database, found{}
 		e.tx.Delete(bytes.Clone(key))
 		return true
 	}
-	e.draft.expired.Add(database, key, note)
+	e.pending.expired.Add(database, key, marker)
 	e.tx.database = database
 	e.tx.Event(keyevent.Expired, "expired", key)
 	return true
 }
 
-// fieldsNote is the value of an expiry note for fields of a hash; such notes lie among those of records. The note stays
-// when the hash is deleted or changed, so that writes need not look for it. It only says when to look at the key.
-const fieldsNote = 2
+// fieldsMarker is the value of an expiry marker for fields of a hash; such markers lie among those of records. The
+// marker stays when the hash is deleted or changed, so that writes need not look for it. It only says when to look at
+// the key.
+const fieldsMarker = 2
 
 // maxLooked is the largest number of fields for which a hash becomes absent as soon as all of them have expired. A
 // larger hash stays until enough fields are deleted: looking at all of them would delay every command that names the
@@ -351,27 +373,30 @@ func (t *tx) allFieldsExpired(key []byte, s katakv.Slot, r *layout.Record) bool 
 // maxPurgedBytes limits the names of the fields that are deleted at a time, which may be large.
 const maxPurgedBytes = 1 << 20
 
-// expireFields deletes expired fields of a hash, as many as there are steps left, and the expiry note that led to the
-// hash. It returns false if more fields have expired.
-func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bool {
+// expireFields deletes expired fields of a hash within the work budget *left, and the key if no field remains. It
+// replaces the expiry marker that led to the hash with one for the next field to expire. It returns false if more
+// fields have expired already.
+func (e *Evaluator) expireFields(database uint8, key, marker []byte, left *int) bool {
 	t := &e.tx
 	t.begin()
 	t.database = database
-	e.draft.delete(note)
+	e.pending.delete(marker)
+	// Markers of fields outlive their hash, so the key may be gone or hold another type by now. A key whose own TTL has
+	// run out is left to its own marker.
 	if f := t.lookup(key); !f.stored || f.record.Kind != layout.KindHash || t.clock.expired(&f.record) {
 		return true
 	} else if !f.present {
 		t.Delete(key)
 		return true
 	}
-	before := e.draft.mark()
+	before := e.pending.mark()
 	hash := &elements{tx: t, key: key, kind: layout.KindHash, slot: slot.In(database, key), changes: -1}
 	m := collection.OpenMap(hash)
 	purged := m.Purge(*left+1, maxPurgedBytes)
 	*left -= purged
 	m.Save()
-	e.draft.decide(before, t.refusal == nil)
-	e.draft.settle()
+	e.pending.decide(before, t.refusal == nil)
+	e.pending.settle()
 	if t.refusal != nil { // the hash is damaged: do not try again
 		return true
 	}
@@ -388,7 +413,7 @@ func (e *Evaluator) expireFields(database uint8, key, note []byte, left *int) bo
 		}
 		return true
 	}
-	t.writer.records.noteFields(t.database, key, &f.record)
+	t.writer.records.putFieldsMarker(t.database, key, &f.record)
 	next := layout.NextFieldExpiry(&f.record)
-	return next == 0 || next > e.draft.state.Time
+	return next == 0 || next > e.pending.state.Time
 }

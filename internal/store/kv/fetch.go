@@ -18,24 +18,24 @@ import (
 //	reply:  an array of the encoded record and one string for each range: complete (1 B)  { name  value }
 //
 // With revision zero the query accepts any record; otherwise the reply leaves the record out. The reply is nil if the
-// key is absent or has another revision. It leaves out the last ranges if it is full, or has all parts already.
+// key is absent or has another revision. It leaves out the last ranges if it is full, or has all subkeys already.
 const (
 	FetchDown   = 1 // the range is read in descending order
-	FetchNeeded = 2 // its first part is returned even if it exceeds the budget
-	FetchFew    = 4 // it ends after fewParts parts
+	FetchNeeded = 2 // its first subkey is returned even if it exceeds the budget
+	FetchFew    = 4 // it ends after fewSubkeys subkeys
 
-	// fewParts is about how many elements a group of scripts takes from one end of a queue.
-	fewParts = 8
+	// fewSubkeys is about how many elements a group of scripts takes from one end of a queue.
+	fewSubkeys = 8
 
 	// MaxFetchBytes is the budget of a whole fetch: half of what the replies to one request may hold.
 	MaxFetchBytes = katakv.MaxReplyBytes / 2
-	// FetchPartCost is what a part counts besides its bytes, because reading many small parts takes time.
-	FetchPartCost = 64
+	// FetchSubkeyCost is what a subkey counts besides its bytes, because reading many small subkeys takes time.
+	FetchSubkeyCost = 64
 )
 
 var errNoFetch = katakv.Errorf(katakv.CodeInvalid, "malformed fetch request")
 
-// FetchRange asks for the parts with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
+// FetchRange asks for the subkeys with names in [from, to), up to a budget in bytes. An empty to means no upper bound.
 type FetchRange struct {
 	Flags    uint64
 	Budget   int
@@ -52,7 +52,7 @@ func EncodeFetch(revision katakv.Revision, ranges []FetchRange) []byte {
 	return query
 }
 
-// Span returns the engine keys of the range within the span of all parts of a value.
+// Span returns the engine keys of the range within the span of all subkeys of a value.
 func (r *FetchRange) Span(all engine.Span) engine.Span {
 	prefix := all.Start[:len(all.Start):len(all.Start)]
 	if all.Start = append(prefix, r.From...); len(r.To) > 0 {
@@ -61,7 +61,9 @@ func (r *FetchRange) Span(all engine.Span) engine.Span {
 	return all
 }
 
-// Fetch implements [command.Tx].
+// Fetch implements [command.Tx]. It reads a key for a cross-shard executor on another node. The reply has the key's
+// record, unless the query names a revision, and then a page of subkeys for each requested range, up to MaxFetchBytes
+// in all. The reply is nil if the key is absent or has another revision.
 func (t *tx) Fetch(key, query []byte) command.Reply {
 	q := codec.Decoder{Data: query}
 	revision, f := katakv.Revision(q.Uvarint(uint64(katakv.MaxRevision))), *t.lookup(key)
@@ -79,11 +81,13 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 		if r.From, r.To = q.Bytes(), q.Bytes(); q.Failed {
 			return command.ErrorReply(errNoFetch)
 		}
+		// The first byte of a page is 1 if the page holds its whole range.
 		page, cost := []byte{1}, 0
-		if r.Budget = min(r.Budget, left); f.record.MayHaveParts() {
-			page, cost = t.fetchParts(of, &r)
+		if r.Budget = min(r.Budget, left); f.record.MayHaveSubkeys() {
+			page, cost = t.fetchSubkeys(of, &r)
 		}
 		replies, left = append(replies, command.BulkReply(page)), left-cost
+		// A complete page of an unbounded range holds all subkeys, so further ranges would add nothing.
 		if page[0] == 1 && len(r.From)+len(r.To) == 0 {
 			break
 		}
@@ -91,8 +95,10 @@ func (t *tx) Fetch(key, query []byte) command.Reply {
 	return command.Reply{Kind: command.ReplyArray, Array: replies}
 }
 
-// fetchParts returns the encoded parts of one range, and how much of the budget they take.
-func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
+// fetchSubkeys encodes the subkeys of one range of a value for a cross-shard executor, up to the range's budget, and
+// returns how much of the budget they take. The first byte of the page is 1 if the page holds the whole range, and 0 if
+// it was cut off.
+func (t *tx) fetchSubkeys(of layout.ValueID, r *FetchRange) (page []byte, cost int) {
 	all := of.Span()
 	page, span := []byte{1}, r.Span(all)
 	if string(span.Start) >= string(span.End) || !t.meter.mayReadMore(0) {
@@ -100,9 +106,10 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 	}
 	t.fail(t.view.merge(span, r.Flags&FetchDown != 0, of.Creation.Index(), func(key, value []byte) bool {
 		name := key[len(all.Start):]
-		size := len(name) + len(value) + FetchPartCost
+		size := len(name) + len(value) + FetchSubkeyCost
 		if r.Flags&FetchFew != 0 {
-			size = max(size, r.Budget/fewParts)
+			// This minimum cost makes the budget run out after fewSubkeys subkeys.
+			size = max(size, r.Budget/fewSubkeys)
 		}
 		if cost+size > r.Budget && (cost > 0 || r.Flags&FetchNeeded == 0) {
 			page[0] = 0
@@ -110,11 +117,12 @@ func (t *tx) fetchParts(of layout.ValueID, r *FetchRange) (page []byte, cost int
 		}
 		page, cost = command.AppendBytes(command.AppendBytes(page, name), value), cost+size
 		return t.meter.mayReadMore(len(name) + len(value))
-	}), "fetch parts")
+	}), "fetch subkeys")
 	return page, cost
 }
 
-// DecodeFetched visits the parts in the reply to one range, and reports whether the range has no others.
+// DecodeFetched decodes one page of the reply to a fetch, and visits its subkeys. complete reports whether the page
+// holds all subkeys of the requested range. ok is false if the page is malformed.
 func DecodeFetched(page []byte, visit func(name, value []byte)) (complete, ok bool) {
 	d := codec.Decoder{Data: page}
 	complete = d.Uvarint(1) == 1

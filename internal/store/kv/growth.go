@@ -5,40 +5,44 @@ import (
 
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// counter finds out what the entry that is being made changes in the sizes of databases. It looks at each write once.
+// counter is the state of computing how the pending entry changes the sizes of databases. Each write is counted once.
 type counter struct {
-	counted int // writes of the draft that were looked at
+	counted int // writes of the pending entry that were looked at
 	ranges  int // how many of them are in [writes.ranges]
-	// parts has how much the entry changes the parts of each string or collection, and large those of them that are
-	// large.
-	parts map[layout.ValueID]int64
-	large map[layout.ValueID]bool
-	// few are collections that are deleted as a range although they were not large before the entry.
+	// subkeys is the entry's change in the bytes of each value's subkeys. large marks the values whose subkeys are
+	// deleted as one range.
+	subkeys map[layout.ValueID]int64
+	large   map[layout.ValueID]bool
+	// [counter.few] holds collections that are deleted as a range although they were not large before the entry.
 	few map[layout.ValueID]bool
 }
 
-// maxSummedParts limits how many parts are read to count what the deletion of some parts frees. After a larger one,
-// everything is counted anew outside the core.
-const maxSummedParts = 1 << 16
+// maxSummedSubkeys limits how many subkeys are read to count what the deletion of some subkeys frees. After a larger
+// one, everything is counted anew outside the core.
+const maxSummedSubkeys = 1 << 16
 
 // beginEntry must be called when an entry begins.
 func (l *limited) beginEntry() { l.growth, l.counter, l.recount = growth{}, counter{}, false }
 
-// noteFew must be called before a collection that was not large before the entry is deleted as a range.
-func (l *limited) noteFew(of layout.ValueID) {
+// markSmall must be called before a collection that was not large before the entry is deleted as a range. Size
+// accounting keeps totals only for large values, so it must read this one's subkeys to learn what the deletion frees.
+func (l *limited) markSmall(of layout.ValueID) {
 	if l.counter.few == nil {
 		l.counter.few = map[layout.ValueID]bool{}
 	}
 	l.counter.few[of] = true
 }
 
-// countGrowth looks at the writes that were added to the draft since the last call.
+// countGrowth computes how the pending entry changes the bytes and key counts of databases with a size limit. It is
+// incremental: it processes only the writes that were added since the last call.
 func (e *Evaluator) countGrowth() {
-	l, d := e.limited, &e.draft
-	if l.counter.counted == 0 && d.deletedParts > maxSummedParts {
+	l, d := e.limited, &e.pending
+	// Reading the old size of so many subkeys would block the core, so the databases are measured anew in the
+	// background.
+	if l.counter.counted == 0 && d.deletedSubkeys > maxSummedSubkeys {
 		l.recount = true
 		return
 	}
@@ -49,11 +53,12 @@ func (e *Evaluator) countGrowth() {
 		at := l.counter.counted
 		w := &d.list[at]
 		record := layout.IsRecordKey(w.Key)
+		// Track the position in d.ranges, so that subkeyBytesBefore can leave out what earlier ranges have deleted.
 		if c := &l.counter; c.ranges < len(d.ranges) && w.Effect == layout.EffectDeleteRange &&
 			bytes.Equal(w.Key, d.ranges[c.ranges].Start) {
 			c.ranges++
 		}
-		if !record && !layout.IsPart(w.Key) || !l.counts(layout.DatabaseOf(w.Key)) {
+		if !record && !layout.IsSubkey(w.Key) || !l.counts(layout.DatabaseOf(w.Key)) {
 			continue
 		}
 		if w.Effect == layout.EffectDeleteRange {
@@ -66,12 +71,14 @@ func (e *Evaluator) countGrowth() {
 		if record {
 			e.countRecord(w)
 		} else {
-			e.countPart(w)
+			e.countSubkey(w)
 		}
 	}
 }
 
-// countCleared counts deletions of whole databases. After one of a part of a database, everything is counted anew.
+// countCleared accounts for the pending entry's flushes in the sizes of databases with a limit. A database that is
+// flushed in all slots of the shard restarts at zero. If only some slots are flushed, the freed size is unknown, and
+// the databases must be measured anew.
 func (e *Evaluator) countCleared() {
 	l := e.limited
 	for database := range uint8(layout.Databases) {
@@ -79,7 +86,7 @@ func (e *Evaluator) countCleared() {
 			continue
 		}
 		all := layout.DatabaseIn(*e.shard.meta.Slots, layout.PrefixRecord, database)
-		for _, span := range e.draft.cleared {
+		for _, span := range e.pending.cleared {
 			switch {
 			case bytes.Compare(span.Start, all.Start) <= 0 && bytes.Compare(span.End, all.End) >= 0:
 				l.growth.flushed[database] = true
@@ -90,11 +97,13 @@ func (e *Evaluator) countCleared() {
 	}
 }
 
-// countRecord counts a write or deletion of a record.
+// countRecord adds the write or deletion of a record to the pending entry's change in database size: it subtracts the
+// old record and adds the new one. It also tracks large values, whose subkeys have a running total so that their
+// deletion can be counted without reading them.
 func (e *Evaluator) countRecord(w *layout.Write) {
 	l, database := e.limited, layout.DatabaseOf(w.Key)
 	var was layout.Record
-	if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.GetShared); present {
+	if old, present := e.tx.view.readBeforePending(w.Key, engine.Reader.GetShared); present {
 		l.growth.bytes[database] -= int64(len(w.Key) + len(old))
 		l.growth.keys[database]--
 		was, _ = layout.DecodeRecord(old) // of a damaged record nothing is known
@@ -113,85 +122,94 @@ func (e *Evaluator) countRecord(w *layout.Write) {
 	}
 	l.counter.large[of] = true
 	if was.Creation == of.Creation && !was.IsLarge() { // it has just become large
-		l.growth.large = append(l.growth.large, largeChange{of: of, bytes: e.partsBefore(of, nil, nil)})
+		l.growth.large = append(l.growth.large, largeChange{of: of, bytes: e.subkeyBytesBefore(of, nil, nil)})
 	}
 }
 
-// countPart counts a write or deletion of a part.
-func (e *Evaluator) countPart(w *layout.Write) {
-	of, _ := layout.SplitPartKey(w.Key)
+// countSubkey adds the write or deletion of a subkey to the pending entry's change in database size: the new size minus
+// the old one.
+func (e *Evaluator) countSubkey(w *layout.Write) {
+	of, _ := layout.SplitSubkey(w.Key)
 	change := int64(0)
 	if w.Effect == layout.EffectPut {
 		change = int64(len(w.Key) + len(w.Value))
 	}
-	if of.Creation.Index() != e.draft.index { // else nobody has written the part before
-		if old, present := e.tx.view.readBeforeDraft(w.Key, engine.Reader.Get); present {
+	if of.Creation.Index() != e.pending.index { // a value that this entry has created has no older subkeys
+		if old, present := e.tx.view.readBeforePending(w.Key, engine.Reader.Get); present {
 			change -= int64(len(w.Key) + len(old))
 		}
 	}
-	e.limited.addParts(of, change)
+	e.limited.addSubkeyBytes(of, change)
 }
 
-func (l *limited) addParts(of layout.ValueID, change int64) {
+func (l *limited) addSubkeyBytes(of layout.ValueID, change int64) {
 	l.growth.bytes[of.Database] += change
-	if l.counter.parts == nil {
-		l.counter.parts = map[layout.ValueID]int64{}
+	if l.counter.subkeys == nil {
+		l.counter.subkeys = map[layout.ValueID]int64{}
 	}
-	l.counter.parts[of] += change
+	l.counter.subkeys[of] += change
 }
 
-// countRange counts a deletion of all parts of a string or collection, or of some of them.
+// countRange subtracts a range deletion of subkeys from the size of their database. For a part of a collection, or for
+// a small one, it reads the deleted subkeys. For a whole large value it only records the deletion, and the value's
+// running total is subtracted later.
 func (e *Evaluator) countRange(w *layout.Write) {
 	l := e.limited
-	of, name := layout.SplitPartKey(w.Key)
+	of, name := layout.SplitSubkey(w.Key)
+	// A range that starts at a name deletes only some subkeys. One that starts at the bare prefix deletes the whole
+	// value.
 	if len(name) > 0 {
-		l.addParts(of, -e.partsBefore(of, w.Key, w.Value))
+		l.addSubkeyBytes(of, -e.subkeyBytesBefore(of, w.Key, w.Value))
 		return
 	}
-	l.growth.bytes[of.Database] -= l.counter.parts[of] // of this entry
-	delete(l.counter.parts, of)
+	l.growth.bytes[of.Database] -= l.counter.subkeys[of] // what this entry has written to the value
+	delete(l.counter.subkeys, of)
 	if l.counter.few[of] {
-		l.growth.bytes[of.Database] -= e.partsBefore(of, nil, nil)
+		l.growth.bytes[of.Database] -= e.subkeyBytesBefore(of, nil, nil)
 		return
 	}
 	l.growth.large = append(l.growth.large, largeChange{of: of, gone: true})
 }
 
-// partsBefore returns the bytes of the parts of a collection before the entry that is being made, or those between two
-// engine keys that no earlier range of the entry has deleted.
-func (e *Evaluator) partsBefore(of layout.ValueID, from, to []byte) (sum int64) {
+// subkeyBytesBefore reads a collection's subkeys as they were before the pending entry, and returns their size for the
+// accounting of database sizes. If from is set, it counts only those between two engine keys that no earlier range of
+// the entry has deleted, so that none is subtracted twice. After maxSummedSubkeys it gives up, and has the databases
+// measured anew in the background.
+func (e *Evaluator) subkeyBytesBefore(of layout.ValueID, from, to []byte) (sum int64) {
 	var earlier []engine.Span
 	span := engine.Span{Start: from, End: to}
 	if from != nil {
-		earlier = e.draft.ranges[:e.limited.counter.ranges-1]
+		earlier = e.pending.ranges[:e.limited.counter.ranges-1]
 	} else {
 		span = of.Span()
 	}
-	left := maxSummedParts
+	left := maxSummedSubkeys
 	count := func(key, value []byte) bool {
 		sum += int64(len(key) + len(value))
 		left--
 		return left > 0
 	}
-	proposed := parttree.NewCursor(e.overlay.ordered(), span, false)
+	proposed := subkeytree.NewCursor(e.overlay.ordered(), span, false)
 	err := e.tx.view.mergeAhead(span, false, of.Creation.Index(), earlier, count, proposed)
-	e.tx.fail(err, "count the parts of a collection")
+	e.tx.fail(err, "count the subkeys of a collection")
 	e.limited.recount = e.limited.recount || left == 0
 	return sum
 }
 
-// endGrowth returns what the whole entry changes.
+// endGrowth completes the size accounting of the pending entry, and returns the entry's change in the bytes and key
+// counts of databases with a limit. That includes the changes to the running totals of large values.
 func (e *Evaluator) endGrowth() *growth {
 	l := e.limited
 	e.countGrowth()
-	for of, change := range l.counter.parts {
+	for of, change := range l.counter.subkeys {
 		if l.counter.large[of] && change != 0 {
 			l.growth.large = append(l.growth.large, largeChange{of: of, bytes: change})
 		}
 	}
-	for _, key := range e.draft.expired.Records {
+	// The expiry sweep's deletions are not in the list of writes, so countGrowth has not seen them.
+	for _, key := range e.pending.expired.Records {
 		if database := layout.DatabaseOf(key); l.counts(database) {
-			if old, present := e.tx.view.readBeforeDraft(key, engine.Reader.Get); present {
+			if old, present := e.tx.view.readBeforePending(key, engine.Reader.Get); present {
 				l.growth.bytes[database] -= int64(len(key) + len(old))
 				l.growth.keys[database]--
 			}

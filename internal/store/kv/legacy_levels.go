@@ -12,15 +12,17 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/logical"
 )
 
-// applyCommands applies an entry of an older release. It holds commands, which every replica executes, instead of
-// effects.
+// applyCommands applies a Raft entry that an older release has written. Such an entry holds commands, which every
+// replica executes, instead of their effects.
 func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
+	// The commands read the engine, so it must hold all earlier entries.
 	if err := w.Commit(); err != nil {
 		return err
 	}
 	meta := &m.meta
-	m.recent.forgotten, m.censuses = index, nil
-	m.notes.Interrupt()
+	// The commands write straight to the batch, so everything that is derived from effects misses their changes.
+	m.recent.forgotten, m.keyCounts = index, nil
+	m.dirtyKeys.Interrupt()
 	s := commandlog.Shard{
 		Slots: meta.Slots, Clock: meta.Clock,
 		Remembered: meta.Remembered, SweepAt: meta.SweepAt, SweepSlot: meta.SweepSlot,
@@ -44,8 +46,8 @@ func (w *Writer) applyCommands(m *ShardState, index katakv.Index, term katakv.Te
 	return nil
 }
 
-// changeMap applies changes of the cluster map from an entry of an older release. A change that does not fit the map is
-// skipped.
+// changeMap applies changes of the cluster map from a Raft entry of an older release. Each change builds on the map in
+// the open batch, or else on the stored one. A change that is invalid for the map is skipped.
 func (w *Writer) changeMap(changes [][]byte) error {
 	for _, change := range changes {
 		encoded := w.openMap
@@ -69,17 +71,21 @@ func (w *Writer) changeMap(changes [][]byte) error {
 	return nil
 }
 
-// LegacyRestore returns what a restore writes to an empty shard at an index. Below feature level 11, that is how a host
-// obtains the record and parts of a key.
+// LegacyRestore converts a DUMP payload into the stored form of its key: patches with the subkeys, and the record.
+// Below feature level 11 a workspace can read remote keys only with DUMP, but its sandbox needs that form. restore is
+// the operation that writes the payload. index goes into the value's creation revision, and so into the engine keys of
+// its subkeys: no other value of the workspace may have the same index.
 func (s *Sandbox) LegacyRestore(
 	index katakv.Index, restore *command.Operation,
 ) ([]patch.Patch, []logical.WrittenRecord, *katakv.Error) {
+	// The command runs in a throwaway evaluator on an empty engine, and its writes are only read back, never applied.
+	// In the sandbox's own evaluator they would count as changes of the transaction.
 	e := NewEvaluator(engine.NewMemory(), s.e.shard)
 	e.Begin(index, layout.Stamp{})
 	if reply := e.tx.execute(restore); reply.Kind == command.ReplyError {
 		return nil, nil, reply.Err
 	}
-	patches, records, err := logical.DraftPatches(index, e.draft.list, logical.Annotations{})
+	patches, records, err := logical.PendingPatches(index, e.pending.list, logical.Annotations{})
 	if err != nil {
 		return nil, nil, katakv.Errorf(katakv.CodeInternal, "convert a dumped key: %v", err)
 	}

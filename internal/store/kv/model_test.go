@@ -471,10 +471,10 @@ func (w *world) finish() {
 				w.t.Fatalf("shard %d: checksums %x and %x", i, got, want)
 			}
 		}
-		checkParts(w.t, w.engine)
-		checkNotes(w.t, w.engine)
-		if notes := notesIn(w.t, w.engine); len(notes) > 0 {
-			w.t.Errorf("all has expired, and there are notes of %v", notes)
+		checkSubkeys(w.t, w.engine)
+		checkMarkers(w.t, w.engine)
+		if markers := markersIn(w.t, w.engine); len(markers) > 0 {
+			w.t.Errorf("all has expired, and there are notes of %v", markers)
 		}
 	}
 }

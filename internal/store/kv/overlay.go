@@ -6,26 +6,26 @@ import (
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/keytable"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
 // overlay holds the effects of entries that were proposed and are not applied yet.
 type overlay struct {
 	layers []layer // by ascending index
 	bytes  int     // of their effects
-	// parts holds the effects on parts, and others all other effects.
-	parts, others pendings
+	// subkeys holds the effects on subkeys, and others all other effects.
+	subkeys, others effectIndex
 	// cleared are the ranges that entries delete before their other effects, by ascending index.
 	cleared []clearing
-	// unapplied holds the parts that the first inOrder layers write, sorted.
-	unapplied *parttree.Tree
+	// unapplied holds the subkeys that the first inOrder layers write, sorted.
+	unapplied *subkeytree.Tree
 	inOrder   int
 }
 
-// pendings maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
+// effectIndex maps keys to the newest effects on them in the first upTo layers. It is filled by look-ups only: most
 // entries are applied before anybody looks for a key.
-type pendings struct {
-	byKey keytable.Table[pending]
+type effectIndex struct {
+	byKey keytable.Table[keyEffect]
 	upTo  int
 }
 
@@ -38,19 +38,19 @@ type clearing struct {
 // layer is one proposed entry.
 type layer struct {
 	index katakv.Index
-	// effects are encoded. The deletions in draft.expired follow, as hidden bytes, unless databases have limits.
+	// effects are encoded. The deletions in pendingEntry.expired follow, as hidden bytes, unless databases have limits.
 	effects []byte
 	hidden  int
 	writes  int   // number of effects
 	state   state // after the entry
-	// expiring are the expiry notes that the entry writes.
+	// expiring are the expiry markers that the entry writes.
 	expiring []expiring
 	events   []keyevent.Event
 	growth   *growth // nil if it is not known
 }
 
-// pending is the effect of an entry on a key: a new value, or a deletion if present is false.
-type pending struct {
+// keyEffect is the effect of an entry on a key: a new value, or a deletion if present is false.
+type keyEffect struct {
 	index   katakv.Index
 	present bool
 	value   []byte
@@ -73,47 +73,51 @@ func (o *overlay) add(l layer, cleared []engine.Span) {
 	}
 }
 
-// showExpired shows the deletions of expired records to all further look-ups.
+// showExpired makes the expiry sweep's deletions in all proposed entries visible to lookups, which normally skip them.
+// Size accounting needs them once a database has a limit. The lookup indexes are reset, to be rebuilt with those
+// deletions.
 func (o *overlay) showExpired() {
 	for i := range o.layers {
 		l := &o.layers[i]
 		l.effects, l.hidden = l.effects[:len(l.effects)+l.hidden], 0
 	}
-	o.parts, o.others = pendings{}, pendings{}
+	o.subkeys, o.others = effectIndex{}, effectIndex{}
 }
 
 // effectsOn returns the map that is responsible for a key.
-func (o *overlay) effectsOn(key []byte) *pendings {
-	if layout.IsPart(key) {
-		return &o.parts
+func (o *overlay) effectsOn(key []byte) *effectIndex {
+	if layout.IsSubkey(key) {
+		return &o.subkeys
 	}
 	return &o.others
 }
 
-// find returns the newest effect on a key, or false if no entry in the overlay changes it.
-func (o *overlay) find(key []byte) (pending, bool) {
+// find returns the newest effect on an engine key among the entries that are proposed but not applied, or false if none
+// of them changes the key. A range deletion that covers the key counts as its deletion.
+func (o *overlay) find(key []byte) (keyEffect, bool) {
 	if len(o.layers) == 0 {
-		return pending{}, false
+		return keyEffect{}, false
 	}
+	// Entries are indexed only on demand, because most are applied before any lookup.
 	x := o.effectsOn(key)
 	for ; x.upTo < len(o.layers); x.upTo++ {
 		l := &o.layers[x.upTo]
 		l.each(func(kind layout.Effect, key, value []byte) {
 			if o.effectsOn(key) == x {
-				x.byKey.Add(key, pending{index: l.index, present: kind == layout.EffectPut, value: value})
+				x.byKey.Add(key, keyEffect{index: l.index, present: kind == layout.EffectPut, value: value})
 			}
 		})
 	}
 	p, ok := x.byKey.Get(key)
 	for _, c := range o.cleared {
 		if c.index > p.index && within(c.spans, key) { // an entry's own writes follow its range deletions
-			p, ok = pending{index: c.index}, true
+			p, ok = keyEffect{index: c.index}, true
 		}
 	}
 	return p, ok
 }
 
-// each visits the effects on single keys. It skips range deletions: they are in overlay.cleared, or delete parts that
+// each visits the effects on single keys. It skips range deletions: they are in overlay.cleared, or delete subkeys that
 // nobody looks for any more.
 func (l *layer) each(visit func(kind layout.Effect, key, value []byte)) {
 	for data := l.effects; len(data) > 0; {
@@ -128,7 +132,7 @@ func (l *layer) each(visit func(kind layout.Effect, key, value []byte)) {
 	}
 }
 
-// drop removes the entries up to index.
+// drop removes the entries up to index from the overlay and its lookup indexes, once the engine holds their effects.
 func (o *overlay) drop(index katakv.Index) {
 	for len(o.cleared) > 0 && o.cleared[0].index <= index {
 		o.cleared = o.cleared[1:]
@@ -145,11 +149,13 @@ func (o *overlay) drop(index katakv.Index) {
 	if n == 0 {
 		return
 	}
-	applied := func(p pending) bool { return p.index <= index }
-	o.parts.byKey.DropWhile(applied)
+	// Only applied effects may go. If a later entry writes the same key, its effect must keep hiding the engine's
+	// value.
+	applied := func(p keyEffect) bool { return p.index <= index }
+	o.subkeys.byKey.DropWhile(applied)
 	o.others.byKey.DropWhile(applied)
 	rest := copy(o.layers, o.layers[n:])
 	clear(o.layers[rest:])
 	o.layers, o.inOrder = o.layers[:rest], max(o.inOrder-n, 0)
-	o.parts.upTo, o.others.upTo = max(o.parts.upTo-n, 0), max(o.others.upTo-n, 0)
+	o.subkeys.upTo, o.others.upTo = max(o.subkeys.upTo-n, 0), max(o.others.upTo-n, 0)
 }

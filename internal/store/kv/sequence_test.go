@@ -24,7 +24,7 @@ func sequenceID(name string, number int) string { return fmt.Sprintf("~seq~%016s
 
 // sequenced gives op the id of a request of a sequence.
 func sequenced(name string, number int, op command.Operation) command.Operation {
-	return once(sequenceID(name, number), time.Minute, op)
+	return idempotent(sequenceID(name, number), time.Minute, op)
 }
 
 // sequenceShard is a shard with a clock and a feature level that the test sets.
@@ -68,9 +68,9 @@ func (s *sequenceShard) expect(want string, ops ...command.Operation) {
 func (s *sequenceShard) prepare(id string, commands ...command.Operation) (command.Reply, command.Operation) {
 	s.Helper()
 	home := commands[0].Slot()
-	p := txn.Part{
-		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Anchor: home,
-		Slots: []katakv.Slot{home}, Commands: commands, Once: &command.Once{ID: []byte(id), Retention: time.Minute},
+	p := txn.Participant{
+		Transaction: txn.ID{Node: 1, Number: uint64(s.m.Meta().Applied)}, Slot: home, Primary: home,
+		Slots: []katakv.Slot{home}, Commands: commands, Idempotent: &command.Idempotent{ID: []byte(id), Retention: time.Minute},
 	}
 	return s.apply(p.Operation())[0], txn.StepOf(p.Transaction, home, txn.StepCommit)
 }
@@ -182,7 +182,7 @@ func TestSequenceOfTransactions(t *testing.T) {
 	_, commit := s.prepare(sequenceID("a", 1), commands...)
 	s.apply(commit)
 	reply, _ := s.prepare(sequenceID("a", 1), commands...)
-	if answer, _ := txn.DecodePartAnswer(&reply); answer.Outcome != txn.PartRecalled || texts(answer.Replies) != "1; 2; " {
+	if answer, _ := txn.DecodeParticipantAnswer(&reply); answer.Outcome != txn.ParticipantRecalled || texts(answer.Replies) != "1; 2; " {
 		t.Errorf("a retry: got %s", text(reply))
 	}
 
@@ -206,7 +206,7 @@ func TestSequenceOfCrossShardCommands(t *testing.T) {
 	s := newSequenceShard(t)
 	key := []byte("k")
 	r := &txn.Remembered{
-		Once: command.Once{ID: []byte(sequenceID("a", 1)), Retention: time.Minute}, Reply: command.IntReply(7),
+		Idempotent: command.Idempotent{ID: []byte(sequenceID("a", 1)), Retention: time.Minute}, Reply: command.IntReply(7),
 	}
 	s.expect("nil; OK; [7 ]; ", txn.Recall(key, r), txn.Remember(key, r), txn.Recall(key, r))
 	s.expect("OK; "+released, sequenced("a", 2, set("other", "v")), txn.Recall(key, r))
@@ -236,7 +236,7 @@ func TestOrdinaryIDOfSequenceRecord(t *testing.T) {
 	s := newSequenceShard(t)
 	key := slot.Range{}.Key("k")
 	chosen := func(name string) command.Operation {
-		return once(string(layout.SequenceID(0, fmt.Appendf(nil, "%016s", name)).ID), time.Minute, incrBy(key, 1))
+		return idempotent(string(layout.SequenceID(0, fmt.Appendf(nil, "%016s", name)).ID), time.Minute, incrBy(key, 1))
 	}
 	s.expect("1; 2; 1; 2; ", chosen("a"), sequenced("a", 1, incrBy(key, 1)), chosen("a"), sequenced("a", 1, incrBy(key, 1)))
 	if got := s.apply(sequenced("b", 1, incrBy(key, 1)), chosen("b"))[1]; got.Err == nil || got.Err.Code != katakv.CodeReused {

@@ -6,14 +6,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/census"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/keycounts"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/notes"
-	"github.com/katakv/katakv/internal/store/traces"
+	"github.com/katakv/katakv/internal/store/lrustats"
 )
 
 // ShardState is the state of one replica besides its keys, which are in the engine: the index of the last applied log
@@ -30,8 +30,8 @@ type ShardState struct {
 	recent Recent
 
 	// history is the end of the history of changes, which the Writer continues.
-	history history.Log
-	notes   notes.Log // of changed keys, for search indexes
+	history   history.Log
+	dirtyKeys dirtykeys.Log // for search indexes
 
 	// touched is set while the Writer holds uncommitted changes of this replica.
 	touched bool
@@ -39,18 +39,18 @@ type ShardState struct {
 	// random seeds the generators of those who execute commands on this state.
 	random random
 
-	// traces are those that commands leave on their keys; nil: they leave none.
-	traces *Traces
+	// accessStats records the uses of keys, for eviction; nil: they are not recorded.
+	accessStats *AccessStats
 	// lastUses is a leader's table of the most recently used keys, for OBJECT IDLETIME in databases without a limit.
 	// It keeps its minimum size of 32 KiB, because every command writes to it.
-	lastUses *traces.Table
+	lastUses *lrustats.Table
 
-	// censuses caches key counts; nil: there were none. Only a frozen copy has censusViews, by database.
-	censuses    *censuses
-	censusViews map[uint8]*census.View
+	// keyCounts caches key counts; nil: no keys were counted. Only a frozen copy has keyCountViews, by database.
+	keyCounts     *keyCountIndexes
+	keyCountViews map[uint8]*keycounts.View
 
-	// TellsMisses is set if clients subscribe to events about keys that strong reads do not find.
-	TellsMisses bool
+	// PublishesMisses is set if clients subscribe to events about keys that strong reads do not find.
+	PublishesMisses bool
 
 	// audited is the index of the last applied entry that marks an audit; zero if none was applied since Open.
 	audited katakv.Index
@@ -65,7 +65,8 @@ func Open(r engine.Reader, shard katakv.ShardID) (*ShardState, error) {
 	seed := seeded(uint64(meta.Replica), uint64(meta.Applied), uint64(meta.Time))
 	m := &ShardState{shard: shard, meta: meta, random: seed}
 	m.history = history.Log{Shard: shard, Meta: &m.meta}
-	m.notes.Shard, m.notes.Meta = shard, &m.meta
+	m.dirtyKeys.Shard, m.dirtyKeys.Meta = shard, &m.meta
+	// Writes and deletions from before this point are unknown. Locks are rebuilt from the stored prepared transactions.
 	m.recent = Recent{applied: meta.Applied, forgotten: meta.Applied, writes: recentWrites{forgotten: meta.Applied}}
 	if meta.Transactions > 0 {
 		if m.recent.locks, err = locks.Read(r, *meta.Slots); err != nil {
@@ -93,8 +94,8 @@ func (m *ShardState) Audited() katakv.Index { return m.audited }
 // or the replica's state is replaced.
 func (m *ShardState) Frozen() *ShardState {
 	return &ShardState{
-		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), traces: m.traces,
-		lastUses: m.lastUses, TellsMisses: m.TellsMisses,
+		shard: m.shard, meta: m.meta, recent: m.recent, random: m.newRandom(), accessStats: m.accessStats,
+		lastUses: m.lastUses, PublishesMisses: m.PublishesMisses,
 	}
 }
 
@@ -116,6 +117,9 @@ func (m *ShardState) CheckSlots(ops []command.Operation) *katakv.Error {
 	return nil
 }
 
+// checkSlots returns an error with CodeNotLeader if an operation needs a slot that the shard does not own, as after a
+// split. An operation that targets a slot, a database or the function library needs only its own slot. Any other needs
+// the slots of all its keys.
 func (m *ShardState) checkSlots(op *command.Operation) *katakv.Error {
 	switch op.Spec.Target {
 	case command.TargetSlot, command.TargetDatabase, command.TargetFunctions:

@@ -6,32 +6,34 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/parttree"
+	"github.com/katakv/katakv/internal/store/kv/subkeytree"
 )
 
-// ordered returns the parts that the entry being made has written or deleted, sorted.
-func (w *writes) ordered() *parttree.Tree {
+// ordered returns the subkeys that the pending entry has written or deleted, sorted, for scans of collections. The tree
+// is built on demand, and each call adds only the writes since the last one.
+func (w *writes) ordered() *subkeytree.Tree {
 	if w.unapplied == nil {
-		w.unapplied, w.inOrder, w.gaps = parttree.New(), 0, parttree.Gaps{}
+		w.unapplied, w.inOrder, w.gaps = subkeytree.New(), 0, subkeytree.Gaps{}
 	}
 	for ; w.inOrder < len(w.list); w.inOrder++ {
-		if next := &w.list[w.inOrder]; layout.IsPart(next.Key) && next.Effect != layout.EffectDeleteRange {
-			w.unapplied.ReplaceOrInsert(parttree.Part{Key: next.Key, At: w.inOrder})
+		if next := &w.list[w.inOrder]; layout.IsSubkey(next.Key) && next.Effect != layout.EffectDeleteRange {
+			w.unapplied.ReplaceOrInsert(subkeytree.Subkey{Key: next.Key, At: w.inOrder})
 		}
 	}
 	return w.unapplied
 }
 
-// ordered returns the parts that proposed entries have written or deleted, sorted.
-func (o *overlay) ordered() *parttree.Tree {
+// ordered returns the subkeys that proposed entries have written or deleted, sorted, for scans of collections. The tree
+// is built on demand, and each call adds only the entries since the last one.
+func (o *overlay) ordered() *subkeytree.Tree {
 	if o.unapplied == nil {
-		o.unapplied = parttree.New()
+		o.unapplied = subkeytree.New()
 	}
 	for ; o.inOrder < len(o.layers); o.inOrder++ {
 		l := &o.layers[o.inOrder]
 		l.each(func(kind layout.Effect, key, value []byte) {
-			if layout.IsPart(key) {
-				o.unapplied.ReplaceOrInsert(parttree.Part{
+			if layout.IsSubkey(key) {
+				o.unapplied.ReplaceOrInsert(subkeytree.Subkey{
 					Key: key, Index: l.index, Present: kind == layout.EffectPut, Value: value,
 				})
 			}
@@ -40,80 +42,91 @@ func (o *overlay) ordered() *parttree.Tree {
 	return o.unapplied
 }
 
-// forget removes the parts of an entry that is applied.
+// forget removes the subkeys of an applied entry from the sorted tree of unapplied subkeys. A subkey that a later entry
+// has written again stays.
 func (o *overlay) forget(l *layer) {
 	l.each(func(_ layout.Effect, key, _ []byte) {
-		if layout.IsPart(key) {
-			if p, ok := o.unapplied.Get(parttree.Part{Key: key}); ok && p.Index == l.index {
+		if layout.IsSubkey(key) {
+			if p, ok := o.unapplied.Get(subkeytree.Subkey{Key: key}); ok && p.Index == l.index {
 				o.unapplied.Delete(p)
 			}
 		}
 	})
 }
 
-// merge visits the parts in a span as they are after all writes, including those that are not applied yet. The span
-// must lie within one collection, which was created at the index created. The deletion of a whole collection needs
-// no attention: nobody reads its parts again.
+// merge scans the subkeys in a span, in descending order if down is set. It merges the engine's subkeys with the writes
+// of the proposed and pending entries. The span must lie within one collection, which was created at the index created.
+// The deletion of a whole collection needs no attention: nobody reads its subkeys again.
 func (v *view) merge(span engine.Span, down bool, created katakv.Index, visit func(key, value []byte) bool) error {
-	if v.draft == nil {
+	if v.pending == nil {
 		if down {
 			return v.reader.ScanDown(span, visit)
 		}
 		return v.reader.Scan(span, visit)
 	}
-	drafted, known := v.draft.ordered(), &v.draft.gaps
+	// Gaps are spans that the pending entry is known to have emptied. The scan skips them, and records a new one if it
+	// passes many deleted subkeys before its first result. Otherwise repeated pops would take quadratic time.
+	pending, known := v.pending.ordered(), &v.pending.gaps
 	rest, passed, found := known.Trim(span, down), known.Passed, false
 	if bytes.Compare(rest.Start, rest.End) >= 0 {
 		return nil
 	}
-	return v.mergeAhead(rest, down, created, v.draft.ranges, func(key, value []byte) bool {
-		if !found && known.Passed-passed >= parttree.MinGapParts && v.refusal == nil { // else parts may be missing
+	return v.mergeAhead(rest, down, created, v.pending.ranges, func(key, value []byte) bool {
+		// After a refusal, subkeys may be missing, so the gap is not known to be empty.
+		if !found && known.Passed-passed >= subkeytree.MinGapSubkeys && v.refusal == nil {
 			known.Add(span, down, key)
 		}
 		found = true
 		return visit(key, value)
-	}, parttree.NewCursor(drafted, rest, down), parttree.NewCursor(v.overlay.ordered(), rest, down))
+	}, subkeytree.NewCursor(pending, rest, down), subkeytree.NewCursor(v.overlay.ordered(), rest, down))
 }
 
-// mergeAhead is merge with the given deleted ranges of the draft, and cursors over unapplied parts, the newest first.
+// mergeAhead scans the subkeys of one collection in a span, and merges the engine's with unapplied writes. ahead are
+// cursors over those writes, newest first. It leaves out what the range deletions of proposed entries, and those in
+// pendingRanges, have deleted. created is the index at which the collection was created.
 func (v *view) mergeAhead(
-	span engine.Span, down bool, created katakv.Index, drafted []engine.Span,
-	visit func(key, value []byte) bool, ahead ...*parttree.Cursor,
+	span engine.Span, down bool, created katakv.Index, pendingRanges []engine.Span,
+	visit func(key, value []byte) bool, ahead ...*subkeytree.Cursor,
 ) error {
-	deleted, pieces := v.deletedIn(span, drafted), []engine.Span{span}
+	deleted, spans := v.deletedIn(span, pendingRanges), []engine.Span{span}
 	if deleted != nil {
-		pieces = deleted.remainder(span, down)
+		spans = deleted.remainder(span, down)
 	}
-	resolve := func(p parttree.Part) parttree.Part {
+	resolve := func(p subkeytree.Subkey) subkeytree.Subkey {
+		// A proposed entry has written the subkey, and a later entry's range deletion may hide it.
 		if p.Index != 0 {
 			p.Present = p.Present && !deleted.hide(&p)
 			return p
 		}
-		// The draft replaces writes in place, so its tree only has their positions.
-		w := &v.draft.list[p.At]
+		// The pending entry replaces writes in place, so its tree only has their positions.
+		w := &v.pending.list[p.At]
 		if p.Present, p.Value = w.Effect == layout.EffectPut, w.Value; !p.Present {
-			v.draft.gaps.Passed++
+			v.pending.gaps.Passed++
 		}
 		return p
 	}
-	if created > v.meta.Applied { // the engine holds no part of the collection yet
-		pieces = nil
+	if created > v.meta.Applied { // the engine holds no subkey of the collection yet
+		spans = nil
 	}
-	m := parttree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
-	return m.Run(v.reader, pieces...)
+	m := subkeytree.Merge{Down: down, Cursors: ahead, Resolve: resolve, Visit: visit}
+	return m.Run(v.reader, spans...)
 }
 
-// An entry may delete a range of a collection's parts, and later commands may read and write there again.
+// An entry may delete a range of a collection's subkeys, and later commands may read and write there again.
 //
-// Invariant: the last write of a part in an entry is its state after the entry. So the entry's ranges hide only what
+// Invariant: the last write of a subkey in an entry is its state after the entry. So the entry's ranges hide only what
 // older entries and the engine hold.
 
-// noteRange must be called before the deletion of a range of parts is appended to the list.
-func (w *writes) noteRange(span engine.Span) {
-	if _, name := layout.SplitPartKey(span.Start); len(name) == 0 { // nobody reads a deleted value again
+// recordRange must be called before the deletion of a range of subkeys is appended to the list. It remembers the range,
+// so that reads skip what older entries and the engine hold there.
+func (w *writes) recordRange(span engine.Span) {
+	if _, name := layout.SplitSubkey(span.Start); len(name) == 0 { // a whole value, which nobody reads again
 		return
 	}
-	w.ordered().AscendRange(parttree.Part{Key: span.Start}, parttree.Part{Key: span.End}, func(p parttree.Part) bool {
+	// Reads treat the entry's last write of a subkey as final, whatever its ranges are. So subkeys that the entry has
+	// written in this range need deletions of their own.
+	start, end := subkeytree.Subkey{Key: span.Start}, subkeytree.Subkey{Key: span.End}
+	w.ordered().AscendRange(start, end, func(p subkeytree.Subkey) bool {
 		if w.list[p.At].Effect == layout.EffectPut {
 			w.delete(p.Key)
 		}
@@ -129,8 +142,9 @@ func (w *writes) hides(key []byte) bool { return within(w.cleared, key) || withi
 // deletedRanges are ranges that unapplied entries delete.
 type deletedRanges []clearing
 
-// deletedIn returns the ranges of proposed entries, and those among drafted, that overlap a span.
-func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRanges) {
+// deletedIn returns the unapplied range deletions that overlap a span, each with the index of its entry: those of the
+// proposed entries, and those among pendingRanges. A scan of the engine must skip them.
+func (v *view) deletedIn(span engine.Span, pendingRanges []engine.Span) (all deletedRanges) {
 	add := func(c clearing) {
 		for i, s := range c.spans {
 			if overlap(s, span) {
@@ -141,7 +155,7 @@ func (v *view) deletedIn(span engine.Span, drafted []engine.Span) (all deletedRa
 	for _, c := range v.overlay.cleared {
 		add(c)
 	}
-	add(clearing{v.draft.index, drafted})
+	add(clearing{v.pending.index, pendingRanges})
 	return all
 }
 
@@ -149,8 +163,8 @@ func overlap(a, b engine.Span) bool {
 	return bytes.Compare(a.Start, b.End) < 0 && bytes.Compare(b.Start, a.End) < 0
 }
 
-// hide reports whether a later entry deletes a part that a proposed one has written.
-func (all deletedRanges) hide(p *parttree.Part) bool {
+// hide reports whether a later entry deletes a subkey that a proposed one has written.
+func (all deletedRanges) hide(p *subkeytree.Subkey) bool {
 	for _, c := range all {
 		if c.index > p.Index && within(c.spans, p.Key) {
 			return true
@@ -159,11 +173,11 @@ func (all deletedRanges) hide(p *parttree.Part) bool {
 	return false
 }
 
-// remainder returns the pieces of a span that are not deleted, in the order of an iteration.
-func (all deletedRanges) remainder(span engine.Span, down bool) (pieces []engine.Span) {
+// remainder returns what is left of a span without the deleted ranges, in the order of an iteration.
+func (all deletedRanges) remainder(span engine.Span, down bool) (spans []engine.Span) {
 	var deleted []engine.Span
 	for _, c := range all {
 		deleted = append(deleted, c.spans...)
 	}
-	return parttree.Remainder(span, deleted, down)
+	return subkeytree.Remainder(span, deleted, down)
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/commandlog"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/history"
 	"github.com/katakv/katakv/internal/store/kv/layout"
 	"github.com/katakv/katakv/internal/store/kv/locks"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 )
 
 // Writer applies entries of many shards in one engine batch. It reads from the engine only for splits, timelines and
 // entries that older releases wrote. Before such an entry it commits the batch, which is allowed between any two
 // entries.
 type Writer struct {
-	engine  engine.Engine
-	batch   engine.Batch
-	history history.Writer
-	notes   notes.Writer
+	engine    engine.Engine
+	batch     engine.Batch
+	history   history.Writer
+	dirtyKeys dirtykeys.Writer
 
 	// expectReads says that clients ask this node for what the entries write.
 	expectReads bool
@@ -49,8 +49,8 @@ func NewWriter(e engine.Engine) *Writer {
 }
 
 // Observe makes the writer record the changed keys that o asks for. Call it before the first entry.
-func (w *Writer) Observe(o notes.Observer) {
-	w.notes = notes.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
+func (w *Writer) Observe(o dirtykeys.Observer) {
+	w.dirtyKeys = dirtykeys.Writer{Engine: w.engine, Batch: w.batch, Observer: o}
 }
 
 // ExpectReads says whether clients will ask this node for what the next entries write: whether it leads their shard.
@@ -75,6 +75,7 @@ func (w *Writer) Apply(m *ShardState, index katakv.Index, term katakv.Term, data
 			return false, w.failed
 		}
 	}
+	// An entry without effect counts as applied too: every replica skips it alike.
 	w.advance(m, index, term)
 	return effective, nil
 }
@@ -102,18 +103,22 @@ func (w *Writer) Commit() error {
 	if len(w.touched) == 0 {
 		return nil
 	}
+	// Invariant: an entry's effects, its history, its dirty keys and the applied index are in one atomic batch. The
+	// engine has no log of its own, so after a crash the Raft log is replayed from the stored applied index. An index
+	// in another batch could skip entries, or apply them twice.
 	for _, m := range w.touched {
 		w.history.Flush(&m.history)
-		w.notes.Flush(&m.notes)
+		w.dirtyKeys.Flush(&m.dirtyKeys)
 		w.writeMeta(m)
 	}
 	if err := w.engine.Commit(w.batch); err != nil {
 		w.failed = fmt.Errorf("commit applied entries: %w", err)
 		return w.failed
 	}
+	// Others learn of changes only from here on, when they can read them in the engine.
 	for i, m := range w.touched {
 		m.touched = false
-		w.notes.Committed(&m.notes)
+		w.dirtyKeys.Committed(&m.dirtyKeys)
 		w.touched[i] = nil
 	}
 	w.touched = w.touched[:0]
@@ -140,7 +145,9 @@ func (w *Writer) MapChanged() []byte {
 	return encoded
 }
 
-// beginEntry stops the node unless the entry is the next one of the shard, and ends the timeline of an earlier term.
+// beginEntry prepares to apply the entry at index, and stops the node unless that is the shard's next entry. If the
+// entry has a new term, it ends the change log's timeline of the earlier term. It also prepares the log of dirty keys
+// for search indexes.
 func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term) error {
 	if index > katakv.MaxRevision.Index() || index != m.meta.Applied+1 || term < m.meta.AppliedTerm {
 		invariant.Check(false, "%v: apply entry %d of term %d after entry %d of term %d; no index is above %d",
@@ -153,7 +160,7 @@ func (w *Writer) beginEntry(m *ShardState, index katakv.Index, term katakv.Term)
 	if ended {
 		w.touch(m) // the entry may need to commit the batch before it is applied
 	}
-	return errors.Join(err, w.notes.Begin(&m.notes))
+	return errors.Join(err, w.dirtyKeys.Begin(&m.dirtyKeys))
 }
 
 // advance records that m has applied the entry at index.
@@ -170,6 +177,8 @@ func (w *Writer) touch(m *ShardState) {
 	}
 }
 
+// writeMeta adds a shard's Meta record, with its applied index, to the batch. This happens at every commit, so the
+// record is encoded directly into the batch, and the Raft configuration is encoded again only when it has changed.
 func (w *Writer) writeMeta(m *ShardState) {
 	if m.confOf != m.meta.ConfState {
 		m.conf, m.confOf = layout.AppendConf(m.conf[:0], m.meta.ConfState), m.meta.ConfState
@@ -192,6 +201,8 @@ func (w *Writer) applyEntry(
 	case commandlog.HoldsCommands(data):
 		return true, w.applyCommands(m, index, term, data)
 	}
+	// An entry that was evaluated before a split may write keys of the new shard, whose own log now orders them. It is
+	// skipped as a whole. All replicas decide alike, because their slots depend only on the log.
 	e, err := layout.DecodeEntry(data)
 	if err != nil || !layout.SameSlots(e.Slots, m.meta.Slots) {
 		return false, err
@@ -231,11 +242,13 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 		if err != nil {
 			return err
 		}
-		if err := m.recent.note(index, kind, key, value); err != nil {
+		// The lock table is derived from the effects on prepared transactions, on every replica. So a new leader has
+		// the locks of the old one, and a follower knows which reads to refer to the leader.
+		if err := m.recent.record(index, kind, key, value); err != nil {
 			return err
 		}
-		m.censuses.note(kind, key)
-		m.notes.Add(kind, key, value)
+		m.keyCounts.record(kind, key)
+		m.dirtyKeys.Add(kind, key, value)
 		switch kind {
 		case layout.EffectPut:
 			w.batch.Set(key, value)
@@ -255,10 +268,13 @@ func (w *Writer) applyEffects(m *ShardState, index katakv.Index, data []byte) er
 	return nil
 }
 
-// applySplit applies a split, and prepares the records of the new shard if that gets a replica here.
+// applySplit applies a shard split. If the new shard gets a replica on this node, it also inherits the parent's change
+// log timelines and standby position.
 func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	slots := m.meta.Slots
-	m.censuses = nil
+	m.keyCounts = nil
+	// The slots stay the same if the split was applied before. openSplits is empty if the new shard has no replica
+	// here.
 	if err := w.split(m, index, term, data); err != nil || m.meta.Slots == slots || len(w.openSplits) == 0 {
 		return err
 	}
@@ -266,7 +282,9 @@ func (w *Writer) applySplit(m *ShardState, index katakv.Index, term katakv.Term,
 	return errors.Join(w.history.SplitTimelines(m.shard, child, index), w.splitStandby(m.shard, child))
 }
 
-// split applies the split in the entry at index.
+// split applies the shard split in the entry at index: the parent gives its slots from the split point on to a new
+// shard. No keys move, because they are stored by slot. The new shard gets a Meta record with its share of the counters
+// of request ids and transactions. If it has no replica on this node, its keys are deleted here.
 func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data []byte) error {
 	s, err := layout.DecodeSplit(data)
 	if err != nil {
@@ -304,12 +322,15 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	invariant.Check(meta.Remembered >= 0, "%v remembers %d bytes of requests after a split", m.shard, meta.Remembered)
 	meta.Transactions -= transactions
 	invariant.Check(meta.Transactions >= 0, "%v has %d transactions after a split", m.shard, meta.Transactions)
+	// The parent loses the slots in the batch that creates the child. After any crash, the keys therefore belong to
+	// exactly one replica, or are deleted.
 	meta.Slots = &slot.Range{First: meta.Slots.First, Last: s.At - 1}
 	child := s.ChildMeta(meta.Replica)
 	if child == nil { // the child has no replica on this node
 		layout.DeleteSlots(w.batch, slots)
-		return w.notes.Split(&m.notes, s.Child, nil)
+		return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, nil)
 	}
+	// The record of a sequence of request ids serves all slots of a shard, so both shards need it to recognize retries.
 	sequences, err := layout.CopySequences(w.engine, w.batch, meta.Slots.First, slots.First)
 	if err != nil {
 		return err
@@ -323,10 +344,11 @@ func (w *Writer) split(m *ShardState, index katakv.Index, term katakv.Term, data
 	}
 	layout.WriteMeta(w.batch, s.Child, child)
 	w.openSplits = append(w.openSplits, s.Child)
-	return w.notes.Split(&m.notes, s.Child, child)
+	return w.dirtyKeys.Split(&m.dirtyKeys, s.Child, child)
 }
 
-// splitStandby gives a new shard the record of its parent. The split has committed all earlier entries.
+// splitStandby copies the parent's standby replication position, if it has one, to the new shard of a split. The split
+// has committed all earlier entries, so the engine has the current position.
 func (w *Writer) splitStandby(parent, child katakv.ShardID) error {
 	data, err := w.engine.Get(layout.MetaKey(parent, layout.SubStandby))
 	if errors.Is(err, engine.ErrNotFound) {

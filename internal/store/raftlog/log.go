@@ -25,7 +25,7 @@ const (
 	// lengths and offsets could hold.
 	DefaultMaxRecordBytes = 1 << 30
 
-	// MinSegmentBytes leaves room for the header, the seal and a few small batches. Tests use it.
+	// MinSegmentBytes leaves space for the header, the seal and a few small batches. Tests use it.
 	MinSegmentBytes = 512
 
 	// maxIdleBufferBytes is the largest encode buffer that is kept between appends, so that one large value does not
@@ -84,6 +84,8 @@ type Options struct {
 	direct bool // write past the page cache, see [disk.SyncedWriter]
 }
 
+// withDefaults returns the options with defaults in place of zero fields, or an error if a size is out of range. It
+// enables direct I/O only for synced writes to the operating system's file system.
 func (o Options) withDefaults() (Options, error) {
 	if o.FS == nil {
 		o.FS, o.direct = vfs.Default, true
@@ -163,13 +165,15 @@ func (l *Log) Append(batches []*Batch) error {
 	if err := l.appendAll(batches, total); err != nil {
 		return l.fail("append", err)
 	}
+	// Segments are removed only after the sync, because it is the new batch that declares them unneeded. If a crash
+	// lost that batch, recovery would report them as missing.
 	if err := l.removeUnneeded(); err != nil {
 		return l.fail("remove segments", err)
 	}
 	if err := l.zeroAhead(); err != nil {
 		return l.fail("zero a spare segment", err)
 	}
-	// A log that is never idle gets no calls of Tidy, but must not grow without bound either.
+	// A busy log gets few calls of Tidy, but must not grow without bound. So each rollover checks its size.
 	if l.active().id != activeBefore && l.oversized() {
 		return l.tidy()
 	}
@@ -194,6 +198,8 @@ func (l *Log) Appending() int64 { return l.appending.Load() }
 // appendAll writes the updates, which take up to total bytes, as one batch if that is within the limit, else as one
 // batch for each update.
 func (l *Log) appendAll(batches []*Batch, total int64) error {
+	// A batch has one checksum, so recovery keeps all of it or nothing. An update is never divided between batches: a
+	// crash could then keep entries without the HardState of their term.
 	oneBatch := total+batchHeaderBytes+batchAlign <= l.opts.MaxRecordBytes
 	if oneBatch {
 		if err := l.begin(total); err != nil {
@@ -226,8 +232,11 @@ func (l *Log) appendAll(batches []*Batch, total int64) error {
 	return nil
 }
 
-// begin starts a batch with up to size bytes of records. It creates a new segment if the active one has no room.
+// begin starts a batch with up to size bytes of records. It creates a new segment if the active one has no space for
+// it.
 func (l *Log) begin(size int64) error {
+	// Invariant: the active segment always has space for its seal, without which the log cannot continue in the next
+	// one. A rollover must come before any record is encoded, because the index stores the records' locations.
 	need := int64(batchHeaderBytes+batchAlign+sealBytes) + size
 	if a := l.active(); a.end+need > a.size {
 		if err := l.rollOver(need); err != nil {
@@ -240,7 +249,8 @@ func (l *Log) begin(size int64) error {
 	return nil
 }
 
-// writeEmpty writes a batch without records.
+// writeEmpty writes and syncs a batch without records. Its header proves to recovery that all earlier batches were
+// synced, and names the oldest segment that is still needed. An error is final for the log.
 func (l *Log) writeEmpty() error {
 	err := l.begin(0)
 	if err == nil {
@@ -262,6 +272,8 @@ func (l *Log) writeUnlessEmpty() error {
 
 // write writes the started batch at the end of the active segment and syncs it.
 func (l *Log) write() error {
+	// Invariant: a batch is written only after the previous one is synced, so at most the last one can be torn.
+	// Recovery relies on that to tell a torn tail from damage. Overlapping two writes would break it.
 	a, empty, oldest := l.active(), len(l.buf) == batchHeaderBytes, l.oldestNeeded()
 	l.buf = finishBatch(l.buf, a.id, a.end, oldest, l.bufFlags)
 	if a.end+int64(len(l.buf)) > a.size {
@@ -271,6 +283,7 @@ func (l *Log) write() error {
 	if err := l.writer.WriteAt(l.buf, a.end); err != nil {
 		return err
 	}
+	// WriteAt has synced. Only now may durableOldest advance and allow the removal of segments.
 	a.addBatch(a.end)
 	a.end += int64(len(l.buf))
 	l.endsWithEmptyBatch = empty
@@ -298,6 +311,7 @@ func (l *Log) encodeUpdate(u *Update) {
 		return
 	}
 	r := l.replica(key)
+	// The mark must precede the entries: on replay it drops all entries that come before it in the log.
 	if u.Snapshot.Index != 0 {
 		start := len(l.buf)
 		l.buf = appendSnapshot(l.buf, 0, key, u.Snapshot)
@@ -314,6 +328,9 @@ func (l *Log) encodeUpdate(u *Update) {
 	}
 }
 
+// encodeEntries adds a replica's contiguous Raft entries to the started batch, as one record. As in Raft, they replace
+// any entries from the first one's index on. The in-memory index gets a location for each entry, because entries are
+// released and truncated individually.
 func (l *Log) encodeEntries(r *replicaState, entries []*raftpb.Entry) {
 	first := katakv.Index(entries[0].GetIndex())
 	l.truncateFrom(r, first)
@@ -365,6 +382,8 @@ func (l *Log) Close() error {
 
 // fail makes this call and all later ones return err.
 func (l *Log) fail(what string, err error) error {
+	// After a failed sync the kernel may have dropped the dirty pages, and a second sync could succeed without them. So
+	// the log never retries.
 	l.err = fmt.Errorf("raft log %s: %s: %w", l.dir, what, err)
 	return l.err
 }

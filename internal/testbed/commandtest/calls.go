@@ -46,8 +46,8 @@ func List(items ...string) [][]byte {
 
 // SameOperation reports whether two operations are equal.
 func SameOperation(a, b *command.Operation) bool {
-	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) && reflect.DeepEqual(a.Once, b.Once) &&
-		a.Untraced == b.Untraced
+	return a.Spec == b.Spec && a.DB == b.DB && reflect.DeepEqual(a.Args, b.Args) &&
+		reflect.DeepEqual(a.Idempotent, b.Idempotent) && a.NoTouch == b.NoTouch
 }
 
 // Call executes a command, and returns its answer or why it is refused.
@@ -110,21 +110,22 @@ func TextsOf(args [][]byte) []string {
 	return texts
 }
 
-// Parts are an anchor's part, one with everything, and one that only locks.
-func Parts() []txn.Part {
+// Participants returns sample participants of a cross-shard transaction: a primary participant, one with a request id,
+// script rules and watched keys, and an empty one.
+func Participants() []txn.Participant {
 	key := []byte("{a}k")
 	here := slot.Of(key)
 	single := slot.In(3, nil)
-	return []txn.Part{
+	return []txn.Participant{
 		{
-			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Anchor: here, Repeats: 4,
+			Transaction: txn.ID{Node: 3, Number: 1 << 60}, Slot: here, Primary: here, Repeats: 4,
 			Slots: []katakv.Slot{0, here, katakv.SlotCount - 1},
 			Commands: []command.Operation{
 				command.New("mset", key, []byte("v"), []byte("{a}l"), []byte{}), command.New("get", key),
 			},
 		},
 		{
-			Slot: single, Anchor: here, Once: &command.Once{ID: []byte("id"), Retention: time.Minute},
+			Slot: single, Primary: here, Idempotent: &command.Idempotent{ID: []byte("id"), Retention: time.Minute},
 			ScriptRules: []byte("rules"),
 			Watched: []txn.WatchedIn{
 				{DB: 3, Watched: txn.Watched{Key: []byte("x"), Revision: 7}},
@@ -132,7 +133,7 @@ func Parts() []txn.Part {
 			},
 			Commands: []command.Operation{inDatabase(3, command.New("incr", []byte("n")))},
 		},
-		{Slot: 7, Anchor: 0},
+		{Slot: 7, Primary: 0},
 	}
 }
 

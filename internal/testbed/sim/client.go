@@ -79,7 +79,7 @@ func NewClients(c *Cluster, load Workload) *Clients {
 		if i < load.Readers || chance(rng, load.Loyal) {
 			cl.home = c.nodes[rng.IntN(len(c.nodes))]
 		}
-		cl.usesRequestIDs = chance(newRand(c.opts.Seed, purpose+" requests"), load.Once)
+		cl.usesRequestIDs = chance(newRand(c.opts.Seed, purpose+" requests"), load.Idempotent)
 		cl.gen.retries = cl.usesRequestIDs
 		cl.drawLevel()
 		cl.traced = chance(newRand(c.opts.Seed, purpose+" journeys"), tracedShare)
@@ -199,8 +199,8 @@ func wasExecuted(err *katakv.Error) bool {
 		err.Code == katakv.CodeTooLarge || err.Code == katakv.CodeFull
 }
 
-// finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or sends the part that is to be
-// repeated.
+// finishPipeline records the outcomes of a pipeline. Then it schedules the next one, or resends the operations that are
+// to be retried.
 func (cl *client) finishPipeline(p *pipeline, settle func(i int)) {
 	cs := cl.clients
 	cl.attempt++

@@ -30,7 +30,7 @@ type crowdNode struct {
 	machine  *machine.Machine
 	core     *core.Core
 	topology *router.Topology
-	promises map[katakv.NodeID]replica.Promise
+	grants   map[katakv.NodeID]replica.Grant
 
 	events  []machine.Event
 	wakes   bool
@@ -109,7 +109,7 @@ func (n *crowdNode) step() {
 	if len(n.events) > 0 || n.wakes {
 		events := n.events
 		n.events, n.wakes = nil, false
-		if err := n.machine.Turn(n, n.core, events); err != nil {
+		if err := n.machine.RunPass(n, n.core, events); err != nil {
 			n.fail(err)
 		}
 	}
@@ -168,11 +168,11 @@ func (n *crowdNode) Chunk(katakv.NodeID, *wire.SnapshotChunk) { n.unexpected("a 
 func (n *crowdNode) Acknowledged(katakv.NodeID, *wire.SnapshotAck) {
 	n.unexpected("a snapshot was sent")
 }
-func (n *crowdNode) Stream(core.SnapshotSend) { n.unexpected("a snapshot is sent") }
-func (n *crowdNode) Do(*machine.Work)         { n.unexpected("a replica was installed or destroyed") }
-func (n *crowdNode) Measure(*kv.Measure)      { n.unexpected("a database has a limit") }
-func (n *crowdNode) Count(*replica.Count)     { n.unexpected("somebody counts keys") }
-func (n *crowdNode) Audit(*replica.Audit)     { n.unexpected("an audit runs") }
+func (n *crowdNode) Stream(core.SnapshotSend)      { n.unexpected("a snapshot is sent") }
+func (n *crowdNode) Do(*machine.Work)              { n.unexpected("a replica was installed or destroyed") }
+func (n *crowdNode) Measure(*kv.Measure)           { n.unexpected("a database has a limit") }
+func (n *crowdNode) RunLongRead(*replica.LongRead) { n.unexpected("somebody counts keys") }
+func (n *crowdNode) Audit(*replica.Audit)          { n.unexpected("an audit runs") }
 
 // Run lets the router carry out a batch.
 func (n *crowdNode) Run(task *machine.Task) {
@@ -194,9 +194,9 @@ func (n *crowdNode) Topology() *router.Topology { return n.topology }
 // Answered returns 0: there are no clients.
 func (n *crowdNode) Answered() uint64 { return 0 }
 
-// SetPromises stores the promises of other nodes, and Promises returns them.
-func (n *crowdNode) SetPromises(promises map[katakv.NodeID]replica.Promise) { n.promises = promises }
-func (n *crowdNode) Promises() map[katakv.NodeID]replica.Promise            { return n.promises }
+// SetGrants stores the lease grants of other nodes, and Grants returns them.
+func (n *crowdNode) SetGrants(grants map[katakv.NodeID]replica.Grant) { n.grants = grants }
+func (n *crowdNode) Grants() map[katakv.NodeID]replica.Grant          { return n.grants }
 
 // ClockChanged does nothing.
 func (n *crowdNode) ClockChanged(machine.ClockChange) {}
@@ -235,7 +235,7 @@ func (n *crowdNode) Own() wire.Gossip {
 	return wire.Gossip{Measured: n.crowd.measured[n.id-1], Version: "v1.2.3"}
 }
 
-// Put queues an event for the next turn.
+// Put queues an event for the next pass.
 func (n *crowdNode) Put(e machine.Event) bool {
 	n.events = append(n.events, e)
 	return true
@@ -254,10 +254,10 @@ func (n *crowdNode) Submit(requests []*replica.Request) {
 // Busy returns false: large commands take no simulated time.
 func (n *crowdNode) Busy() bool { return false }
 
-// WaitingSince returns 0: every turn handles all events.
+// WaitingSince returns 0: every pass handles all events.
 func (n *crowdNode) WaitingSince() time.Duration { return 0 }
 
-// Wake asks for a turn in the next step.
+// Wake asks for a pass in the next step.
 func (n *crowdNode) Wake() { n.wakes = true }
 
 // Passed does nothing.

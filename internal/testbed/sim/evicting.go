@@ -52,7 +52,7 @@ const (
 // newEvicting starts the clients in a share of the plans.
 func newEvicting(c *Cluster) *evicting {
 	rng := newRand(c.opts.Seed, "evicting")
-	l := &evicting{load: load{cluster: c, level: feature.Level9}, sizes: map[reporter][]kv.DatabaseSize{}}
+	l := &evicting{load: load{cluster: c, level: feature.DatabaseLimits}, sizes: map[reporter][]kv.DatabaseSize{}}
 	l.eviction = pick(rng, placement.NoEviction, placement.AllKeysLRU, placement.AllKeysLFU, placement.AllKeysRandom,
 		placement.VolatileLRU, placement.VolatileTTL)
 	if !c.runsLoad("evicting", rng, evictingShare) {
@@ -75,7 +75,7 @@ func (l *evicting) limit(rng *rand.Rand) {
 		limit := c.newest().Settings.Limits[cacheDatabase]
 		n := c.anyNode(rng)
 		switch {
-		case n == nil || c.newest().FeatureLevel < feature.Level9:
+		case n == nil || c.newest().FeatureLevel < feature.DatabaseLimits:
 		case limit.Eviction != l.eviction:
 			l.propose(n, placement.Change{
 				SetEviction: &placement.SetEviction{Database: cacheDatabase, Eviction: l.eviction},
@@ -136,7 +136,7 @@ func (c *cacheClient) act() {
 	})
 }
 
-// remove makes room.
+// remove deletes a key, to free capacity in the database.
 func (c *cacheClient) remove(k *cachedKey, key []byte) {
 	c.send(maxPatience, command.New("del", key), func(a requestResult) {
 		if k.gone = true; a.outcome != katakv.OutcomeApplied {
@@ -163,8 +163,8 @@ func (c *cacheClient) read(k *cachedKey, key []byte) {
 	})
 }
 
-// note stores what the leaders on a node report.
-func (l *evicting) note(node katakv.NodeID, reports []replica.DatabaseSizes) {
+// recordSizes stores the database sizes that the leaders on a node report.
+func (l *evicting) recordSizes(node katakv.NodeID, reports []replica.DatabaseSizes) {
 	if l != nil {
 		for _, r := range reports {
 			l.sizes[reporter{node, r.Shard}] = r.Databases

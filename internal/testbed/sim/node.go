@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/node/caches"
 	"github.com/katakv/katakv/internal/node/executor"
 	"github.com/katakv/katakv/internal/node/machine"
 	"github.com/katakv/katakv/internal/node/router"
+	"github.com/katakv/katakv/internal/node/tracking"
 	"github.com/katakv/katakv/internal/ops/controller"
 	"github.com/katakv/katakv/internal/ops/slowness"
 	"github.com/katakv/katakv/internal/ops/usage"
@@ -43,8 +43,8 @@ type Node struct {
 	up          bool
 	lostBecause string // why the node can never start again; "" if it can
 	life        int    // counts starts and ends; events of earlier lives are dropped
-	// promise is the longest promise that the node has given in any life, as stored in its data directory.
-	promise time.Duration
+	// longestGrant is the longest lease grant that the node has given in any life, as stored in its data directory.
+	longestGrant time.Duration
 	pauseState
 
 	clock     nodeClock
@@ -58,9 +58,9 @@ type Node struct {
 	search      *searchNode     // nil without Options.Search
 	events      []machine.Event // for the next pass
 	oldestEvent time.Duration   // when the first of events arrived
-	promises    map[katakv.NodeID]replica.Promise
-	noted       []checkedUpdate // the log updates of the last pass, for the witness
-	tickets     *tickets
+	grants      map[katakv.NodeID]replica.Grant
+	passUpdates []checkedUpdate // the log updates of the last pass, for the witness
+	readLeases  *readLeases
 	passing     bool // a pass is scheduled
 	observeSoon bool // the witness inspects the replicas after the next pass
 
@@ -83,8 +83,8 @@ type Node struct {
 	removed    bool // from the cluster map, for good
 
 	// cached are the keys in caches of the node's clients, and written the reports of what it has written.
-	cached  *caches.Keys
-	written caches.Reports
+	cached  *tracking.Table
+	written tracking.Reports
 
 	controller machine.Controller // used if Options.Controlled is set
 
@@ -188,13 +188,13 @@ func (n *Node) recover() error {
 		return err
 	}
 	leases := n.savedMap.Settings.Leases()
-	n.tickets = newTickets(n)
+	n.readLeases = newReadLeases(n)
 	n.core = core.New(core.Config{
-		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitWalls: true,
-		Leases: leases, QuietUntil: n.now() + n.promise, Tickets: n.tickets, Indexes: indexes,
-		PartCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
+		Self: n.id, Engine: e, WindowBytes: c.opts.WindowBytes, Boot: katakv.BootID(n.life), AwaitClocks: true,
+		Leases: leases, QuietUntil: n.now() + n.longestGrant, ReadLeases: n.readLeases, Indexes: indexes,
+		SubkeyCacheBytes: 4 << 10 << (c.opts.Seed % 8), // the small ones evict all the time
 	})
-	n.promise = max(n.promise, liveness.LongestFirm(leases))
+	n.longestGrant = max(n.longestGrant, liveness.LongestFirm(leases))
 	n.core.SetTime(n.time())
 	if err := n.core.AddReplicas(shards, recovered.Replicas); err != nil {
 		return fmt.Errorf("add replicas: %w", err)
@@ -202,7 +202,7 @@ func (n *Node) recover() error {
 	n.core.SetMap(n.savedMap)
 	n.router = router.New(c.opts.Timeout, katakv.BootID(n.life))
 	n.router.SetMap(n.id, n.savedMap)
-	n.events, n.promises, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
+	n.events, n.grants, n.machine = nil, nil, machine.New(host{n}, n.router, machine.Locks{})
 	n.executor = executor.New(executor.Config{Host: host{n}, Boot: katakv.BootID(n.life), Timeout: c.opts.Timeout})
 	n.machine.TakePart(liveness.Config{Boot: katakv.BootID(n.life), Firm: leases, Timeout: c.opts.Patience})
 	return c.witness.started(n, recovered.Replicas, metas)
@@ -234,7 +234,7 @@ func (n *Node) after(d time.Duration, k kind, run func()) {
 
 // every calls run at an interval of the node's own clock.
 func (n *Node) every(interval time.Duration, k kind, run func()) {
-	n.afterTurn(n.clock.takes(interval), k, func() {
+	n.afterPeriodic(n.clock.takes(interval), k, func() {
 		run()
 		if n.up {
 			n.every(interval, k, run)
@@ -272,7 +272,7 @@ func (n *Node) startTimers() {
 
 // checkDeadlinesAfter lets the router check its deadlines after a delay, and then whenever the router asks for it.
 func (n *Node) checkDeadlinesAfter(after time.Duration) {
-	n.afterTurn(n.clock.takes(after), kindRoutes, func() {
+	n.afterPeriodic(n.clock.takes(after), kindRoutes, func() {
 		if next := n.machine.CheckDeadlines(); n.up {
 			n.checkDeadlinesAfter(next)
 		}

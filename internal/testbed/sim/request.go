@@ -68,8 +68,8 @@ func (e *request) run() {
 // chooseNode returns a node that offers the request, or nil. Half of the requests over several slots go to the first
 // node, as those of an application with one URL do, so that its executor forms groups.
 func (e *request) chooseNode() *Node {
-	n := e.cluster.anyNode(e.rng)
-	if first := e.cluster.nodes[0]; e.level >= feature.Level10 && first.reachable() && chance(e.rng, 0.5) {
+	n, first := e.cluster.anyNode(e.rng), e.cluster.nodes[0]
+	if e.level >= feature.CrossShardTransactions && first.reachable() && chance(e.rng, 0.5) {
 		n = first
 	}
 	if n == nil || !e.isOfferedBy(n) {
@@ -82,10 +82,10 @@ func (e *request) chooseNode() *Node {
 // of its router, which gets a map last: until then it reads each shard at a moment of its own.
 func (e *request) isOfferedBy(n *Node) bool {
 	m := n.savedMap
-	if e.level >= feature.Level10 {
+	if e.level >= feature.CrossShardTransactions {
 		m = n.router.Topology().Map
 	}
-	return m != nil && m.FeatureLevel >= max(feature.Level4, e.level)
+	return m != nil && m.FeatureLevel >= max(feature.Collections, e.level)
 }
 
 // sendTo sends the next attempt.
@@ -134,7 +134,7 @@ func (e *request) sendTo(n *Node) {
 // submit passes the batch of an attempt to a node.
 func (e *request) submit(n *Node, b *router.Batch, done func([]router.Call)) {
 	submit := n.submit
-	if e.level >= feature.Level10 {
+	if e.level >= feature.CrossShardTransactions {
 		b.Order, submit = router.OrderStrict, n.submitInStages
 	}
 	submit(e.number, b, done)
@@ -162,16 +162,16 @@ func outcomeOf(reply *command.Reply) katakv.Outcome {
 
 // batch returns the batch for one attempt.
 func (e *request) batch() *router.Batch {
-	var once *command.Once
+	var idempotent *command.Idempotent
 	if e.id != "" {
-		once = &command.Once{ID: []byte(e.id)}
+		idempotent = &command.Idempotent{ID: []byte(e.id)}
 	}
 	if e.atomic != nil {
-		return e.atomic.batch(once)
+		return e.atomic.batch(idempotent)
 	}
 	op := e.op
-	if once != nil {
-		op.Once = once
+	if idempotent != nil {
+		op.Idempotent = idempotent
 	}
 	return &router.Batch{Calls: []router.Call{{Operation: op}}, Read: e.read}
 }

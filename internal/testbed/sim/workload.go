@@ -18,10 +18,10 @@ type Workload struct {
 	Readers int
 	// Loyal is the probability that another client stays with one node until that stops answering.
 	Loyal float64
-	// Once is the probability that a client gives its writes request ids, and sends those of unknown outcome again for
-	// RetryFor.
-	Once     float64
-	RetryFor time.Duration
+	// Idempotent is the probability that a client gives its writes request ids, and sends those of unknown outcome
+	// again for RetryFor.
+	Idempotent float64
+	RetryFor   time.Duration
 	// Levels is the probability that a client reads at another level than the default, for the whole run.
 	Levels float64
 	// Sweeping makes clients delete the registers of the previous generation, so that shards become empty.
@@ -56,9 +56,9 @@ const (
 	padMark = "~"
 )
 
-// mostUnknown is how many writes of unknown outcome a key, or all keys of a tag, may have before another one replaces
+// maxUnknown is how many writes of unknown outcome a key, or all keys of a tag, may have before another one replaces
 // it. Nearly each of them doubles the checker's work.
-const mostUnknown = 6
+const maxUnknown = 6
 
 // The operations on each sort of keys.
 var (
@@ -166,7 +166,7 @@ func (g *generator) name(sort string, generation, at int) string {
 	}
 	for version := 0; ; version++ {
 		name := inDatabase(db, fmt.Sprintf("%s:%d:%d:%d", sort, generation, at, version))
-		if g.unknown[name] < mostUnknown {
+		if g.unknown[name] < maxUnknown {
 			return name
 		}
 	}

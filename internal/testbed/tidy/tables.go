@@ -35,6 +35,9 @@ type Rule struct {
 	// Except are imports that a pure package may have all the same; a comment says why.
 	Except []string
 
+	// Driver is the one file of a pure package that connects it to the clock. The simulator does not run it.
+	Driver string
+
 	// Goroutines allows `go` statements.
 	Goroutines bool
 
@@ -50,31 +53,31 @@ type Rule struct {
 var Packages = map[string]Rule{
 	".": {Pure: true},
 
-	"internal/base/backoff":       {Pure: true},
-	"internal/base/cast":          {Pure: true},
-	"internal/base/codec":         {Pure: true},
-	"internal/base/english":       {Pure: true},
-	"internal/base/feature":       {Pure: true},
-	"internal/base/journey":       {Pure: true},
-	"internal/base/keyevent":      {Pure: true},
-	"internal/base/logqueue":      {Goroutines: true},
-	"internal/base/memnet":        {TestHelp: true},
-	"internal/base/pace":          {Pure: true},
-	"internal/base/panics":        {Goroutines: true},
-	"internal/base/redisproc":     {TestHelp: true, Goroutines: true},
-	"internal/base/requestid":     {Pure: true},
-	"internal/base/require":       {TestHelp: true},
-	"internal/base/resp/resptest": {TestHelp: true, Goroutines: true},
-	"internal/base/session":       {Pure: true},
-	"internal/base/slot":          {Pure: true},
-	"internal/base/subcode":       {Pure: true},
-	"internal/base/strictjson":    {Pure: true},
+	"internal/base/backoff":      {Pure: true},
+	"internal/base/cast":         {Pure: true},
+	"internal/base/codec":        {Pure: true},
+	"internal/base/english":      {Pure: true},
+	"internal/base/feature":      {Pure: true},
+	"internal/base/journey":      {Pure: true},
+	"internal/base/keyevent":     {Pure: true},
+	"internal/base/logqueue":     {Goroutines: true},
+	"internal/testbed/memnet":    {TestHelp: true},
+	"internal/base/pace":         {Pure: true},
+	"internal/base/panics":       {Goroutines: true},
+	"internal/base/requestid":    {Pure: true},
+	"internal/testbed/redisproc": {TestHelp: true, Goroutines: true},
+	"internal/testbed/require":   {TestHelp: true},
+	"internal/testbed/resptest":  {TestHelp: true, Goroutines: true},
+	"internal/base/session":      {Pure: true},
+	"internal/base/slot":         {Pure: true},
+	"internal/base/subcode":      {Pure: true},
+	"internal/base/strictjson":   {Pure: true},
 	"internal/base/group": {Goroutines: true, OnlyFrom: []string{
 		"internal/node", "internal/node/backups", "internal/node/membership", "internal/node/snapshots",
 		"internal/node/steering", "internal/raft/transport",
 	}},
 	"internal/base/socket": {OnlyFrom: []string{
-		"internal/base/secure", "internal/raft/transport",
+		"internal/base/tlsconfig", "internal/raft/transport",
 		"internal/api/server", "internal/api/server/pubsub", "client",
 	}},
 
@@ -134,9 +137,9 @@ var Packages = map[string]Rule{
 	"internal/store/kv/layout":              {Pure: true},
 	"internal/store/kv/locks":               {Pure: true},
 	"internal/store/kv/logical":             {Pure: true},
-	"internal/store/kv/notes":               {Pure: true},
-	"internal/store/kv/partcache":           {Pure: true},
-	"internal/store/kv/parttree":            {Pure: true},
+	"internal/store/kv/dirtykeys":           {Pure: true},
+	"internal/store/kv/subkeycache":         {Pure: true},
+	"internal/store/kv/subkeytree":          {Pure: true},
 	"internal/store/kv/snapshot":            {Pure: true},
 	"internal/store/kv/workspace":           {Pure: true},
 	"internal/store/lcs":                    {Pure: true},
@@ -145,11 +148,11 @@ var Packages = map[string]Rule{
 	// a cache of compiled scripts, which does not affect results
 	"internal/store/script": {Pure: true, Except: []string{"sync"}},
 
-	// reads outside the core leave traces too; in the simulator nothing runs at the same time
-	"internal/store/traces": {Pure: true, Except: []string{"sync/atomic"}},
+	// reads outside the core update the statistics too; in the simulator nothing runs at the same time
+	"internal/store/lrustats": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// a count outside the core publishes its table, which does not affect results
-	"internal/store/census": {Pure: true, Except: []string{"sync/atomic"}},
+	"internal/store/keycounts": {Pure: true, Except: []string{"sync/atomic"}},
 
 	// queries and jobs share the indexes; in the simulator nothing runs at the same time
 	"internal/store/search":         {Pure: true, Except: []string{"sync/atomic"}},
@@ -165,22 +168,22 @@ var Packages = map[string]Rule{
 	"internal/raft/transport": {Goroutines: true},
 	"internal/raft/wire":      {Pure: true},
 
-	"internal/ops/archive":    {Goroutines: true},
-	"internal/ops/archiver":   {Goroutines: true},
-	"internal/ops/backup":     {Goroutines: true},
-	"internal/ops/bootstrap":  {Pure: true},
-	"internal/ops/affinity":   {Pure: true},
-	"internal/ops/controller": {Pure: true},
-	"internal/ops/cuts":       {Pure: true},
-	"internal/ops/feed":       {Pure: true},
-	"internal/ops/keycopy":    {Goroutines: true},
-	"internal/ops/load":       {Goroutines: true},
-	"internal/ops/recovery":   {Pure: true},
-	"internal/ops/replay":     {Goroutines: true},
-	"internal/ops/slowness":   {Pure: true},
-	"internal/ops/standby":    {Pure: true},
-	"internal/ops/survivor":   {Goroutines: true},
-	"internal/ops/usage":      {Pure: true},
+	"internal/ops/archive":           {Goroutines: true},
+	"internal/ops/archive/archiver":  {Goroutines: true},
+	"internal/ops/backup":            {Goroutines: true},
+	"internal/ops/bootstrap":         {Pure: true},
+	"internal/ops/affinity":          {Pure: true},
+	"internal/ops/controller":        {Pure: true},
+	"internal/ops/cuts":              {Pure: true},
+	"internal/ops/feed":              {Pure: true},
+	"internal/ops/keycopy":           {Goroutines: true},
+	"internal/ops/load":              {Goroutines: true},
+	"internal/ops/recovery":          {Pure: true},
+	"internal/ops/replay":            {Goroutines: true},
+	"internal/ops/slowness":          {Pure: true},
+	"internal/ops/standby":           {Pure: true},
+	"internal/ops/recovery/survivor": {Goroutines: true},
+	"internal/ops/usage":             {Pure: true},
 
 	"internal/ops/archive/archivetest": {TestHelp: true},
 	"internal/ops/keycopy/dump":        {Goroutines: true},
@@ -191,17 +194,19 @@ var Packages = map[string]Rule{
 	"internal/node/activity":    {Goroutines: true},
 	"internal/node/archiving":   {Goroutines: true},
 	"internal/node/feeds":       {Goroutines: true},
-	"internal/node/indexes":     {Goroutines: true},
+	"internal/node/indexing":    {Goroutines: true},
 	"internal/node/membership":  {Goroutines: true},
 	"internal/node/mapchange":   {Goroutines: true},
-	"internal/node/searches":    {Goroutines: true},
+	"internal/node/queries":     {Goroutines: true},
 	"internal/node/blocking":    {Goroutines: true},
-	"internal/node/caches":      {Pure: true},
 	"internal/node/coordinator": {Pure: true},
 	"internal/node/executor":    {Pure: true},
 	"internal/node/machine":     {Pure: true},
 	"internal/node/pipeline":    {Pure: true},
 	"internal/node/router":      {Pure: true},
+
+	// connections share the table of keys; in the simulator nothing runs at the same time
+	"internal/node/tracking": {Pure: true, Except: []string{"sync"}, Driver: "reporter.go"},
 
 	"internal/node/router/routertest": {TestHelp: true},
 
@@ -216,6 +221,7 @@ var Packages = map[string]Rule{
 	"internal/api/discovery": {Goroutines: true},
 	"internal/api/sentinel":  {Goroutines: true},
 
+	"internal/api/server/ft":     {Goroutines: true},
 	"internal/api/server/pubsub": {Goroutines: true},
 
 	"internal/lab/bench": {Goroutines: true},
@@ -277,11 +283,11 @@ const (
 // osOwners start processes or use files outside the engine and the log.
 var osOwners = []string{
 	"cmd/katakv", "cmd/katasim", "cmd/katakv/config", "internal/ops/archive", "internal/ops/backup",
-	"internal/base/secure", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
+	"internal/base/tlsconfig", "internal/base/system", "internal/base/filelock", "internal/base/freeport",
 	"internal/store/engine/pebble", "internal/store/datadir", "cmd/katakv/daemon", "cmd/katakv/kubernetes",
-	"internal/lab/localcluster", "internal/lab/chaos", "internal/base/require", "internal/testbed/tidy",
-	"internal/testbed/manual", "cmd/katakv/certdir", "internal/ops/load", "internal/ops/exporter",
-	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexes",
+	"internal/lab/localcluster", "internal/lab/chaos", "internal/testbed/require", "internal/testbed/tidy",
+	"internal/testbed/manual", "internal/ops/load", "internal/ops/exporter",
+	"internal/lab/faultnet", "internal/lab/faultfs", "internal/lab/powercut", "internal/node/indexing",
 	"internal/ops/redisfiles",
 	"cmd/katakv/privileges",
 	"cmd/katakv/redisconf",
@@ -322,7 +328,7 @@ var Owners = []Owner{
 	{"golang.org/x/text", []string{"internal/ops/load", "internal/store/search/text"}},
 	{"go.opentelemetry.io/collector/pdata", []string{"internal/base/journey/otlp"}},
 	{"github.com/google/btree", []string{
-		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/parttree",
+		"internal/store/engine", "internal/store/engine/memtable", "internal/store/kv/subkeytree",
 		"internal/store/collection/collectiontest",
 	}},
 	{"github.com/klauspost/compress", []string{"internal/ops/archive"}},
@@ -345,7 +351,7 @@ var Owners = []Owner{
 	// localcluster asks its processes whether they are ready. daemon opens the listeners, and node passes one
 	// on. keycopy follows a Redis as its replicas do.
 	{"net", []string{
-		"internal/base/socket", "internal/base/secure", "internal/raft/transport", "internal/api/server",
+		"internal/base/socket", "internal/base/tlsconfig", "internal/raft/transport", "internal/api/server",
 		"internal/api/admin", "client", "internal/lab/localcluster", "internal/node", "cmd/katakv",
 		"internal/ops/keycopy", "internal/ops/keycopy/remote", "internal/ops/exporter", "internal/ops/migrate",
 		"internal/api/discovery", "internal/ops/standby/link", "internal/api/sentinel",
@@ -364,7 +370,7 @@ var Owners = []Owner{
 	{"os", append([]string{"internal/store/disk", "internal/base/textfile", "examples/cdc"}, osOwners...)},
 	{"syscall", append(kernelOwners, osOwners...)},
 	{"golang.org/x/sys", append(kernelOwners, osOwners...)},
-	{"testing", []string{"internal/base/require"}},
+	{"testing", []string{"internal/testbed/require"}},
 	// These pass pointers to system calls, or to an instruction of the processor.
 	{"unsafe", []string{
 		"internal/base/clock", "internal/base/socket", "internal/store/disk", "internal/base/prefetch",

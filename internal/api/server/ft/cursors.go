@@ -21,9 +21,9 @@ const (
 	maxCursors = 4096
 	// maxPageBytes ends a page before COUNT rows, so that it fits into a message between nodes.
 	maxPageBytes = 8 << 20
-	// A batch may use 1/roomShare of the cursors' free memory, and at least minRoom. So when memory runs short, open
-	// cursors slow down instead of failing.
-	roomShare, minRoom = 4, 64 << 10
+	// A batch may use 1/capacityShare of the cursors' free memory, and at least minCapacity. So when memory runs short,
+	// open cursors slow down instead of failing.
+	capacityShare, minCapacity = 4, 64 << 10
 	// A cursor id is its node's id, then randomBits. It stays below 2^53, where JavaScript loses precision.
 	randomBits = 32
 )
@@ -31,14 +31,14 @@ const (
 // cursor has the unread rows of an aggregation, and what it takes to compute more. It holds no snapshot.
 type cursor struct {
 	search.CursorOptions
-	owner   activity.CursorOwner
+	owner   cursorOwner
 	index   *schema.Index
 	args    [][]byte
 	timeout time.Duration
 	total   int64
 
-	// turn has a token during a read, which owns Rows and these fields.
-	turn     chan struct{}
+	// lock holds a token during a read, which owns Rows and these fields.
+	lock     chan struct{}
 	scan     *search.Scan // nil once all rows are computed
 	rows     [][]byte     // encoded by command.AppendReply
 	rowBytes int
@@ -56,7 +56,7 @@ type cursors struct {
 	bytes int
 }
 
-func newCursor(owner activity.CursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
+func newCursor(owner cursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
 	c := &cursor{CursorOptions: *r.Cursor, owner: owner, index: ix, timeout: r.Timeout, scan: r.Scan}
 	if c.scan == nil {
 		c.total = r.Rows().Total
@@ -88,8 +88,8 @@ func (c *cursor) takeBatch() {
 	}
 }
 
-func (c *cursor) takePage() activity.CursorPage {
-	page := activity.CursorPage{Found: true, Total: c.total}
+func (c *cursor) takePage() cursorPage {
+	page := cursorPage{Found: true, Total: c.total}
 	for size := 0; len(page.Rows) < c.Rows && len(c.rows) > 0; c.rows = c.rows[1:] {
 		row := c.rows[0]
 		if size += len(row); page.Rows != nil && size > maxPageBytes {
@@ -109,16 +109,16 @@ func (c *cursor) memory() int {
 	return c.rowBytes + c.scan.Bytes() + activity.RequestBytes(c.args)
 }
 
-// room returns the memory for a cursor's next batch.
-func (cs *cursors) room() int {
+// batchCapacity returns how many bytes a cursor's next batch may use.
+func (cs *cursors) batchCapacity() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return max((cs.maxBytes-cs.bytes)/roomShare, minRoom)
+	return max((cs.maxBytes-cs.bytes)/capacityShare, minCapacity)
 }
 
 // add returns the id of the cursor. It is random, so that an id from before a restart finds nothing.
 func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
-	c.turn, c.bytes = make(chan struct{}, 1), c.memory()
+	c.lock, c.bytes = make(chan struct{}, 1), c.memory()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if len(cs.open) >= maxCursors || cs.bytes+c.bytes > cs.maxBytes {
@@ -144,19 +144,19 @@ func (cs *cursors) find(id uint64) *cursor {
 }
 
 // read removes the next page from a cursor, after fill has computed it. It deletes the cursor after the last page.
-func (cs *cursors) read(r activity.CursorRead, fill func(*cursor) error) (page activity.CursorPage) {
+func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage) {
 	c := cs.find(r.ID)
 	switch {
 	case c == nil || c.owner != r.Owner:
 		return page
 	case r.Probe:
-		return activity.CursorPage{Found: len(c.turn) > 0}
+		return cursorPage{Found: len(c.lock) > 0}
 	case r.Delete:
 		cs.settle(r.ID, c, false)
-		return activity.CursorPage{Found: true}
+		return cursorPage{Found: true}
 	}
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+	c.lock <- struct{}{}
+	defer func() { <-c.lock }()
 	c.expiry.Stop()
 	c.Rows = cmp.Or(r.Rows, c.Rows) // as in Redis, COUNT also applies to later reads
 	if page.Err = coded(fill(c)); page.Err == nil {

@@ -21,7 +21,7 @@ const (
 	// maxTotalPushedBytes is the same limit for all subscribers of a port together. A message counts once for each
 	// subscriber, although they share its memory.
 	maxTotalPushedBytes = 512 << 20
-	// maxQueuedReplyBytes is how full the queue may be before the connection's own replies wait for room.
+	// maxQueuedReplyBytes is how full the queue may be before the connection's own replies wait for capacity.
 	maxQueuedReplyBytes = 1 << 20
 	// maxPushWriteBytes is how much one write sends, unless a single message is larger.
 	maxPushWriteBytes = 64 << 10
@@ -172,7 +172,7 @@ func (c *Client) Pin(on bool) {
 func (s *subscriber) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var piece []byte
+	var chunk []byte
 	for {
 		for len(s.queue) == 0 && !s.closed {
 			s.changed.Wait()
@@ -180,10 +180,10 @@ func (s *subscriber) send() {
 		if s.closed {
 			return
 		}
-		piece = append(piece[:0], s.queue[0]...)
+		chunk = append(chunk[:0], s.queue[0]...)
 		n := 1
-		for n < len(s.queue) && len(piece)+len(s.queue[n]) <= maxPushWriteBytes {
-			piece = append(piece, s.queue[n]...)
+		for n < len(s.queue) && len(chunk)+len(s.queue[n]) <= maxPushWriteBytes {
+			chunk = append(chunk, s.queue[n]...)
 			n++
 		}
 		clear(s.queue[:n])
@@ -192,20 +192,20 @@ func (s *subscriber) send() {
 		}
 		s.writing = true
 		s.mu.Unlock()
-		err := s.net.WriteWithin(s.port.WriteTimeout, piece)
-		s.port.CountSent(len(piece))
+		err := s.net.WriteWithin(s.port.WriteTimeout, chunk)
+		s.port.CountSent(len(chunk))
 		s.mu.Lock()
 		s.writing = false
 		if !s.closed { // closing has released all bytes
-			s.accountLocked(-len(piece))
+			s.accountLocked(-len(chunk))
 		}
 		s.changed.Broadcast()
 		if err != nil {
 			s.closeLocked()
 			return
 		}
-		if cap(piece) > maxPushWriteBytes {
-			piece = nil
+		if cap(chunk) > maxPushWriteBytes {
+			chunk = nil
 		}
 	}
 }
@@ -245,11 +245,11 @@ func (s *subscriber) finish(timeout time.Duration) {
 // encodeMessage encodes a message for subscribers with this protocol.
 func encodeMessage(protocol int, m *channels.Message) []byte {
 	w := resp.NewWriter(nil, protocol)
-	parts := 3
+	elements := 3
 	if m.Kind == channels.Pattern {
-		parts++
+		elements++
 	}
-	w.PushHeader(parts)
+	w.PushHeader(elements)
 	w.BulkString([...]string{"message", "smessage", "pmessage"}[m.Kind])
 	if m.Kind == channels.Pattern {
 		w.BulkString(m.Pattern)

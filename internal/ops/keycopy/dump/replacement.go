@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// StagingLife is the time to live of a staging key, which each piece renews: longer than a failover of the target,
+	// StagingLife is the time to live of a staging key, which each chunk renews: longer than a failover of the target,
 	// and short enough that a writer's crash does not leave the key behind for long.
 	StagingLife = time.Minute
 	// discardTimeout bounds the attempt to delete a staging key after an error. If it fails, the key expires.
@@ -81,17 +81,17 @@ func (p *Replacement) attempt(ctx context.Context) error {
 	return err
 }
 
-// stage writes all pieces to the staging key. No piece is in flight when it returns.
+// stage writes all chunks to the staging key. No chunk is in flight when it returns.
 func (p *Replacement) stage(ctx context.Context, name string) error {
 	var group sync.WaitGroup
 	failure, fail := context.WithCancelCause(context.Background()) // keeps the first error
 	defer fail(nil)
-	room := make(chan struct{}, p.Parallel)
+	semaphore := make(chan struct{}, p.Parallel)
 	var guard [][]any
-	for piece := range Pieces(name, p.Value) {
-		repeatable := unordered[piece[0][0]]
-		commands := append(append(guard, piece...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
-		room <- struct{}{}
+	for chunk := range Chunks(name, p.Value) {
+		repeatable := unordered[chunk[0][0]]
+		commands := append(append(guard, chunk...), []any{"PEXPIRE", name, StagingLife.Milliseconds()})
+		semaphore <- struct{}{}
 		if failure.Err() != nil {
 			break
 		}
@@ -99,13 +99,13 @@ func (p *Replacement) stage(ctx context.Context, name string) error {
 			if err := p.Execute(ctx, commands, repeatable); err != nil {
 				fail(err)
 			}
-			<-room
+			<-semaphore
 		})
 		if !repeatable || guard == nil {
 			group.Wait()
 		}
 		// Renaming the staging key to itself fails if it has disappeared, so a collection that lacks its earlier
-		// pieces is never published.
+		// chunks is never published.
 		guard = [][]any{{"RENAME", name, name}}
 	}
 	group.Wait()

@@ -12,7 +12,8 @@ const anyState = command.SpecLoading | command.SpecStale
 
 var _ = serverCommands.Add(serverSpecs()...)
 
-// serverSpecs are the commands that describe the node and its commands.
+// serverSpecs returns the rows of the command table for server administration, such as INFO, CONFIG and ACL. They have
+// no Exec, because the server answers them without a shard.
 func serverSpecs() []*command.Spec {
 	return slices.Concat(observingSpecs(), savingSpecs(), []*command.Spec{
 		command.ContainerSpec("acl", anyState, "6.0.0", "Groups the commands for users", aclSpecs()...),
@@ -51,7 +52,8 @@ func commandSpecs() []*command.Spec {
 	}
 }
 
-// configSpecs are the subcommands of CONFIG.
+// configSpecs returns the rows for the subcommands of CONFIG, which the server answers without a shard. A row with a
+// Refusal exists only to tell the user why the command is not supported.
 func configSpecs() []*command.Spec {
 	return []*command.Spec{
 		command.ServerSpec("get", -3, observing, "parameter [parameter ...]", "2.0.0", "O(N) for N parameters",
@@ -72,11 +74,11 @@ func configSpecs() []*command.Spec {
 // The commands that work on two databases.
 var _ = serverCommands.Add(&command.Spec{
 	Name: "move", Syntax: "key db", Arity: 3, Flags: command.SpecWrite | command.SpecFast, Group: command.GroupKeyspace,
-	Since: "1.0.0", FeatureLevel: feature.Level10, FirstKey: 1, LastKey: 1, Step: 1,
+	Since: "1.0.0", FeatureLevel: feature.CrossShardTransactions, FirstKey: 1, LastKey: 1, Step: 1,
 	Complexity: "O(N) for a value of N bytes",
 	Summary:    "Moves a key to another database, unless it exists there",
 }, &command.Spec{
 	Name: "swapdb", Syntax: "index1 index2", Arity: 3, Flags: command.SpecWrite | command.SpecFast,
-	Since: "4.0.0", FeatureLevel: feature.Level10, Complexity: "O(N) for N bytes in both databases",
+	Since: "4.0.0", FeatureLevel: feature.CrossShardTransactions, Complexity: "O(N) for N bytes in both databases",
 	Summary: "Exchanges the keys of two databases from 1 to 15",
 })

@@ -7,13 +7,13 @@ import (
 
 var _ = serverCommands.Add(channelSpecs()...)
 
-// channelSpecs are the commands to publish and subscribe. Every node accepts those for shard channels, too, because
-// messages go to all nodes.
+// channelSpecs returns the rows of the pub/sub commands, which the server answers without a shard. Unlike in Redis
+// Cluster, every node accepts those for shard channels too, because messages go to all nodes.
 func channelSpecs() []*command.Spec {
 	const flags = anyState
 	row := func(name string, arity int, syntax, since, complexity, summary string) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.Level4,
+			Name: name, Arity: arity, Flags: flags, Group: command.GroupPubSub, FeatureLevel: feature.PubSub,
 			Syntax: syntax, Since: since, Complexity: complexity, Summary: summary,
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// Search asks the shard that has a slot for its part of a search. It passes the read barrier like any long read, and
-// is then answered from the node's indexes.
+// Search asks the shard that has a slot for its fragment of a search. It passes the read barrier like any long read,
+// and is then answered from the node's indexes.
 type Search struct {
 	Slot    katakv.Slot
 	Index   uint64 // the ID of the definition
@@ -25,7 +25,7 @@ type Search struct {
 
 var searchSpec = &command.Spec{
 	Name: "searchindex", Arity: 4, Flags: command.SpecReadOnly | command.SpecCountsKeys, Target: command.TargetSlot,
-	FeatureLevel: feature.Level12, Options: syntax.CheckSlot(1),
+	FeatureLevel: feature.Search, Options: syntax.CheckSlot(1),
 	Exec: func(command.Tx, [][]byte) command.Reply {
 		return command.ErrorReply(katakv.Errorf(katakv.CodeInternal, "a search cannot be batched with other commands"))
 	},
@@ -33,10 +33,11 @@ var searchSpec = &command.Spec{
 
 var barrierSpec = &command.Spec{
 	Name: "searchbarrier", Arity: -2, Flags: command.SpecReadOnly | command.SpecFast, Target: command.TargetSlot,
-	FeatureLevel: feature.Level12, Options: syntax.CheckSlot(1),
+	FeatureLevel: feature.Search, Options: syntax.CheckSlot(1),
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		for _, arg := range args[2:] {
 			at, _ := syntax.ParseInt(arg)
+			// Called for its side effect: a time that has passed is recorded in the Raft log.
 			tx.TimeReached(at)
 		}
 		return command.IntReply(tx.Now())
@@ -47,7 +48,8 @@ var _ = Commands.AddInternal(searchSpec, barrierSpec)
 
 var searchName, barrierName = []byte(searchSpec.Name), []byte(barrierSpec.Name)
 
-// Operation returns the operation, which may share a batch only with other searches.
+// Operation encodes the search as an internal command for the shard that owns s.Slot; see [SearchOf]. It may share a
+// batch only with other searches, because the node's indexes answer it, not the shard's state machine.
 func (s Search) Operation() command.Operation {
 	head := make([]byte, 1, 1+2*binary.MaxVarintLen64)
 	if s.Clocked {

@@ -8,30 +8,31 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// Assembly rebuilds a collection in memory from its pieces, to dump it. The zero value is ready, and can be used for
+// Assembly rebuilds a collection in memory from its chunks, to dump it. The zero value is ready, and can be used for
 // one collection after another.
 type Assembly struct {
 	kind  command.Type
 	store assembled
 }
 
-// Add adds the next encoded [Piece] of a collection. It copies the data.
-func (a *Assembly) Add(piece []byte) error {
-	p, err := DecodePiece(bytes.Clone(piece))
+// Add adds the next encoded [Chunk] of a collection from a backup, for an RDB export. A first chunk starts a new
+// collection, and later ones must have the same type. It copies the data.
+func (a *Assembly) Add(chunk []byte) error {
+	p, err := DecodeChunk(bytes.Clone(chunk))
 	switch {
 	case err != nil:
 		return err
 	case p.First:
 		a.kind, a.store = p.Type, assembled{size: p.Size, head: p.Head}
 	case p.Type != a.kind:
-		return command.Malformed("piece of a collection without its first piece")
+		return command.Malformed("corrupt collection: missing first chunk")
 	}
-	p.Each(func(name, value []byte) { a.store.parts = append(a.store.parts, assembledPart{name, value}) })
+	p.Each(func(name, value []byte) { a.store.subkeys = append(a.store.subkeys, assembledSubkey{name, value}) })
 	return nil
 }
 
-// Dump returns the complete collection as DUMP does, and empties the assembly. It leaves out hash fields that have
-// expired at now, in milliseconds since 1970, and returns nil if no field remains.
+// Dump returns the DUMP payload of the collection whose chunks were added, and empties the assembly. It leaves out hash
+// fields that have expired at now, in milliseconds since 1970, and returns nil if no field remains.
 func (a *Assembly) Dump(now int64) ([]byte, error) {
 	kind, store := a.kind, a.store
 	*a, store.now = Assembly{}, now
@@ -40,37 +41,37 @@ func (a *Assembly) Dump(now int64) ([]byte, error) {
 		payload = kind.DataType().Dump(&store).Payload()
 	}
 	if store.damage != "" {
-		return nil, command.Malformed("collection is damaged: %s", store.damage)
+		return nil, command.Malformed("corrupt collection: %s", store.damage)
 	}
 	return payload, nil
 }
 
-// assembled is a read-only [collection.Store]. Its parts are sorted by name, as pieces have them.
+// assembled is a read-only [collection.Store]. Its subkeys are sorted by name, as they are in chunks.
 type assembled struct {
 	collection.Unmetered
-	size   int
-	head   []byte
-	parts  []assembledPart
-	now    int64
-	damage string
+	size    int
+	head    []byte
+	subkeys []assembledSubkey
+	now     int64
+	damage  string
 }
 
-type assembledPart struct{ name, value []byte }
+type assembledSubkey struct{ name, value []byte }
 
 func (s *assembled) search(name []byte) (int, bool) {
-	return slices.BinarySearchFunc(s.parts, name, func(p assembledPart, name []byte) int {
+	return slices.BinarySearchFunc(s.subkeys, name, func(p assembledSubkey, name []byte) int {
 		return bytes.Compare(p.name, name)
 	})
 }
 
-// between returns the parts whose names lie in [from, to).
-func (s *assembled) between(from, to []byte) []assembledPart {
+// between returns the subkeys whose names lie in [from, to).
+func (s *assembled) between(from, to []byte) []assembledSubkey {
 	first, _ := s.search(from)
-	end := len(s.parts)
+	end := len(s.subkeys)
 	if to != nil {
 		end, _ = s.search(to)
 	}
-	return s.parts[first:max(first, end)]
+	return s.subkeys[first:max(first, end)]
 }
 
 // Size implements [collection.Store].
@@ -82,10 +83,10 @@ func (s *assembled) Head() []byte { return s.head }
 // Expired implements [collection.Store].
 func (s *assembled) Expired(at int64) bool { return at <= s.now }
 
-// Part implements [collection.Store].
-func (s *assembled) Part(name []byte) ([]byte, bool) {
+// Subkey implements [collection.Store].
+func (s *assembled) Subkey(name []byte) ([]byte, bool) {
 	if i, found := s.search(name); found {
-		return s.parts[i].value, true
+		return s.subkeys[i].value, true
 	}
 	return nil, false
 }
@@ -118,8 +119,8 @@ func (s *assembled) Names(from, to []byte, visit func(name []byte) bool) {
 	s.Ascend(from, to, func(name, _ []byte) bool { return visit(name) })
 }
 
-// Kept implements [collection.Store].
-func (*assembled) Kept(collection.Group) []byte { return nil }
+// CachedGroup implements [collection.Store].
+func (*assembled) CachedGroup(collection.Group) []byte { return nil }
 
 // MayRead implements [collection.Store].
 func (*assembled) MayRead(int) bool { return true }
@@ -130,22 +131,22 @@ func (s *assembled) Damaged(what string) { s.damage = what }
 // Set implements [collection.Store]. Like the other writes, it fails the dump.
 func (s *assembled) Set(int, []byte) { s.refuseWrite() }
 
-// SetPart implements [collection.Store].
-func (s *assembled) SetPart(_, _ []byte) { s.refuseWrite() }
+// SetSubkey implements [collection.Store].
+func (s *assembled) SetSubkey(_, _ []byte) { s.refuseWrite() }
 
-// DeletePart implements [collection.Store].
-func (s *assembled) DeletePart([]byte) { s.refuseWrite() }
+// DeleteSubkey implements [collection.Store].
+func (s *assembled) DeleteSubkey([]byte) { s.refuseWrite() }
 
-// DeleteParts implements [collection.Store].
-func (s *assembled) DeleteParts(_, _ []byte) { s.refuseWrite() }
+// DeleteSubkeys implements [collection.Store].
+func (s *assembled) DeleteSubkeys(_, _ []byte) { s.refuseWrite() }
 
-// ClearParts implements [collection.Store].
-func (s *assembled) ClearParts() { s.refuseWrite() }
+// ClearSubkeys implements [collection.Store].
+func (s *assembled) ClearSubkeys() { s.refuseWrite() }
 
 func (s *assembled) refuseWrite() { s.Damaged("reading it needs a write") }
 
-// DumpSmall returns what DUMP returned at a time, in milliseconds since 1970, for a collection whose
-// elements are all in its head, or nil if the head is damaged.
+// DumpSmall returns the DUMP payload of a collection whose elements are all in its head, for CDC, or nil if the head is
+// corrupt. It leaves out hash fields that have expired at now, in milliseconds since 1970.
 func DumpSmall(t command.Type, size int, head []byte, now int64) []byte {
 	s := &assembled{size: size, head: head, now: now}
 	payload := t.DataType().Dump(s).Payload()

@@ -15,7 +15,7 @@ import (
 )
 
 // Patch describes a change of one key, so that another shard or cluster can repeat it at a cost that depends on the
-// change, not on the size of the value. It names parts without the creation revision that their engine keys contain:
+// change, not on the size of the value. It names subkeys without the creation revision that their engine keys contain:
 // the shard that applies the patch uses its own.
 type Patch struct {
 	Kind Kind
@@ -24,14 +24,14 @@ type Patch struct {
 	Key []byte
 
 	// Type, Long, Size, ExpireAt and Head describe the record after a KindReplace or KindUpdate. Long is set for a
-	// string that is stored in parts. The Head of any other string is its value.
+	// string that is stored in chunks. The Head of any other string is its value.
 	Type     command.Type
 	Long     bool
 	Size     int
 	ExpireAt int64
 	Head     []byte
-	// Parts are applied in order.
-	Parts []PartChange
+	// Subkeys are applied in order.
+	Subkeys []SubkeyChange
 	// Edits describe the same KindUpdate of a list or stream for the change feed, if HasEdits is set.
 	Edits    collection.Edits
 	HasEdits bool
@@ -66,21 +66,21 @@ const (
 	KindNotify
 )
 
-// PartChange is one change of the parts of a collection or long string.
-type PartChange struct {
-	Kind PartChangeKind
-	// Value is the exclusive end of the range for PartDeleteRange, and unused for PartDelete.
+// SubkeyChange is one change to the subkeys of a collection or long string.
+type SubkeyChange struct {
+	Kind SubkeyChangeKind
+	// Value is the exclusive end of the range for SubkeyDeleteRange, and unused for SubkeyDelete.
 	Name, Value []byte
 }
 
-// PartChangeKind says what a [PartChange] does.
-type PartChangeKind uint8
+// SubkeyChangeKind says what a [SubkeyChange] does.
+type SubkeyChangeKind uint8
 
-// The kinds of changes of parts. Their numbers are part of the encoding.
+// The kinds of subkey changes. Their numbers are part of the encoding.
 const (
-	PartSet PartChangeKind = iota + 1
-	PartDelete
-	PartDeleteRange
+	SubkeySet SubkeyChangeKind = iota + 1
+	SubkeyDelete
+	SubkeyDeleteRange
 )
 
 // Rename gives the value of the key From to the key To.
@@ -132,11 +132,14 @@ var (
 
 func newPatchSpec(name string, flags command.SpecFlags) *command.Spec {
 	return &command.Spec{
-		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.Level11,
+		Name: name, Arity: -3, Flags: flags, FirstKey: 1, LastKey: 1, Step: 1, FeatureLevel: feature.KeyPatches,
 		ValueOverhead: katakv.MaxCommandBytes, Exec: applyPatch,
 	}
 }
 
+// applyPatch executes a [Patch.Operation]: it applies the changes of one key that were computed elsewhere, and returns
+// the key's new revision. A long body arrives in several arguments, which are joined again. A flush is not valid here,
+// because it is sent as another command.
 func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 	body := args[2]
 	if len(args) > 3 {
@@ -151,17 +154,19 @@ func applyPatch(tx command.Tx, args [][]byte) command.Reply {
 	return command.RevisionReply(tx.(Shard).ApplyPatch(&p))
 }
 
-// FeatureLevel returns the level that a cluster needs to apply the patch.
+// FeatureLevel returns the level that a cluster needs to apply the patch. Index definitions, newer types and range
+// deletions of subkeys need more than patches as such. A range deletion in an append-only type does not: older releases
+// handle it, because the deleted names are never used again.
 func (p *Patch) FeatureLevel() katakv.FeatureLevel {
 	if p.DB == slot.Indexes {
-		return feature.Level12
+		return feature.Search
 	}
-	for i := range p.Parts {
-		if p.Parts[i].Kind == PartDeleteRange && !p.Type.DataType().AppendOnly {
-			return feature.Level12
+	for i := range p.Subkeys {
+		if p.Subkeys[i].Kind == SubkeyDeleteRange && !p.Type.DataType().AppendOnly {
+			return feature.RangeDeletions
 		}
 	}
-	return max(feature.Level11, command.HeadLevel(p.Type, p.Head))
+	return max(feature.KeyPatches, command.HeadLevel(p.Type, p.Head))
 }
 
 // Commands are the rows of this package.
@@ -169,9 +174,9 @@ var Commands command.Family
 
 // Shard is what these commands need of a [command.Tx], beyond its own methods.
 type Shard interface {
-	// AddPiece writes a piece of a collection from a backup. The first piece replaces any value of the key. A later one
+	// AddChunk writes a chunk of a collection from a backup. The first chunk replaces any value of the key. A later one
 	// is ignored unless the collection is still incomplete.
-	AddPiece(key []byte, p *Piece, expireAt int64)
+	AddChunk(key []byte, p *Chunk, expireAt int64)
 	// ApplyPatch applies a patch in its database, and returns the new revision of its key; zero if there is none. It
 	// works on the stored record, even if that has expired. A patch that does not match the record refuses the whole
 	// operation with [ErrMismatch].

@@ -10,34 +10,34 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// A request on keys in several slots that no shard can execute alone, such as RENAME, is executed by the node that was
-// asked: see package executor. If it has a request id, its reply is remembered in the slot of one of its keys, by the
-// transaction that writes what it has changed. A retry finds it there.
+// A cross-shard request that no shard can execute alone, such as RENAME, runs on the node that received it: see package
+// executor. If the request has a request id, the transaction that commits its writes also stores its reply, in the slot
+// of one of its keys. A retry finds the reply there.
 
-// Remembered is a request with its reply.
+// Remembered is a request id with the reply that is stored for retries.
 type Remembered struct {
-	command.Once
+	command.Idempotent
 	// Fingerprint is a checksum of the commands. It tells whether the client has used the id for other ones.
 	Fingerprint uint64
 	Reply       command.Reply
 }
 
-// Remember returns the operation that remembers a request with one of its keys. It is refused with
-// [katakv.CodeReused] if the id is known there: then nothing of its transaction takes effect.
+// Remember returns the operation that stores a request id and its reply in the slot of key. If that slot already has
+// the id, the operation is refused with [katakv.CodeReused], and nothing of its transaction takes effect.
 func Remember(key []byte, r *Remembered) command.Operation {
 	return command.New("rememberreply", key, r.ID, strconv.AppendInt(nil, r.Retention.Milliseconds(), 10),
 		strconv.AppendUint(nil, r.Fingerprint, 10), command.AppendReply(nil, &r.Reply))
 }
 
-// Recall returns the operation that looks for a remembered request. Its reply has the remembered one as only element,
-// or is nil.
+// Recall returns the operation that looks up the stored reply for a request id in the slot of key. It replies with an
+// array whose only element is the stored reply, or with nil if there is none.
 func Recall(key []byte, r *Remembered) command.Operation {
 	return command.New("recallreply", key, r.ID, strconv.AppendUint(nil, r.Fingerprint, 10))
 }
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "rememberreply", Bookkeeping: true, Arity: 6, Flags: command.SpecWrite, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level10,
+	FeatureLevel: feature.CrossShardTransactions,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		r, _ := parseRemembered(args)
 		tx.(Shard).Remember(args[1], r)
@@ -51,9 +51,11 @@ var _ = Commands.AddInternal(&command.Spec{
 	},
 })
 
+// parseRemembered decodes and validates the arguments of [Remember]: key, request id, retention in milliseconds,
+// fingerprint and encoded reply.
 func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 	ms, valid := syntax.ParseInt(args[3])
-	r = &Remembered{Once: command.Once{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
+	r = &Remembered{Idempotent: command.Idempotent{ID: args[2], Retention: time.Duration(ms) * time.Millisecond}}
 	sum, err := strconv.ParseUint(string(args[4]), 10, 64)
 	reply, rest, malformed := command.DecodeReply(args[5])
 	r.Fingerprint, r.Reply = sum, reply
@@ -63,7 +65,7 @@ func parseRemembered(args [][]byte) (r *Remembered, ok bool) {
 
 var _ = Commands.AddInternal(&command.Spec{
 	Name: "recallreply", Arity: 4, Flags: command.SpecReadOnly, FirstKey: 1, LastKey: 1, Step: 1,
-	FeatureLevel: feature.Level10,
+	FeatureLevel: feature.CrossShardTransactions,
 	Exec: func(tx command.Tx, args [][]byte) command.Reply {
 		sum, _ := strconv.ParseUint(string(args[3]), 10, 64)
 		return tx.(Shard).Recall(args[1], args[2], sum)

@@ -13,7 +13,7 @@ var Type = &command.DataType{
 	ID: command.TypeHash, Name: "hash", Noun: "a hash", ReadCommand: "HGETALL",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.Hash, Dump: dumpHash, Restore: restoreHash, Valid: (*rdb.Value).HasDistinctNames,
-	Bytes: collection.Bytes, Elements: collection.MapParts{Expiring: true},
+	Bytes: collection.Bytes, Elements: collection.MapSubkeys{Expiring: true},
 	Encoding: func(s collection.Store) string { return collection.OpenMap(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "hlen", ReadCommand: "hscan", Parts: []string{"field", "value"}},
 	HeadLevel: func(head []byte) katakv.FeatureLevel {
@@ -22,7 +22,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Level4,
+	Group: command.GroupHash, Category: "@hash", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":               "hexists hlen hstrlen",
 		"RW insert":        "hsetnx",
@@ -41,6 +41,8 @@ var commands = command.Family{
 	ReturnValues: "hgetdel hgetex",
 }
 
+// dumpHash encodes a hash in Redis's RDB format, as DUMP returns it. A hash in which any field has a TTL needs another
+// RDB type, which begins with the earliest expiry time and has a time for each field.
 func dumpHash(s collection.Store) *rdb.Encoder {
 	h := collection.OpenMap(s)
 	if first := collection.NextExpiry(s.Head()); first != 0 {
@@ -62,6 +64,8 @@ func dumpHash(s collection.Store) *rdb.Encoder {
 	return e
 }
 
+// restoreHash stores a hash that was decoded from Redis's RDB format, as RESTORE does. v.Elements alternates fields and
+// values, and v.Times, if present, has an expiry time for each field.
 func restoreHash(s collection.Store, v *rdb.Value) {
 	h := collection.OpenMap(s)
 	for i := 0; i < len(v.Elements); i += 2 {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/list"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 // modelList is a list beside a slice that must hold the same.
@@ -67,7 +67,7 @@ func (m *modelList) change(grow bool) {
 		l.Set(index, element)
 		m.want[index] = element
 	case choice == 8:
-		// Often at one place, so that there is no more room between neighbours.
+		// Often at one place, so that there is no free position between neighbours.
 		index, element := min(size, 5+m.IntN(2)), m.element()
 		l.Insert(index, element)
 		m.want = slices.Insert(m.want, index, element)
@@ -112,8 +112,8 @@ func (m *modelList) check() {
 		m.Fatalf("got %d elements, want %d", l.Len(), len(m.want))
 	}
 	if len(m.want) == 0 {
-		if m.store.Parts() > 0 {
-			m.Fatalf("an empty list has %d parts", m.store.Parts())
+		if m.store.SubkeyCount() > 0 {
+			m.Fatalf("an empty list has %d subkeys", m.store.SubkeyCount())
 		}
 		return
 	}
@@ -147,8 +147,8 @@ func TestListIsASlice(t *testing.T) {
 	}
 }
 
-// TestListMakesRoomAtOnePlace inserts at one place of a long list, where that takes the most room.
-func TestListMakesRoomAtOnePlace(t *testing.T) {
+// TestListRebalancesAtOnePlace inserts repeatedly at one place of a long list, which uses up free positions fastest.
+func TestListRebalancesAtOnePlace(t *testing.T) {
 	const long, inserted = 3000, 3000
 	for _, step := range []int{0, 1} { // before the last one that was inserted, and behind it
 		store := collectiontest.New()

@@ -12,13 +12,13 @@ var Type = &command.DataType{
 	ID: command.TypeSet, Name: "set", Noun: "a set", ReadCommand: "SMEMBERS",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.Set, Dump: dumpSet, Restore: restoreSet, Valid: (*rdb.Value).HasDistinctNames,
-	Bytes: collection.Bytes, Elements: collection.MapParts{},
+	Bytes: collection.Bytes, Elements: collection.MapSubkeys{},
 	Encoding: func(s collection.Store) string { return collection.OpenSet(s).Encoding().String() },
 	Items:    &command.Items{SizeCommand: "scard", ReadCommand: "sscan", Parts: []string{"member"}},
 }
 
 var commands = command.Family{
-	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Level4,
+	Group: command.GroupSet, Category: "@set", FeatureLevel: feature.Collections,
 	KeyAccess: map[string]string{
 		"RO":                         "scard sismember",
 		"RW insert":                  "sadd",
@@ -38,6 +38,7 @@ var commands = command.Family{
 	ReturnValues: "spop",
 }
 
+// dumpSet encodes a set in Redis's RDB format, as DUMP returns it.
 func dumpSet(s collection.Store) *rdb.Encoder {
 	m := collection.OpenSet(s)
 	e := rdb.NewSet(m.Len())

@@ -9,12 +9,12 @@ import (
 )
 
 // XREADGROUP CLAIM takes pending entries in claim order: first those that XNACK has released, in the order of their
-// release, then the others by delivery time and id. A released entry is stored without an owner, and with a delivery
-// time far in the past that counts the group's releases. So (time, id) is the claim order of all entries.
+// release, then the others by delivery time and id. A released entry is stored without an owner, and with a
+// delivery time far in the past that counts the group's releases. So (time, id) is the claim order of all entries.
 //
-// A group that uses either command has an index with one empty part for each part of its pending list:
+// A group that uses either command has an index with one empty subkey for each subkey of its pending list:
 //
-//	group's prefix  't'  time (8 B, sign bit flipped)  id     of the list part's first entry in claim order
+//	group's prefix  't'  time (8 B, sign bit flipped)  id     of that subkey's first entry in claim order
 
 const (
 	noOwner       = 0 // consumers are numbered from 1
@@ -34,7 +34,10 @@ func claimOrder(a, b owned) int { return cmp.Or(cmp.Compare(a.at, b.at), a.id.Co
 // Released returns the number of pending entries that have no consumer.
 func (g *Group) Released() int { return g.claims.released }
 
-// Nack makes an entry pending without a consumer, after all other such entries in claim order.
+// Nack implements XNACK for one entry: the entry becomes pending without a consumer, so that any consumer can claim
+// it at once. It gets an artificial delivery time far in the past that grows with each call. So released entries are
+// claimed before all others, in the order of their release. The journal records an equivalent command, for copies of
+// the stream.
 func (g *Group) Nack(id ID, deliveries uint64) {
 	if j := g.stream.journal; j.Journal != nil {
 		j.Record("XNACK", g.Name, []byte("FAIL"), []byte("IDS"), decimal(1), id.AppendText(nil),
@@ -48,23 +51,28 @@ func (g *Group) Nack(id ID, deliveries uint64) {
 // PrepareClaims builds the index that [Group.EachIdle] needs for many pending entries. It reports whether that has
 // changed the stream.
 func (g *Group) PrepareClaims() (changed bool) {
-	if changed = g.pending.inParts && !g.claims.enabled; changed {
+	if changed = g.pending.inSubkeys && !g.claims.enabled; changed {
 		g.enableClaims()
 	}
 	return changed
 }
 
+// enableClaims turns on the group's claim index, which finds pending entries by delivery time for XREADGROUP CLAIM
+// and XNACK. The index has one record for each subkey of the pending list, and is built here for the existing ones. A
+// short list that is packed in the group's record needs none. The stream is marked as extended, a format that older
+// releases cannot read.
 func (g *Group) enableClaims() {
 	if g.claims.enabled {
 		return
 	}
+	// Save and drop the cached list, so that it is reopened with its index.
 	g.pending.saveLists()
 	g.claims.enabled, g.stream.extended, g.pending.all = true, true, nil
-	if !g.pending.inParts {
+	if !g.pending.inSubkeys {
 		return
 	}
 	l := g.listed()
-	var names [][]byte
+	var names [][]byte // collected first: the store must not be written during a scan
 	g.stream.store.Ascend(l.prefix, after(l.prefix), func(name, value []byte) bool {
 		_, entries := l.read(name, value)
 		if len(entries) > 0 {
@@ -73,7 +81,7 @@ func (g *Group) enableClaims() {
 		return len(entries) > 0
 	})
 	for _, name := range names {
-		g.stream.store.SetPart(name, []byte{})
+		g.stream.store.SetSubkey(name, []byte{})
 	}
 }
 
@@ -87,8 +95,13 @@ func (g *Group) EachReleased(visit func(Pending)) {
 	})
 }
 
-// EachIdle visits, in claim order, the released entries and those last delivered at or before a time, until visit
-// returns false. [Group.PrepareClaims] must have been called. visit must not change anything.
+// EachIdle visits the pending entries that XREADGROUP CLAIM may take, until visit returns false: first those that
+// XNACK has released, then those last delivered at or before upTo, oldest first. [Group.PrepareClaims] must have been
+// called. visit must not change anything.
+//
+// Pending entries are stored by id, several to a subkey, and the claim index orders the subkeys by their oldest
+// delivery. So EachIdle reads subkeys in index order and merges their entries in a heap, which lets it stop without
+// reading the whole list.
 func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 	var queue claimQueue
 	more := true
@@ -99,7 +112,7 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 		}
 	}
 	queue.add(g.pending.packed, upTo)
-	if g.pending.inParts && g.claims.enabled {
+	if g.pending.inSubkeys && g.claims.enabled {
 		l := g.listed()
 		l.save()
 		g.stream.store.Names(l.index, after(l.index), func(name []byte) bool {
@@ -107,19 +120,21 @@ func (g *Group) EachIdle(upTo int64, visit func(Pending) bool) {
 			if ok && first.at > upTo {
 				return false
 			}
-			if l.openPart(first.id); !bytes.Equal(name, l.indexed) {
-				g.stream.damaged("the index of its pending entries does not match them")
+			if l.openSubkey(first.id); !bytes.Equal(name, l.indexed) {
+				g.stream.damaged("corrupt claim index: does not match the pending list")
 				return false
 			}
 			queue.add(l.entries, upTo)
-			visitUpTo(first) // the parts that are still unread have only later entries
+			visitUpTo(first) // the subkeys that are still unread have only later entries
 			return more
 		})
 	}
 	visitUpTo(owned{at: upTo, id: MaxID})
 }
 
-// indexName returns the name under which a part with these entries is indexed; nil if it is not.
+// indexName returns the name of the claim index record for a subkey with these entries: the delivery time and id of
+// the entry that would be claimed first. The sign bit is flipped so that negative times sort first. It returns nil if
+// the list has no index or there are no entries.
 func (l *pendingList) indexName(entries []owned) []byte {
 	if l.index == nil || len(entries) == 0 {
 		return nil
@@ -128,6 +143,8 @@ func (l *pendingList) indexName(entries []owned) []byte {
 	return first.id.Append(binary.BigEndian.AppendUint64(slices.Clone(l.index), uint64(first.at)^1<<63))
 }
 
+// parseIndexName decodes the delivery time and id in the name of a claim index record, after its prefix. The time is
+// stored with its sign bit flipped, so that the negative times of released entries sort first.
 func parseIndexName(name []byte) (first owned, ok bool) {
 	if len(name) < 8 {
 		return first, false
@@ -137,23 +154,27 @@ func parseIndexName(name []byte) (first owned, ok bool) {
 	return first, ok
 }
 
-// updateIndex indexes the open part by its current entries.
+// updateIndex keeps the claim index in step with the cached subkey of pending entries. The subkey's index record is
+// named after its oldest delivery, so a change of that delivery deletes the old record and writes a new one. The
+// records have no value.
 func (l *pendingList) updateIndex() {
 	name := l.indexName(l.entries)
 	if bytes.Equal(name, l.indexed) {
 		return
 	}
 	if l.indexed != nil {
-		l.stream.store.DeletePart(l.indexed)
+		l.stream.store.DeleteSubkey(l.indexed)
 	}
 	if l.indexed = name; name != nil {
-		l.stream.store.SetPart(name, []byte{})
+		l.stream.store.SetSubkey(name, []byte{})
 	}
 }
 
 // claimQueue is a heap of pending entries in claim order.
 type claimQueue []owned
 
+// add pushes the entries that were delivered at or before upTo. Appending and fixing the heap avoids the allocation
+// of heap.Push.
 func (q *claimQueue) add(entries []owned, upTo int64) {
 	for _, o := range entries {
 		if o.at <= upTo {

@@ -17,8 +17,8 @@ import (
 //	| length    | the group    | since 1970      | 0: never            | entries         |
 //	+-----------+--------------+-----------------+---------------------+-----------------+
 //
-// A group's part holds up to maxPackedConsumers in this form, after how many there are and the highest number that
-// one has had. More have two parts each:
+// A group's subkey holds the number of consumers, the highest consumer number ever assigned, and up to
+// maxPackedConsumers in this form. In a larger group, each consumer has two subkeys:
 //
 //	name                                  value
 //	group's prefix  'c'  its number       as above
@@ -31,7 +31,7 @@ type Consumer struct {
 
 	number  uint64
 	pending int
-	stored  []byte // its own part; nil if it has none
+	stored  []byte // its own subkey; nil if it has none
 }
 
 // Pending returns the number of the consumer's pending entries.
@@ -42,17 +42,18 @@ const maxPackedConsumers = 16
 
 // consumers are those of one group.
 type consumers struct {
-	count   int
-	highest uint64 // number that a consumer has had
-	inParts bool
+	count     int
+	highest   uint64 // number that a consumer has had
+	inSubkeys bool
 	// opened are all consumers if they are packed, else those that the command has used, ordered by number.
 	opened []*Consumer
 }
 
-// read decodes the consumers in a group's part. With inParts they have parts of their own, which are read when needed.
-func (c *consumers) read(r *codec.Decoder, inParts bool) {
-	c.inParts, c.count, c.highest = inParts, readCount(r), r.Uint64()
-	if inParts {
+// read decodes the consumers in a group's subkey. If inSubkeys is set, only the counters are there, and each consumer
+// is read when it is needed.
+func (c *consumers) read(r *codec.Decoder, inSubkeys bool) {
+	c.inSubkeys, c.count, c.highest = inSubkeys, readCount(r), r.Uint64()
+	if inSubkeys {
 		return
 	}
 	if c.count > maxPackedConsumers {
@@ -73,7 +74,7 @@ func readConsumer(r *codec.Decoder) *Consumer {
 
 func (c *consumers) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(c.count)), c.highest)
-	if !c.inParts {
+	if !c.inSubkeys {
 		for _, one := range c.opened {
 			dst = one.append(dst)
 		}
@@ -99,9 +100,10 @@ func (c *consumers) find(number uint64) (at int, found bool) {
 // Consumers returns the number of consumers.
 func (g *Group) Consumers() int { return g.consumers.count }
 
-// Consumer returns the consumer with a name; nil if there is none.
+// Consumer returns the consumer with a name, or nil if there is none. A small group has all its consumers in its own
+// record. A large one has a subkey that maps each name to a number, and another with that number's consumer.
 func (g *Group) Consumer(name []byte) *Consumer {
-	if !g.consumers.inParts {
+	if !g.consumers.inSubkeys {
 		for _, c := range g.consumers.opened {
 			if bytes.Equal(c.Name, name) {
 				return c
@@ -109,51 +111,55 @@ func (g *Group) Consumer(name []byte) *Consumer {
 		}
 		return nil
 	}
-	value, found := g.stream.store.Part(appendName(g.part(consumerNamesPrefix), name))
+	value, found := g.stream.store.Subkey(appendName(g.subkeyPrefix(consumerNamesPrefix), name))
 	if !found {
 		return nil
 	}
 	r := &codec.Decoder{Data: value}
 	c := g.consumer(r.Uint64())
 	if !bytes.Equal(c.Name, name) {
-		g.stream.damaged("the name of a consumer leads to another one")
+		g.stream.damaged("corrupt consumer group: name index points to the wrong consumer")
 	}
 	return c
 }
 
-// consumer returns the consumer with a number, to which a part refers.
+// consumer returns the consumer with a number, and caches it so that changes to it are saved with the group. The
+// number comes from stored data, so a missing consumer is corruption. That fails the command, and a placeholder is
+// returned so that callers need no nil check.
 func (g *Group) consumer(number uint64) *Consumer {
 	at, found := g.consumers.find(number)
 	if found {
 		return g.consumers.opened[at]
 	}
 	c := &Consumer{number: number}
-	if value, found := g.stream.store.Part(appendNumber(g.part(consumersPrefix), number)); found {
+	if value, found := g.stream.store.Subkey(appendNumber(g.subkeyPrefix(consumersPrefix), number)); found {
 		c = g.stream.readConsumer(value)
 	}
 	if len(c.stored) == 0 || c.number != number {
-		g.stream.damaged("a consumer is missing")
+		g.stream.damaged("corrupt consumer group: missing consumer")
 		c.number = number
 	}
 	g.consumers.opened = slices.Insert(g.consumers.opened, at, c)
 	return c
 }
 
-// readConsumer decodes a consumer's own part.
+// readConsumer decodes a consumer's own subkey.
 func (s *Stream) readConsumer(value []byte) *Consumer {
 	r := &codec.Decoder{Data: value}
 	c := readConsumer(r)
 	if c.stored = value; r.Failed || len(r.Data) > 0 {
-		s.damaged("a consumer does not decode")
+		s.damaged("corrupt consumer: malformed record")
 	}
 	return c
 }
 
-// EachConsumer visits all consumers, ordered by name, until visit returns false. They must not be changed.
+// EachConsumer visits all consumers of the group, ordered by name, until visit returns false. They must not be
+// changed. In a large group it reads them from their subkeys, but prefers those that the command has already loaded,
+// which may have unsaved changes.
 func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	all := slices.Clone(g.consumers.opened)
-	if g.consumers.inParts {
-		prefix := g.part(consumersPrefix)
+	if g.consumers.inSubkeys {
+		prefix := g.subkeyPrefix(consumersPrefix)
 		g.stream.store.Ascend(prefix, after(prefix), func(_, value []byte) bool {
 			c := g.stream.readConsumer(bytes.Clone(value))
 			if _, opened := g.consumers.find(c.number); !opened {
@@ -170,7 +176,8 @@ func (g *Group) EachConsumer(visit func(*Consumer) bool) {
 	}
 }
 
-// after returns the lowest name above all that begin with a prefix. The first byte of a prefix is a letter.
+// after returns the exclusive upper bound for a scan of all subkey names with a prefix: the prefix plus one, with
+// carry. The first byte of a prefix is a letter, so the carry always ends.
 func after(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for i := len(end) - 1; ; i-- {
@@ -180,7 +187,9 @@ func after(prefix []byte) []byte {
 	}
 }
 
-// CreateConsumer creates a consumer. There must be none with that name.
+// CreateConsumer adds a consumer to the group, which must have none with that name. The consumer gets a number that
+// is never reused, by which pending entries refer to it. Once the group has more than maxPackedConsumers, they move
+// from the group's record to subkeys, and each needs a subkey that maps its name to its number.
 func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	g.stream.journal.group("CREATECONSUMER", g, name)
 	c := &g.consumers
@@ -189,10 +198,10 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	created := &Consumer{Name: bytes.Clone(name), SeenAt: now, number: c.highest}
 	c.opened = append(c.opened, created)
 	switch {
-	case c.inParts:
+	case c.inSubkeys:
 		g.nameConsumer(created)
 	case c.count > maxPackedConsumers:
-		c.inParts = true
+		c.inSubkeys = true
 		for _, one := range c.opened {
 			g.nameConsumer(one)
 		}
@@ -200,13 +209,14 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	return created
 }
 
-// nameConsumer writes the part with which a consumer is found by its name.
+// nameConsumer writes the subkey that maps a consumer's name to its number.
 func (g *Group) nameConsumer(c *Consumer) {
-	g.stream.store.SetPart(
-		appendName(g.part(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
+	g.stream.store.SetSubkey(
+		appendName(g.subkeyPrefix(consumerNamesPrefix), c.Name), binary.AppendUvarint(nil, c.number))
 }
 
-// DeleteConsumer deletes a consumer with its pending entries, and returns how many it had.
+// DeleteConsumer deletes a consumer with its pending entries, and returns how many it had. When the last consumer is
+// gone, the group returns to the compact form, in which consumers are stored in the group's own record.
 func (g *Group) DeleteConsumer(c *Consumer) int {
 	g.stream.journal.group("DELCONSUMER", g, c.Name)
 	pending := c.pending
@@ -214,25 +224,26 @@ func (g *Group) DeleteConsumer(c *Consumer) int {
 	if at, found := g.consumers.find(c.number); found {
 		g.consumers.opened = slices.Delete(g.consumers.opened, at, at+1)
 	}
-	if g.consumers.inParts {
-		g.stream.store.DeletePart(appendNumber(g.part(consumersPrefix), c.number))
-		g.stream.store.DeletePart(appendName(g.part(consumerNamesPrefix), c.Name))
+	if g.consumers.inSubkeys {
+		g.stream.store.DeleteSubkey(appendNumber(g.subkeyPrefix(consumersPrefix), c.number))
+		g.stream.store.DeleteSubkey(appendName(g.subkeyPrefix(consumerNamesPrefix), c.Name))
 	}
 	if g.consumers.count--; g.consumers.count == 0 {
-		g.consumers.inParts = false
+		g.consumers.inSubkeys = false
 	}
 	return pending
 }
 
-// saveConsumers writes the parts of consumers that have changed.
+// saveConsumers writes the subkeys of the consumers that the command has changed, which it detects by comparing their
+// encoding with the stored one. A small group has nothing to write here: its consumers are in its own record.
 func (g *Group) saveConsumers() {
-	if !g.consumers.inParts {
+	if !g.consumers.inSubkeys {
 		return
 	}
 	for _, c := range g.consumers.opened {
 		if value := c.append(make([]byte, 0, len(c.stored)+16)); !bytes.Equal(value, c.stored) {
 			c.stored = value
-			g.stream.store.SetPart(appendNumber(g.part(consumersPrefix), c.number), value)
+			g.stream.store.SetSubkey(appendNumber(g.subkeyPrefix(consumersPrefix), c.number), value)
 		}
 	}
 }

@@ -6,31 +6,31 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/collection/collectiontest"
 	"github.com/katakv/katakv/internal/store/datatype/stream"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
-// changePart cuts a random part short, changes a bit of it, or deletes it.
-func changePart(r *rand.Rand, s *collectiontest.Store) (what string) {
+// damageSubkey truncates a random subkey, flips one of its bits, or deletes it.
+func damageSubkey(r *rand.Rand, s *collectiontest.Store) (what string) {
 	var name, value []byte
-	skip := r.IntN(s.Parts())
+	skip := r.IntN(s.SubkeyCount())
 	s.Ascend(nil, nil, func(n, v []byte) bool {
 		name, value = bytes.Clone(n), bytes.Clone(v)
 		skip--
 		return skip >= 0
 	})
-	what = fmt.Sprintf("part %q, which was %q", name, value)
+	what = fmt.Sprintf("subkey %q, which was %q", name, value)
 	switch {
 	case len(value) == 0 || r.IntN(8) == 0:
-		s.DeletePart(name)
+		s.DeleteSubkey(name)
 		return what
 	case r.IntN(2) == 0:
 		value = value[:r.IntN(len(value))]
 	default:
 		value[r.IntN(len(value))] ^= 1 << r.IntN(8)
 	}
-	s.SetPart(name, value)
+	s.SetSubkey(name, value)
 	return what
 }
 
@@ -68,12 +68,12 @@ func useGroups(r *rand.Rand, s *stream.Stream) {
 	s.Save()
 }
 
-// Whatever has become of the parts of groups, commands come to an end, and mostly notice it.
+// However the subkeys of groups are corrupted, commands terminate, and mostly detect it.
 func TestDamagedGroups(t *testing.T) {
 	r := rand.New(rand.NewPCG(require.Seed(t), 0))
 	whole := newStore()
 	s := stream.Open(whole)
-	for _, n := range []int{10, 150} { // packed, and with parts
+	for _, n := range []int{10, 150} { // packed, and with subkeys
 		g := s.CreateGroup(fmt.Append(nil, n), stream.ID{}, 0)
 		for i := range n {
 			name := fmt.Appendf(nil, "consumer %d", i%(n/6))
@@ -89,7 +89,7 @@ func TestDamagedGroups(t *testing.T) {
 	const rounds = 1000
 	for range rounds {
 		s := whole.Clone()
-		what := changePart(r, s)
+		what := damageSubkey(r, s)
 		func() {
 			defer func() {
 				if err := recover(); err != nil {

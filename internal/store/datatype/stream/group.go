@@ -12,7 +12,7 @@ import (
 
 // Group is a consumer group. [Stream.Save] writes its changes.
 //
-// Each group has a part of its own:
+// Each group has a subkey of its own:
 //
 //	name   +-----+----------------------------+
 //	       | 'g' | the group's name; see      |
@@ -25,15 +25,15 @@ import (
 //	       |       |              |               | known        | .go       | pending |
 //	       +-------+--------------+---------------+--------------+-----------+---------+
 //
-// A few consumers and a few pending entries are packed into this part, so that to deliver and to acknowledge an entry
-// writes only one part. More of them have parts of their own. The names of these parts begin with the byte 'h' and the
-// number of the group, so that one deletion of a range deletes all of them. No other group of the stream ever has that
-// number: the part "m" holds how many groups were made.
+// A few consumers and a few pending entries are packed into this subkey, so that delivering or acknowledging an entry
+// writes only one subkey. More of them get subkeys of their own. Their names begin with the byte 'h' and the number of
+// the group, so that one range deletion removes them all. Numbers are never reused: the subkey "m" counts the groups
+// that were ever created.
 type Group struct {
 	Name []byte
 	// LastID is the id of the last entry that was delivered.
 	LastID ID
-	// EntriesRead is how many entries the stream had got up to LastID; -1 if that is not known.
+	// EntriesRead is how many entries were ever added to the stream up to LastID; -1 if that is not known.
 	EntriesRead int64
 
 	stream    *Stream
@@ -41,13 +41,13 @@ type Group struct {
 	consumers consumers
 	pending   pending
 	claims    claims
-	stored    []byte // the value of the group's part
+	stored    []byte // the value of the group's subkey
 	journaled groupPosition
 }
 
 const (
 	groupPrefix   = 'g'
-	membersPrefix = 'h' // of the parts of a group's consumers and pending entries
+	membersPrefix = 'h' // of the subkeys of a group's consumers and pending entries
 	// These bytes follow the number of the group.
 	consumersPrefix      = 'c'
 	consumerNamesPrefix  = 'n'
@@ -55,45 +55,45 @@ const (
 	pendingByOwnerPrefix = 'q'
 	claimIndexPrefix     = 't'
 
-	flagConsumersInParts = 1 << 0
-	flagPendingInParts   = 1 << 1
-	flagClaims           = 1 << 2 // the value ends with two uvarints: released entries, and releases
+	flagConsumersInSubkeys = 1 << 0
+	flagPendingInSubkeys   = 1 << 1
+	flagClaims             = 1 << 2 // the value ends with two uvarints: released entries, and releases
 
-	// maxShortName is the longest name that is part of a part's name in full: engines keep those names in their
+	// maxShortName is the longest name that appears in full in a subkey's name: engines keep those names in their
 	// indexes. A longer one is shortened to its first bytes and its SHA-256.
 	maxShortName   = 64
 	longNamePrefix = maxShortName + 1 - sha256.Size
 )
 
-// madePart holds how many groups the stream has ever had, and sourcePart what [Stream.SetSource] has set.
-var madePart, sourcePart = []byte{'m'}, []byte{'s'}
+// groupCounterSubkey holds how many groups the stream has ever had, and sourceSubkey what [Stream.SetSource] has set.
+var groupCounterSubkey, sourceSubkey = []byte{'m'}, []byte{'s'}
 
-// appendName appends a name of any length to the name of a part.
-func appendName(part, name []byte) []byte {
+// appendName appends a name of any length to the name of a subkey.
+func appendName(dst, name []byte) []byte {
 	if len(name) <= maxShortName {
-		return append(part, name...)
+		return append(dst, name...)
 	}
 	digest := sha256.Sum256(name)
-	return append(append(part, name[:longNamePrefix]...), digest[:]...)
+	return append(append(dst, name[:longNamePrefix]...), digest[:]...)
 }
 
-// appendNumber appends a number to the name of a part, so that parts are ordered by it and none begins with the number
-// of another.
-func appendNumber(part []byte, n uint64) []byte {
+// appendNumber appends a number to a subkey name. The encoding, a length and big-endian bytes, sorts like the numbers,
+// and none is a prefix of another.
+func appendNumber(dst []byte, n uint64) []byte {
 	length := (bits.Len64(n) + 7) / 8
-	part = append(part, byte(length))
+	dst = append(dst, byte(length))
 	for i := length - 1; i >= 0; i-- {
-		part = append(part, byte(n>>(8*i)))
+		dst = append(dst, byte(n>>(8*i)))
 	}
-	return part
+	return dst
 }
 
-func groupPart(name []byte) []byte {
+func groupSubkey(name []byte) []byte {
 	return appendName(append(make([]byte, 0, 1+maxShortName+1), groupPrefix), name)
 }
 
-// part returns the beginning of the names of some parts of the group.
-func (g *Group) part(prefix byte) []byte {
+// subkeyPrefix returns the common prefix of the group's subkeys of one kind, such as consumersPrefix.
+func (g *Group) subkeyPrefix(prefix byte) []byte {
 	return append(appendNumber(append(make([]byte, 0, 48), membersPrefix), g.number), prefix)
 }
 
@@ -104,7 +104,8 @@ func (s *Stream) findGroup(name []byte) (at int, found bool) {
 	})
 }
 
-// Group returns the group with a name; nil if there is none.
+// Group returns the consumer group with a name, or nil if there is none. It reads the group's subkey on first use and
+// caches the group, so that all callers share one object and [Stream.Save] writes its changes.
 func (s *Stream) Group(name []byte) *Group {
 	at, found := s.findGroup(name)
 	if found {
@@ -113,7 +114,7 @@ func (s *Stream) Group(name []byte) *Group {
 	if s.groups == 0 {
 		return nil
 	}
-	value, found := s.store.Part(groupPart(name))
+	value, found := s.store.Subkey(groupSubkey(name))
 	if !found {
 		return nil
 	}
@@ -127,7 +128,8 @@ func (s *Stream) Group(name []byte) *Group {
 // GroupCount returns the number of groups.
 func (s *Stream) GroupCount() int { return int(s.groups) }
 
-// Groups returns all groups, ordered by name.
+// Groups returns all consumer groups, ordered by name. It loads those that are not cached yet. A cached group is
+// never replaced by its stored version, because it may have unsaved changes.
 func (s *Stream) Groups() []*Group {
 	if len(s.opened) < int(s.groups) {
 		s.store.Ascend([]byte{groupPrefix}, []byte{groupPrefix + 1}, func(_, value []byte) bool {
@@ -144,18 +146,20 @@ func (s *Stream) Groups() []*Group {
 	return s.opened
 }
 
-// CreateGroup creates a group that gets the entries after an id. It returns nil if there is a group with that name.
+// CreateGroup creates a consumer group that receives the entries after the id last. It returns nil if a group with
+// that name exists. The group's number, which prefixes its subkeys, comes from a stored counter and is never reused:
+// the range deletion of a destroyed group must not cover a new one.
 func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	at, found := s.findGroup(name)
 	if found || s.Group(name) != nil {
 		return nil
 	}
 	number := uint64(1)
-	if value, found := s.store.Part(madePart); found {
+	if value, found := s.store.Subkey(groupCounterSubkey); found {
 		r := &codec.Decoder{Data: value}
 		number += r.Uint64()
 	}
-	s.store.SetPart(madePart, binary.AppendUvarint(nil, number))
+	s.store.SetSubkey(groupCounterSubkey, binary.AppendUvarint(nil, number))
 	g := &Group{Name: bytes.Clone(name), LastID: last, EntriesRead: entriesRead, stream: s, number: number}
 	s.opened = slices.Insert(s.opened, at, g)
 	s.groups++
@@ -163,17 +167,17 @@ func (s *Stream) CreateGroup(name []byte, last ID, entriesRead int64) *Group {
 	return g
 }
 
-// DeleteGroup deletes a group with its consumers and pending entries, and reports whether it existed. The cost does not
-// depend on their number.
+// DeleteGroup deletes a consumer group with its consumers and pending entries, and reports whether it existed. Their
+// subkeys all begin with the group's number, so one range deletion removes them, however many there are.
 func (s *Stream) DeleteGroup(name []byte) bool {
 	g := s.Group(name)
 	if g == nil {
 		return false
 	}
-	s.store.DeletePart(groupPart(name))
-	if g.consumers.inParts || g.pending.inParts {
+	s.store.DeleteSubkey(groupSubkey(name))
+	if g.consumers.inSubkeys || g.pending.inSubkeys {
 		prefix := []byte{membersPrefix}
-		s.store.DeleteParts(appendNumber(prefix, g.number), appendNumber(prefix, g.number+1))
+		s.store.DeleteSubkeys(appendNumber(prefix, g.number), appendNumber(prefix, g.number+1))
 	}
 	at, _ := s.findGroup(name)
 	s.opened = slices.Delete(s.opened, at, at+1)
@@ -182,27 +186,31 @@ func (s *Stream) DeleteGroup(name []byte) bool {
 	return true
 }
 
-// readGroup decodes a group's part, and returns nil if it is damaged.
+// readGroup decodes the subkey of a consumer group. Its flags say whether consumers and pending entries are packed
+// into it or have subkeys of their own. If it is corrupt, readGroup fails the command and returns nil.
 func (s *Stream) readGroup(value []byte) *Group {
 	r := &codec.Decoder{Data: value}
 	flags := r.Byte()
 	g := &Group{Name: r.Bytes(), stream: s, number: r.Uint64(), stored: value}
 	g.LastID = ID{r.Uint64(), r.Uint64()}
+	// The count is stored plus one, so that 0 stands for unknown (-1).
 	g.EntriesRead = int64(r.Uint64()) - 1
 	g.journaled = groupPosition{g.LastID, g.EntriesRead}
-	g.consumers.read(r, flags&flagConsumersInParts != 0)
-	g.pending.read(r, flags&flagPendingInParts != 0)
+	g.consumers.read(r, flags&flagConsumersInSubkeys != 0)
+	g.pending.read(r, flags&flagPendingInSubkeys != 0)
 	if flags&flagClaims != 0 {
 		g.claims = claims{enabled: true, released: readCount(r), releases: r.Uint64()}
 	}
 	if r.Failed || len(r.Data) > 0 {
-		s.damaged("a consumer group does not decode")
+		s.damaged("corrupt consumer group: malformed record")
 		return nil
 	}
 	return g
 }
 
-// save writes the group's part, and those of its consumers, if they have changed.
+// save writes the changes of a consumer group: its consumers, its pending entries, and its own subkey if the encoding
+// differs from the stored one. Commands set LastID and EntriesRead directly, so a change of these is detected here
+// and journaled as one XGROUP SETID, for copies of the stream.
 func (g *Group) save() {
 	if g.journaled != (groupPosition{g.LastID, g.EntriesRead}) {
 		g.stream.journal.positioned("SETID", g)
@@ -210,11 +218,11 @@ func (g *Group) save() {
 	g.saveConsumers()
 	g.pending.saveLists()
 	value := make([]byte, 1, len(g.stored)+64)
-	if g.consumers.inParts {
-		value[0] |= flagConsumersInParts
+	if g.consumers.inSubkeys {
+		value[0] |= flagConsumersInSubkeys
 	}
-	if g.pending.inParts {
-		value[0] |= flagPendingInParts
+	if g.pending.inSubkeys {
+		value[0] |= flagPendingInSubkeys
 	}
 	value = appendTexts(value, [][]byte{g.Name}, 1)
 	for _, n := range [...]uint64{g.number, g.LastID.Ms, g.LastID.Seq, uint64(g.EntriesRead + 1)} {
@@ -227,7 +235,7 @@ func (g *Group) save() {
 	}
 	if !bytes.Equal(value, g.stored) {
 		g.stored = value
-		g.stream.store.SetPart(groupPart(g.Name), value)
+		g.stream.store.SetSubkey(groupSubkey(g.Name), value)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // Idempotency holds the ids by which a stream recognizes messages that producers send again. Each producer has a queue
 // of at most MaxSize ids. An id expires Duration after the time in its entry's id. [Stream.Save] writes the changes.
 //
-//	part                                               value (uvarints, and texts after their length)
+//	subkey                                             value (uvarints, and texts after their length)
 //	'i'                                                the fields below
 //	'j' generation 'p' producer's name                 name, number, first and next position of its queue
 //	'j' generation 'q' producer's number, position     idempotency id, entry id
@@ -30,7 +30,7 @@ type Idempotency struct {
 	generation, made uint64
 	// producers and ids count what is stored, including what has expired.
 	producers, ids uint64
-	sweepFrom      []byte // the end of the part name at which the next sweep starts
+	sweepFrom      []byte // the end of the subkey name at which the next sweep starts
 	stored         []byte
 }
 
@@ -53,7 +53,7 @@ const (
 	maxCountedProducers = 1000
 )
 
-var idempotencyPart = []byte{'i'}
+var idempotencySubkey = []byte{'i'}
 
 // producer has the idempotency ids at the positions from first up to, but not including, next.
 type producer struct {
@@ -64,14 +64,16 @@ type producer struct {
 // Extended reports whether the stream has used idempotency ids or claim order.
 func (s *Stream) Extended() bool { return s.extended }
 
-// Idempotency returns the stream's idempotency ids.
+// Idempotency returns the state with which XADD detects messages that a producer sends again, and loads it on first
+// use. Only a stream marked as extended can have such state stored; others get the defaults without a read. The
+// encoding is remembered, so that Save writes the state only if it has changed.
 func (s *Stream) Idempotency() *Idempotency {
 	if s.idempotency != nil {
 		return s.idempotency
 	}
 	d := &Idempotency{stream: s, window: DefaultWindow}
 	if s.extended {
-		if value, found := s.store.Part(idempotencyPart); found {
+		if value, found := s.store.Subkey(idempotencySubkey); found {
 			r := &codec.Decoder{Data: value}
 			for _, n := range d.numbers() {
 				*n = r.Uint64()
@@ -87,25 +89,29 @@ func (s *Stream) Idempotency() *Idempotency {
 // Window returns how long, and how many, ids are kept.
 func (d *Idempotency) Window() Window { return d.window }
 
-// SetWindow changes the window and drops all ids.
+// SetWindow sets for how long, and how many per producer, idempotency ids are kept, and drops all ids, as XCFGSET
+// does. One range deletion removes them. Later ids get a new generation as their prefix, because names in a deleted
+// range must not be written again.
 func (d *Idempotency) SetWindow(w Window) {
 	d.stream.journal.Record("XCFGSET",
 		[]byte("IDMP-DURATION"), decimal(int64(w.Duration)), []byte("IDMP-MAXSIZE"), decimal(int64(w.MaxSize)))
 	if d.producers > 0 {
 		prefix := []byte{producersPrefix}
-		d.stream.store.DeleteParts(appendNumber(prefix, d.generation), appendNumber(prefix, d.generation+1))
+		d.stream.store.DeleteSubkeys(appendNumber(prefix, d.generation), appendNumber(prefix, d.generation+1))
 		d.generation++
 	}
 	d.window, d.producers, d.ids, d.sweepFrom = w, 0, 0, nil
 }
 
-// Find returns the entry that a producer has added with an idempotency id.
+// Find returns the id of the entry that the producer name has added with the idempotency id iid, so that XADD can
+// detect a duplicate. It looks up the position of iid in the producer's queue, and then the queue's record. An
+// expired id counts as absent even if it is still stored.
 func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	p, found := d.producer(name)
 	if !found {
 		return ID{}, false
 	}
-	value, found := d.stream.store.Part(d.positionPart(&p, iid))
+	value, found := d.stream.store.Subkey(d.positionSubkey(&p, iid))
 	if !found {
 		return ID{}, false
 	}
@@ -114,7 +120,9 @@ func (d *Idempotency) Find(name, iid []byte) (entry ID, found bool) {
 	return entry, found && !d.expired(entry)
 }
 
-// Record adds an idempotency id that [Idempotency.Find] does not find.
+// Record remembers that the producer name has added an entry with the idempotency id iid, so that XADD can detect a
+// retry. [Idempotency.Find] must not find iid. The id is stored twice: in the producer's queue, from which the oldest
+// ids are evicted, and in an index from id to queue position. An id that has already expired is only counted.
 func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	if j := d.stream.journal; j.Journal != nil {
 		j.Record("XIDMPRECORD", name, iid, entry.AppendText(nil))
@@ -125,6 +133,7 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	}
 	p, found := d.producer(name)
 	if !found {
+		// Each new producer cleans up a few others, so that producers which never return do not accumulate.
 		d.sweep()
 		d.made++
 		d.producers++
@@ -132,8 +141,8 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 	}
 	d.shorten(&p, d.window.MaxSize-1)
 	store := d.stream.store
-	store.SetPart(d.queuePart(&p, p.next), appendNumbers(appendTexts(nil, [][]byte{iid}, 1), entry.Ms, entry.Seq))
-	store.SetPart(d.positionPart(&p, iid), appendNumbers(nil, p.next))
+	store.SetSubkey(d.queueSubkey(&p, p.next), appendNumbers(appendTexts(nil, [][]byte{iid}, 1), entry.Ms, entry.Seq))
+	store.SetSubkey(d.positionSubkey(&p, iid), appendNumbers(nil, p.next))
 	p.next++
 	d.ids++
 	d.saveProducer(&p)
@@ -142,7 +151,7 @@ func (d *Idempotency) Record(name, iid []byte, entry ID) {
 // Each visits the ids that have not expired, producer by producer, oldest first. visit may keep its arguments.
 func (d *Idempotency) Each(visit func(producer, iid []byte, entry ID)) {
 	for _, p := range d.list(nil, math.MaxInt) {
-		d.stream.store.Ascend(d.queuePart(&p, p.first), d.queuePart(&p, p.next), func(_, value []byte) bool {
+		d.stream.store.Ascend(d.queueSubkey(&p, p.first), d.queueSubkey(&p, p.next), func(_, value []byte) bool {
 			iid, entry, ok := d.readQueued(bytes.Clone(value))
 			if ok && !d.expired(entry) {
 				visit(p.name, iid, entry)
@@ -152,8 +161,10 @@ func (d *Idempotency) Each(visit func(producer, iid []byte, entry ID)) {
 	}
 }
 
-// Tracked returns the number of producers and of ids. Beyond maxCountedProducers, expired ones count until they are
-// deleted.
+// Tracked returns the number of producers and of idempotency ids that have not expired, for XINFO STREAM. The stored
+// counters include expired ids, which are deleted lazily. So it subtracts those at the front of each producer's
+// queue, found by binary search. To bound the work it examines only maxCountedProducers producers; for the others,
+// expired ids count until they are deleted.
 func (d *Idempotency) Tracked() (producers, ids uint64) {
 	producers, ids = d.producers, d.ids
 	for _, p := range d.list(nil, maxCountedProducers) {
@@ -172,24 +183,28 @@ func (d *Idempotency) expired(entry ID) bool {
 	return entry.Ms < math.MaxInt64/2 && d.stream.store.Expired(int64(entry.Ms+1000*d.window.Duration))
 }
 
-// shorten deletes the oldest ids of a producer while they have expired, or there are more than most.
+// shorten evicts idempotency ids from the front of a producer's queue, until at most most are left and the oldest has
+// not expired. It deletes each id's queue record and its record in the index from id to position. The caller saves
+// the producer.
 func (d *Idempotency) shorten(p *producer, most uint64) {
 	for store := d.stream.store; p.first < p.next; p.first++ {
 		iid, entry, ok := d.at(p, p.first)
 		if !ok || p.next-p.first <= most && !d.expired(entry) {
 			return
 		}
-		// An id that expired before older ones may have been recorded again.
-		position := d.positionPart(p, iid)
-		if value, _ := store.Part(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
-			store.DeletePart(position)
+		// An expired id may have been recorded again, at a later position. Its index record must then stay.
+		position := d.positionSubkey(p, iid)
+		if value, _ := store.Subkey(position); bytes.Equal(value, appendNumbers(nil, p.first)) {
+			store.DeleteSubkey(position)
 		}
-		store.DeletePart(d.queuePart(p, p.first))
+		store.DeleteSubkey(d.queueSubkey(p, p.first))
 		d.ids--
 	}
 }
 
-// sweep deletes the expired ids of the next few producers.
+// sweep is one increment of garbage collection: it deletes the expired idempotency ids of the next few producers, and
+// producers that have none left. It lists one producer more than it sweeps, as the cursor for the next call. At the
+// end of the list, the cursor returns to the start.
 func (d *Idempotency) sweep() {
 	next := d.list(d.sweepFrom, sweptProducers+1)
 	if d.sweepFrom = nil; len(next) > sweptProducers {
@@ -203,12 +218,13 @@ func (d *Idempotency) sweep() {
 	}
 }
 
-// list returns up to most producers, in the order of their parts.
+// list returns up to most producers that have stored idempotency ids, in the order of their subkeys. from is a
+// cursor: the subkey name, without its prefix, at which to start.
 func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 	if d.producers == 0 {
 		return nil
 	}
-	prefix := d.part(producerPrefix)
+	prefix := d.subkeyPrefix(producerPrefix)
 	d.stream.store.Ascend(append(prefix, from...), after(prefix), func(_, value []byte) bool {
 		producers = append(producers, d.readProducer(bytes.Clone(value)))
 		return len(producers) < most
@@ -217,13 +233,16 @@ func (d *Idempotency) list(from []byte, most int) (producers []producer) {
 }
 
 func (d *Idempotency) producer(name []byte) (p producer, found bool) {
-	value, found := d.stream.store.Part(appendName(d.part(producerPrefix), name))
+	value, found := d.stream.store.Subkey(appendName(d.subkeyPrefix(producerPrefix), name))
 	if found {
 		p = d.readProducer(value)
 	}
 	return p, found
 }
 
+// readProducer decodes a producer's subkey: its name, its number, and the positions [first, next) of its queue of
+// idempotency ids. A producer with an empty queue is never stored, so that counts as corruption, which fails the
+// command.
 func (d *Idempotency) readProducer(value []byte) producer {
 	r := &codec.Decoder{Data: value}
 	p := producer{name: r.Bytes(), number: r.Uint64(), first: r.Uint64(), next: r.Uint64()}
@@ -238,18 +257,18 @@ func (d *Idempotency) readProducer(value []byte) producer {
 
 // saveProducer writes a producer, or deletes it if it has no ids.
 func (d *Idempotency) saveProducer(p *producer) {
-	name := appendName(d.part(producerPrefix), p.name)
+	name := appendName(d.subkeyPrefix(producerPrefix), p.name)
 	if p.first == p.next {
-		d.stream.store.DeletePart(name)
+		d.stream.store.DeleteSubkey(name)
 		d.producers--
 		return
 	}
-	d.stream.store.SetPart(name, appendNumbers(appendTexts(nil, [][]byte{p.name}, 1), p.number, p.first, p.next))
+	d.stream.store.SetSubkey(name, appendNumbers(appendTexts(nil, [][]byte{p.name}, 1), p.number, p.first, p.next))
 }
 
 // at returns the id at a position of a producer's queue.
 func (d *Idempotency) at(p *producer, position uint64) (iid []byte, entry ID, ok bool) {
-	value, _ := d.stream.store.Part(d.queuePart(p, position))
+	value, _ := d.stream.store.Subkey(d.queueSubkey(p, position))
 	return d.readQueued(value)
 }
 
@@ -259,24 +278,24 @@ func (d *Idempotency) readQueued(value []byte) (iid []byte, entry ID, ok bool) {
 	return iid, entry, d.check(r)
 }
 
-// check reports whether a part was decoded completely, and marks the stream as damaged otherwise.
+// check reports whether a subkey was decoded completely, and marks the stream as damaged otherwise.
 func (d *Idempotency) check(r *codec.Decoder) (ok bool) {
 	if ok = !r.Failed && len(r.Data) == 0; !ok {
-		d.stream.damaged("its idempotency ids do not decode")
+		d.stream.damaged("corrupt idempotency ids: malformed record")
 	}
 	return ok
 }
 
-func (d *Idempotency) part(prefix byte) []byte {
+func (d *Idempotency) subkeyPrefix(prefix byte) []byte {
 	return append(appendNumber(append(make([]byte, 0, 48), producersPrefix), d.generation), prefix)
 }
 
-func (d *Idempotency) queuePart(p *producer, position uint64) []byte {
-	return appendNumber(appendNumber(d.part(queuePrefix), p.number), position)
+func (d *Idempotency) queueSubkey(p *producer, position uint64) []byte {
+	return appendNumber(appendNumber(d.subkeyPrefix(queuePrefix), p.number), position)
 }
 
-func (d *Idempotency) positionPart(p *producer, iid []byte) []byte {
-	return appendName(appendNumber(d.part(positionPrefix), p.number), iid)
+func (d *Idempotency) positionSubkey(p *producer, iid []byte) []byte {
+	return appendName(appendNumber(d.subkeyPrefix(positionPrefix), p.number), iid)
 }
 
 // numbers returns the numeric fields in the order in which they are stored. sweepFrom follows them.
@@ -296,7 +315,7 @@ func (d *Idempotency) encode() (value []byte) {
 func (d *Idempotency) save() {
 	if value := d.encode(); !bytes.Equal(value, d.stored) {
 		d.stored, d.stream.extended = value, true
-		d.stream.store.SetPart(idempotencyPart, value)
+		d.stream.store.SetSubkey(idempotencySubkey, value)
 	}
 }
 

@@ -36,18 +36,18 @@ func (p *Pending) Owner() []byte {
 	return slices.Clone(p.Consumer.Name)
 }
 
-// pending are the pending entries of one group. The group's part holds how many there are, and up to maxPackedPending
-// of them, as appendOwned writes them. More are in lists, whose parts have these prefixes:
+// pending are the pending entries of one group. The group's subkey holds how many there are, and up to maxPackedPending
+// of them, as appendOwned writes them. More are in lists, whose subkeys have these prefixes:
 //
 //	group's prefix  'p'                          all entries
 //	group's prefix  'q'  number of the consumer  those of the consumer
 //
-// They go back into the group's part when none is left.
+// They go back into the group's subkey when none is left.
 type pending struct {
-	count   int
-	inParts bool
-	packed  []owned
-	all     *pendingList
+	count     int
+	inSubkeys bool
+	packed    []owned
+	all       *pendingList
 	// of is the list of the consumer that was used last, whose number is owner.
 	of    *pendingList
 	owner uint64
@@ -57,9 +57,12 @@ type pending struct {
 // an entry in lists writes half as much, but two further records.
 const maxPackedPending = 100
 
-func (p *pending) read(r *codec.Decoder, inParts bool) {
-	p.inParts, p.count = inParts, readCount(r)
-	if inParts {
+// read decodes the pending entries in a consumer group's record. If inSubkeys is set, the record has only their
+// count, and the entries are in subkeys of their own. Otherwise they follow, each id as a delta from the previous
+// one.
+func (p *pending) read(r *codec.Decoder, inSubkeys bool) {
+	p.inSubkeys, p.count = inSubkeys, readCount(r)
+	if inSubkeys {
 		return
 	}
 	if p.count > maxPackedPending {
@@ -78,31 +81,33 @@ func (p *pending) append(dst []byte) []byte {
 	return appendOwned(binary.AppendUvarint(dst, uint64(p.count)), p.packed)
 }
 
-// listed returns the list of all pending entries.
+// listed returns the group's list of all pending entries, for a group that keeps them in subkeys. The list is
+// created on first use, and maintains the claim index (by delivery time) if the group has one.
 func (g *Group) listed() *pendingList {
 	if g.pending.all == nil {
-		g.pending.all = &pendingList{stream: g.stream, prefix: g.part(pendingPrefix)}
+		g.pending.all = &pendingList{stream: g.stream, prefix: g.subkeyPrefix(pendingPrefix)}
 		if g.claims.enabled {
-			g.pending.all.index = g.part(claimIndexPrefix)
+			g.pending.all.index = g.subkeyPrefix(claimIndexPrefix)
 		}
 	}
 	return g.pending.all
 }
 
-// listedOf returns the list of a consumer's pending entries.
+// listedOf returns the list of pending entries of the consumer with the number owner, for a group that keeps them
+// in subkeys. Only one consumer's list is cached, so the previous one is saved before it is replaced.
 func (g *Group) listedOf(owner uint64) *pendingList {
 	p := &g.pending
 	if p.of == nil || p.owner != owner {
 		if p.of != nil {
 			p.of.save()
 		}
-		prefix := appendNumber(g.part(pendingByOwnerPrefix), owner)
+		prefix := appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), owner)
 		p.of, p.owner = &pendingList{stream: g.stream, prefix: prefix}, owner
 	}
 	return p.of
 }
 
-// saveLists writes the lists, as far as they are in parts and have changed.
+// saveLists writes the unsaved changes of the open pending lists.
 func (p *pending) saveLists() {
 	if p.all != nil {
 		p.all.save()
@@ -124,8 +129,10 @@ func (g *Group) Pending(id ID) (p Pending, found bool) {
 	return g.resolve(&o), true
 }
 
+// owned returns the stored form of the pending entry with an id. It looks in the group's pending list if that is in
+// subkeys, and otherwise among the few entries that are packed in the group's record.
 func (g *Group) owned(id ID) (o owned, found bool) {
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		return g.listed().get(id)
 	}
 	at, found := findOwned(g.pending.packed, id)
@@ -156,6 +163,9 @@ func (g *Group) countOf(owner uint64) *int {
 	return &g.consumer(owner).pending
 }
 
+// setOwned adds or replaces a pending entry (delivered, but not acknowledged), and keeps the counts of the group and
+// its consumers right. If the owner changes, the entry is removed from the previous one. A large group stores each
+// entry in two lists, the group's and the owner's. A small one packs them into its record, up to maxPackedPending.
 func (g *Group) setOwned(next owned) {
 	old, found := g.owned(next.id)
 	if !found {
@@ -167,7 +177,7 @@ func (g *Group) setOwned(next owned) {
 			g.release(&old)
 		}
 	}
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listed().set(next)
 		g.listedOf(next.owner).set(next)
 		return
@@ -183,11 +193,12 @@ func (g *Group) setOwned(next owned) {
 	}
 }
 
-// unpackPending moves the pending entries out of the group's own part, which they make too large, into two lists of
-// parts: of the group and of each consumer.
+// unpackPending moves the pending entries out of the group's record, which has become too large, into subkeys. Each
+// entry goes into two lists: the group's and its consumer's. Only one consumer's list is cached at a time, so the
+// entries are sorted by consumer first, and each list is opened once.
 func (g *Group) unpackPending() {
 	packed := g.pending.packed
-	g.pending.packed, g.pending.inParts = nil, true
+	g.pending.packed, g.pending.inSubkeys = nil, true
 	for _, o := range packed {
 		g.listed().set(o)
 	}
@@ -197,18 +208,21 @@ func (g *Group) unpackPending() {
 	}
 }
 
-// release removes an entry from the count and the list of its consumer, but not from those of the group.
+// release removes a pending entry from its consumer's count and list, when it is acknowledged or changes its
+// owner. The group's own count and list are left to the caller.
 func (g *Group) release(o *owned) {
 	count := g.countOf(o.owner)
 	if *count--; *count < 0 {
-		g.stream.damaged("a consumer has more pending entries than it says")
+		g.stream.damaged("corrupt consumer: pending count too low")
 	}
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listedOf(o.owner).delete(o.id)
 	}
 }
 
-// DeletePending deletes the pending entry with an id, and reports whether there was one.
+// DeletePending removes an entry from the pending entries of the group and of its consumer, as XACK does, and reports
+// whether it was pending. A group whose lists in subkeys become empty returns to the compact form, in which pending
+// entries are packed into its record.
 func (g *Group) DeletePending(id ID) bool {
 	o, found := g.owned(id)
 	if !found {
@@ -217,7 +231,7 @@ func (g *Group) DeletePending(id ID) bool {
 	g.stream.journal.acknowledged(g, id)
 	g.release(&o)
 	g.pending.count--
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		g.listed().delete(id)
 		g.packPending()
 		return true
@@ -227,18 +241,19 @@ func (g *Group) DeletePending(id ID) bool {
 	return true
 }
 
-// packPending notes that no entry is left in lists.
+// packPending switches the group back to packed pending entries if its lists have become empty.
 func (g *Group) packPending() {
 	if g.pending.count <= 0 {
 		g.pending.saveLists()
-		g.pending.inParts = false
+		g.pending.inSubkeys = false
 	}
 }
 
-// deletePendingOf deletes the pending entries of a consumer that is being deleted.
+// deletePendingOf deletes the pending entries of a consumer that is being deleted. In the group's list they are mixed
+// with those of other consumers, and are deleted one by one. The consumer's own list goes with one range deletion.
 func (g *Group) deletePendingOf(c *Consumer) {
 	g.pending.count -= c.pending
-	if !g.pending.inParts {
+	if !g.pending.inSubkeys {
 		g.pending.packed = slices.DeleteFunc(g.pending.packed, func(o owned) bool { return o.owner == c.number })
 		return
 	}
@@ -251,19 +266,20 @@ func (g *Group) deletePendingOf(c *Consumer) {
 	for _, id := range ids {
 		g.listed().delete(id)
 	}
-	g.stream.store.DeleteParts(own.prefix, appendNumber(g.part(pendingByOwnerPrefix), c.number+1))
-	g.pending.of = nil
+	g.stream.store.DeleteSubkeys(own.prefix, appendNumber(g.subkeyPrefix(pendingByOwnerPrefix), c.number+1))
+	g.pending.of = nil // drop the cached list of the consumer, which must not be written again
 	g.packPending()
 }
 
-// EachPending visits the pending entries from an id on, in order, until visit returns false: those of one consumer, or
-// all if it is nil. visit must not change anything.
+// EachPending visits the pending entries with ids at or after from, in order, until visit returns false: those of the
+// consumer of, or all if that is nil. A large group has a list in subkeys for each case. A small one filters the
+// entries that are packed in its record. visit must not change anything.
 func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 	each := func(o *owned) bool { return visit(g.resolve(o)) }
 	switch {
-	case g.pending.inParts && of != nil:
+	case g.pending.inSubkeys && of != nil:
 		g.listedOf(of.number).ascend(from, each)
-	case g.pending.inParts:
+	case g.pending.inSubkeys:
 		g.listed().ascend(from, each)
 	default:
 		at, _ := findOwned(g.pending.packed, from)
@@ -277,7 +293,7 @@ func (g *Group) EachPending(from ID, of *Consumer, visit func(Pending) bool) {
 
 // LastPending returns the highest id of a pending entry; 0-0 if there is none.
 func (g *Group) LastPending() (last ID) {
-	if g.pending.inParts {
+	if g.pending.inSubkeys {
 		return g.listed().highest()
 	}
 	if n := len(g.pending.packed); n > 0 {

@@ -17,15 +17,15 @@ import (
 //	|        | uvarint seq   | as the last id   |                | added         | groups         | nothing   |
 //	+--------+---------------+------------------+----------------+---------------+----------------+-----------+
 //
-// Every other block is a part. Its name ends with the number of entries, so that a trimming need not read them all:
+// Every other block is a subkey. Its name ends with the number of entries, so that a trimming need not read them all:
 //
 //	+-----+---------------------------------------------------+---------+
 //	| 'e' | an id: no entry of the block is higher, and each  | uvarint |
 //	|     | entry of later blocks is                          | entries |
 //	+-----+---------------------------------------------------+---------+
 //
-// So the first part from an id on has the entry with that id. Entries below the first id are deleted, even if their
-// block still has them: to trim a stream by one entry only changes the head.
+// So the first block whose name is not below an id holds the entry with that id. Entries below the first id are
+// deleted, even if their block still has them: to trim a stream by one entry only changes the head.
 type Stream struct {
 	store   collection.Store
 	journal journal
@@ -46,7 +46,7 @@ type Stream struct {
 
 const (
 	headFormat = 0
-	// extendedFormat has the same fields. It marks a stream with parts that older releases cannot read.
+	// extendedFormat has the same fields. It marks a stream with subkeys that older releases cannot read.
 	extendedFormat = 1
 	// maxHeadNumbers is the longest that the head can be without the last block.
 	maxHeadNumbers = 1 + 8*binary.MaxVarintLen64
@@ -56,19 +56,21 @@ const (
 	entriesEnd    = "f"
 
 	// maxBlock is the size up to which entries are added to a block. An addition logs and writes half of it on average,
-	// and each part takes some 50 bytes besides its entries. With 512, 1024, 2048 and 4096 bytes, the addition of an
+	// and each subkey takes some 50 bytes besides its entries. With 512, 1024, 2048 and 4096 bytes, the addition of an
 	// entry of 20 bytes logs 300, 520, 960 and 1620 bytes, and all of them take 21.6, 20.7, 20.5 and 20.3 bytes each
-	// (BenchmarkStreamAdd in package kv). A larger entry gets a part of its own.
+	// (BenchmarkStreamAdd in package kv). A larger entry gets a subkey of its own.
 	maxBlock = 512
 )
 
-// Open returns the stream in a store.
+// Open decodes the head of a stream: its ids, its counters and its last block of entries. Other blocks and the
+// consumer groups are read on demand. An empty head means that the key does not exist. Corruption is reported to the
+// store, which fails the command.
 func Open(store collection.Store) *Stream {
 	s := &Stream{store: store, size: store.Size()}
 	head := store.Head()
 	if len(head) == 0 {
 		if s.size > 0 {
-			s.damaged("its head is missing")
+			s.damaged("corrupt record: missing head")
 		}
 		return s
 	}
@@ -79,7 +81,7 @@ func Open(store collection.Store) *Stream {
 	s.added, s.groups = r.Uint64(), r.Uint64()
 	s.tail = r.Data
 	if head[0] > extendedFormat || r.Failed || s.last.Less(s.first) {
-		s.damaged("its head is not that of a stream")
+		s.damaged("corrupt head: unknown format or invalid fields")
 	}
 	return s
 }
@@ -96,7 +98,7 @@ func LastIDOf(head []byte) ID {
 	return ID{r.Uint64(), r.Uint64()}
 }
 
-// damaged reports stored data that this package cannot have written. The command is refused then.
+// damaged reports corrupt stored data, which refuses the command, and makes the stream appear empty.
 func (s *Stream) damaged(what string) {
 	s.store.Damaged(what)
 	s.size, s.tail, s.ownsTail = 0, nil, false
@@ -122,27 +124,30 @@ func (s *Stream) EntriesAdded() uint64 { return s.added }
 
 // Source returns what SetSource has set, or nil.
 func (s *Stream) Source() []byte {
-	value, _ := s.store.Part(sourcePart)
+	value, _ := s.store.Subkey(sourceSubkey)
 	return value
 }
 
-// SetSource stores, beside the entries, up to where their source was read.
-func (s *Stream) SetSource(data []byte) { s.store.SetPart(sourcePart, data) }
+// SetSource stores a resume cursor with the stream: how far the source of its entries has been read.
+func (s *Stream) SetSource(data []byte) { s.store.SetSubkey(sourceSubkey, data) }
 
-// Add adds an entry. Its id must be higher than LastID. fields are names and values in turn.
+// Add appends an entry, whose id must be higher than LastID. fields are names and values in turn. The entry goes into
+// the last block (the tail), which is in the head, so most additions write only one record. An entry that is larger
+// than a block gets a subkey of its own.
 func (s *Stream) Add(id ID, fields [][]byte) {
 	s.journal.added(id, fields)
+	// An upper bound of the encoded size: the id's two numbers, the field count, and each text with its length.
 	bytes := 3 * binary.MaxVarintLen64
 	for _, text := range fields {
 		bytes += binary.MaxVarintLen32 + len(text)
 	}
 	if len(s.tail) > 0 && len(s.tail)+bytes > maxBlock {
-		s.makeRoom(bytes)
+		s.ensureTailCapacity(bytes)
 	}
 	if bytes > maxBlock {
-		s.store.SetPart(blockName(id, 1), appendEntry(nil, id, fields))
+		s.store.SetSubkey(blockName(id, 1), appendEntry(nil, id, fields))
 	} else {
-		if !s.ownsTail {
+		if !s.ownsTail { // copy on write: the tail is still the store's memory
 			s.tail, s.ownsTail = append(make([]byte, 0, len(s.tail)+bytes), s.tail...), true
 		}
 		s.tail = appendEntry(s.tail, id, fields)
@@ -155,21 +160,25 @@ func (s *Stream) Add(id ID, fields [][]byte) {
 	s.added++
 }
 
-// makeRoom moves the last block into a part, unless there is enough room for so many bytes without the entries that
-// were removed from its beginning.
-func (s *Stream) makeRoom(bytes int) {
-	rest, n, _ := s.without(s.tail, ID{})
+// ensureTailCapacity makes space for an entry of this size when the last block (the tail, in the head) is full. It
+// drops the trimmed entries that the block still holds. If the block and the new entry then fill at most three
+// quarters of maxBlock, the block stays in the head; the margin avoids repacking it for every addition. Otherwise it
+// moves to a subkey, and a new block begins.
+func (s *Stream) ensureTailCapacity(bytes int) {
+	rest, n, _ := s.without(s.tail, ID{}) // no entry has the id 0-0, so this drops only trimmed ones
 	if len(rest)+bytes <= maxBlock*3/4 {
 		s.tail, s.ownsTail = rest, true
 		return
 	}
 	if n > 0 {
-		s.store.SetPart(blockName(s.last, n), rest)
+		s.store.SetSubkey(blockName(s.last, n), rest)
 	}
 	s.tail, s.ownsTail = nil, false
 }
 
-// Save writes the head to the store. It must end each change.
+// Save writes the changed consumer groups and idempotency state, and then the head with the counters and the last
+// block. Every change of a stream must end with it. The head comes last, because saving idempotency state can switch
+// the stream to the extended format, which older releases cannot read.
 func (s *Stream) Save() {
 	s.saveGroups()
 	if s.idempotency != nil {
@@ -188,13 +197,13 @@ func (s *Stream) Save() {
 	s.store.Set(s.size, append(head, s.tail...))
 }
 
-// partName returns the lowest name that the part of a block with an id may have.
-func partName(id ID) []byte {
+// blockLowerBound returns the subkey name at which to start a scan for the block that holds an id.
+func blockLowerBound(id ID) []byte {
 	return id.Append(append(make([]byte, 0, 1+idBytes+binary.MaxVarintLen16), entriesPrefix))
 }
 
-// blockName returns the name of the part for a block of n entries up to an id.
-func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(partName(upTo), uint64(n)) }
+// blockName returns the subkey name of a block of n entries whose ids are at most upTo.
+func blockName(upTo ID, n int) []byte { return binary.AppendUvarint(blockLowerBound(upTo), uint64(n)) }
 
 // readBlockName reads what blockName wrote. n is 0 if the name is damaged.
 func readBlockName(name []byte) (n int, upTo ID) {

@@ -13,11 +13,13 @@ var Type = &command.DataType{
 	ID: command.TypeStream, Name: "stream", Noun: "a stream", ReadCommand: "XRANGE",
 	Commands: []*command.Family{&commands},
 	RDB:      rdb.StreamType, Dump: dumpStream, Restore: restoreStream,
-	Journaled: true, MayBeEmpty: true, SharesParts: true, AppendOnly: true,
-	Bytes:     func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
-	Encoding:  func(collection.Store) string { return "stream" },
-	HeadLevel: func(head []byte) katakv.FeatureLevel { return command.LevelIf(IsExtended(head), feature.Level11) },
-	Grew:      func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
+	Journaled: true, MayBeEmpty: true, PacksElements: true, AppendOnly: true,
+	Bytes:    func(s collection.Store, samples int) int { return Open(s).Bytes(samples) },
+	Encoding: func(collection.Store) string { return "stream" },
+	HeadLevel: func(head []byte) katakv.FeatureLevel {
+		return command.LevelIf(IsExtended(head), feature.Redis8Commands)
+	},
+	Grew: func(before, after []byte) bool { return LastIDOf(before) != LastIDOf(after) },
 	Items: &command.Items{
 		SizeCommand: "xlen", ReadCommand: "xrevrange", Start: command.AtID, Parts: []string{"id", command.FieldsPart},
 		ValidID: func(text []byte) bool {
@@ -28,7 +30,7 @@ var Type = &command.DataType{
 }
 
 var commands = command.Family{
-	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Level8,
+	Group: command.GroupStream, Category: "@stream", FeatureLevel: feature.Streams,
 	KeyAccess: map[string]string{
 		"RO":               "xlen",
 		"RW insert":        "xgroup|create xgroup|createconsumer",
@@ -47,7 +49,8 @@ var commands = command.Family{
 	ReturnValues: "xautoclaim xclaim xreadgroup",
 }
 
-// StartBehind returns where the page behind an entry of a stream starts; "" if no entry can be there.
+// StartBehind returns the cursor of the page that follows an entry when a stream is paged from newest to oldest: the
+// next lower id. It returns "" if there is no lower id.
 func StartBehind(id []byte) string {
 	at, _ := ParseID(id, 0)
 	if next, ok := at.Prev(); ok {

@@ -14,10 +14,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/katakv/katakv/internal/base/require"
 	"github.com/katakv/katakv/internal/store/engine"
 	"github.com/katakv/katakv/internal/store/engine/enginetest"
 	"github.com/katakv/katakv/internal/store/engine/pebble"
+	"github.com/katakv/katakv/internal/testbed/require"
 )
 
 const dir = "state"
@@ -147,8 +147,8 @@ func TestCacheIsForBlocks(t *testing.T) {
 	})
 }
 
-// TestCrashLeavesPrefix crashes at random moments while memtables fill and flush by themselves, and checks
-// that what is left is a prefix of the commits, no shorter than what Durable or Flush had promised.
+// TestCrashLeavesPrefix crashes at random moments while memtables fill and flush by themselves, and checks that what is
+// left is a prefix of the commits, no shorter than what Durable or Flush had guaranteed.
 func TestCrashLeavesPrefix(t *testing.T) {
 	for _, seed := range []uint64{1, 2, 3, 4} {
 		for _, large := range []bool{false, true} {
@@ -173,7 +173,7 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 		filler = strings.Repeat(filler, 8)
 	}
 	for crash := range crashes {
-		promised := 0
+		guaranteed := 0
 		for range 1 + rng.IntN(steps) {
 			commits++
 			b := e.NewBatch()
@@ -201,17 +201,17 @@ func testCrashes(t *testing.T, seed uint64, large bool) {
 				if err := e.Flush(); err != nil {
 					t.Fatal(err)
 				}
-				promised = commits
+				guaranteed = commits
 			case 1:
-				promised = max(promised, durableCommits(t, e))
+				guaranteed = max(guaranteed, durableCommits(t, e))
 			}
 		}
 		left := fs.CrashClone(vfs.CrashCloneCfg{})
 		closeEngine(t, e)
 		fs, e = left, open(t, left, small)
 		n := lastCommit(t, e)
-		if n < promised || n > commits {
-			t.Fatalf("crash %d: %d commits left, promised %d of %d", crash, n, promised, commits)
+		if n < guaranteed || n > commits {
+			t.Fatalf("crash %d: %d commits left, guaranteed %d of %d", crash, n, guaranteed, commits)
 		}
 		if got := enginetest.Contents(t, e); !maps.Equal(got, states[n]) {
 			t.Fatalf("crash %d: what is left is not what %d commits leave", crash, n)

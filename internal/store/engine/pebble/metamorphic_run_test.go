@@ -16,8 +16,8 @@ import (
 	"github.com/katakv/katakv/internal/testbed/crashfs"
 )
 
-// promise is what the engine has said is durable: the first commits changes' commits, in a state.
-type promise struct {
+// guarantee is what the engine has said is durable: the first commits changes' commits, in a state.
+type guarantee struct {
 	state   map[string]string
 	commits int
 	changes int // how many changes the state has
@@ -34,8 +34,8 @@ type runner struct {
 	state   map[string]string
 	changes []change
 	commits int
-	// promised is read by crashes on Pebble's goroutines.
-	promised atomic.Pointer[promise]
+	// guaranteed is read by crashes on Pebble's goroutines.
+	guaranteed atomic.Pointer[guarantee]
 
 	snapshots []heldSnapshot
 	later     laterCrash
@@ -50,7 +50,7 @@ type heldSnapshot struct {
 // runSteps runs steps on a fresh disk.
 func runSteps(set int, steps []step) (*runner, error) {
 	r := &runner{set: set, disk: crashfs.New(), state: map[string]string{}, digest: fnv.New64a()}
-	r.promised.Store(&promise{state: map[string]string{}})
+	r.guaranteed.Store(&guarantee{state: map[string]string{}})
 	if err := r.open(); err != nil {
 		return r, err
 	}
@@ -254,7 +254,7 @@ func (r *runner) readSnapshots(rng *rand.Rand) error {
 	return nil
 }
 
-// durable checks that the durable view is a prefix, no shorter than what was promised. Its answers differ between
+// durable checks that the durable view is a prefix, no shorter than what was guaranteed. Its answers differ between
 // option sets.
 func (r *runner) durable() error {
 	view, err := r.engine.Durable()
@@ -263,7 +263,7 @@ func (r *runner) durable() error {
 	}
 	got, err := contents(view)
 	if err == nil {
-		_, err = r.prefix(r.promised.Load(), got)
+		_, err = r.prefix(r.guaranteed.Load(), got)
 	}
 	if err == nil {
 		value, getErr := view.Get([]byte(counter))
@@ -311,7 +311,7 @@ func (r *runner) flush() error {
 	if err := r.engine.Flush(); err != nil {
 		return err
 	}
-	r.promised.Store(&promise{maps.Clone(r.state), r.commits, made})
+	r.guaranteed.Store(&guarantee{maps.Clone(r.state), r.commits, made})
 	return nil
 }
 
@@ -352,7 +352,7 @@ func (r *runner) ingestToEngine(c *change) error {
 	if err := in.Commit(); err != nil {
 		return err
 	}
-	r.promised.Store(&promise{maps.Clone(r.state), r.commits, len(r.changes)})
+	r.guaranteed.Store(&guarantee{maps.Clone(r.state), r.commits, len(r.changes)})
 	return nil
 }
 

@@ -18,18 +18,18 @@ import (
 // What a shard stores of transactions over several slots lies under 't' keys: first the slot, then the kind of record.
 //
 //	't' slot(u16) 1 node(u64) number(u64)    the decision that this transaction is committed; see Decision
-//	't' slot(u16) 2 node(u64) number(u64)    a part that was logged and is neither applied nor dropped
+//	't' slot(u16) 2 node(u64) number(u64)    a participant that is neither applied nor dropped yet; see Prepared
 //
-// That a transaction was aborted, or that its part is refused, is kept like a remembered request: see AbortedID.
-// [layout.Meta.Transactions] counts parts and decisions.
+// That a transaction was aborted, or that its participant is refused, is kept like a remembered request: see AbortedID.
+// [layout.Meta.Transactions] counts prepared participants and decisions.
 const (
 	SubDecision = 1
-	SubPart     = 2
+	SubPrepared = 2
 
 	transactionKeyBytes = layout.SlotKeyBytes + 1 + 16
 )
 
-// TransactionKey returns the key of a transaction's part or decision in a slot.
+// TransactionKey returns the key of a transaction's prepared participant or decision in a slot.
 func TransactionKey(sub byte, s katakv.Slot, id txn.ID) []byte {
 	key := layout.AppendSlotKey(make([]byte, 0, transactionKeyBytes), layout.PrefixTransaction, 0, s)
 	return appendTransactionID(append(key, sub), id)
@@ -43,17 +43,18 @@ func SplitTransactionKey(key []byte) (katakv.Slot, txn.ID) {
 	}
 }
 
-// IsPreparedKey reports whether an engine key is that of a transaction's part.
-func IsPreparedKey(key []byte) bool {
-	return key[0] == layout.PrefixTransaction && len(key) == transactionKeyBytes && key[layout.SlotKeyBytes] == SubPart
+// IsPreparedKey reports whether an engine key is that of a prepared participant.
+func IsPreparedKey(k []byte) bool {
+	return k[0] == layout.PrefixTransaction && len(k) == transactionKeyBytes && k[layout.SlotKeyBytes] == SubPrepared
 }
 
 func appendTransactionID(dst []byte, id txn.ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(id.Node)), id.Number)
 }
 
-// Trial is the moment at which a part was executed on trial. When the part is applied, it is executed again as if it
-// were that moment: so the replies are the same, and so are the revisions in them.
+// Trial holds the inputs of a participant's trial run, in which its commands are executed for their replies and then
+// rolled back. After the commit they are executed again with the same inputs, so the writes match the replies,
+// including the revisions in them.
 type Trial struct {
 	Index    katakv.Index
 	Position int // of the first write in the entry
@@ -64,46 +65,52 @@ type Trial struct {
 	Level12 bool
 }
 
-// FeatureLevel returns the level at which a leader with the given one repeats the trial.
+// FeatureLevel returns the feature level at which a committed participant must be executed, given the leader's present
+// level. The cluster may have been upgraded since the trial run. The result stays on the trial's side of level 12,
+// which changes the results of some commands, so the writes still match the replies of the trial.
 func (t *Trial) FeatureLevel(present katakv.FeatureLevel) katakv.FeatureLevel {
 	if t.Level12 {
-		return max(present, feature.Level12)
+		return max(present, feature.TrialLevel)
 	}
-	return min(present, feature.Level12-1)
+	return min(present, feature.TrialLevel-1)
 }
 
-// Prepared is the value under the key of a part:
+// Prepared is the stored record of a prepared participant:
 //
 //	version(1 B, 1)
-//	index, position, time, random, max value, anchor, changes, repeats, first slot, last slot, databases (uvarints)
+//	index, position, time, random, max value, primary, changes, repeats, first slot, last slot, databases (uvarints)
 //	number of locked keys (uvarint), the hash of each (u32)
 //	operation, see package command
 type Prepared struct {
 	Trial
-	Anchor katakv.Slot
-	// Changes counts the writes and events of the trial. A part without any need not be executed again.
+	Primary katakv.Slot
+	// Changes counts the writes and events of the trial. A participant without any need not be executed again.
 	Changes int
 	Lock    *Lock
-	// operation is the encoded operation of the part.
+	// operation is the encoded operation of the participant.
 	operation []byte
 }
 
 const (
-	partVersion = 1
+	preparedVersion = 1
 	// level12Mark is the bit of a nonzero stored count of changes that holds [Trial.Level12]. No count reaches it, and
 	// older programs only compare the count with zero.
 	level12Mark = 1 << 34
 )
 
-// Encode returns the value of the part with an operation.
+// Encode returns the record that a shard stores when it prepares its participant of a cross-shard transaction. The
+// record has the inputs of the trial run, the lock, and the prepare operation op with the commands. From it, any later
+// leader can restore the lock, and execute the commands with the same results after the commit.
 func (p *Prepared) Encode(op *command.Operation) []byte {
 	l, changes := p.Lock, uint64(p.Changes)
+	// The flag is a high bit of the count, which keeps the format readable for older programs. They only compare the
+	// count with zero, so zero must stay zero.
 	if p.Level12 && changes > 0 {
 		changes |= level12Mark
 	}
-	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), partVersion)
+	data := append(make([]byte, 0, 64+4*len(l.keys)+op.Bytes()), preparedVersion)
 	data = layout.AppendUvarints(data,
-		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Anchor),
+		uint64(p.Index), uint64(p.Position), uint64(p.Time), p.Random, uint64(p.MaxValue), uint64(p.Primary),
 		changes, l.Repeats, uint64(l.Slots.First), uint64(l.Slots.Last), uint64(l.databases),
 		uint64(len(l.keys)))
 	for _, hash := range l.keys {
@@ -112,18 +119,20 @@ func (p *Prepared) Encode(op *command.Operation) []byte {
 	return command.AppendOperation(data, op)
 }
 
-var errNoLoggedPart = errors.New("unknown format of a prepared transaction: upgrade this node")
+var errPreparedFormat = errors.New("unknown format of a prepared transaction: upgrade this node")
 
-// DecodePrepared decodes the record of a part. Only the operation aliases data.
+// DecodePrepared decodes the stored record of a prepared participant of a cross-shard transaction, including its lock.
+// key is the record's engine key, which holds the slot and the transaction id. The operation stays encoded until
+// [Prepared.Participant] is called. Only the operation aliases data, so the lock may be kept.
 func DecodePrepared(key, data []byte) (p Prepared, err error) {
-	if !IsPreparedKey(key) || len(data) == 0 || data[0] != partVersion {
-		return p, errNoLoggedPart
+	if !IsPreparedKey(key) || len(data) == 0 || data[0] != preparedVersion {
+		return p, errPreparedFormat
 	}
 	const any64, lastSlot = 1<<64 - 1, katakv.SlotCount - 1
 	r := codec.Decoder{Data: data[1:]}
 	p.Index, p.Position = katakv.Index(r.Uvarint(any64)), int(r.Uvarint(layout.MaxPosition))
 	p.Time, p.Random = int64(r.Uvarint(layout.MaxStamp)), r.Uvarint(any64)
-	p.MaxValue, p.Anchor = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
+	p.MaxValue, p.Primary = int(r.Uvarint(katakv.MaxValueBytes)), katakv.Slot(r.Uvarint(lastSlot))
 	changes := r.Uvarint(1 << 62)
 	p.Changes, p.Level12 = int(changes&^level12Mark), changes&level12Mark != 0
 	l := &Lock{Index: p.Index, Repeats: r.Uvarint(any64)}
@@ -132,7 +141,7 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	l.databases = uint32(r.Uvarint(1<<32 - 1))
 	hashes := r.Take(4 * r.Uvarint(uint64(len(data))))
 	if r.Failed {
-		return p, errNoLoggedPart
+		return p, errPreparedFormat
 	}
 	l.keys = make([]uint32, len(hashes)/4)
 	for i := range l.keys {
@@ -142,22 +151,23 @@ func DecodePrepared(key, data []byte) (p Prepared, err error) {
 	return p, nil
 }
 
-// Part decodes the part's operation.
-func (p *Prepared) Part() (*command.Operation, *txn.Part, error) {
+// Participant decodes the stored prepare operation, and parses it into the participant with its commands. The shard
+// needs those to execute the participant once the transaction has committed.
+func (p *Prepared) Participant() (*command.Operation, *txn.Participant, error) {
 	op, rest, err := command.DecodeOperation(p.operation)
 	if err != nil || len(rest) > 0 {
-		return nil, nil, errors.Join(errNoLoggedPart, err)
+		return nil, nil, errors.Join(errPreparedFormat, err)
 	}
-	part, refusal := txn.ParsePart(op.Args)
+	participant, refusal := txn.ParseParticipant(op.Args)
 	if refusal != nil {
 		return nil, nil, refusal
 	}
-	return &op, part, nil
+	return &op, participant, nil
 }
 
 // Decision is the value under the key of a decision: when it was made, by the shard's clock, and all slots of the
-// transaction. A shard that applies its part without waiting for the anchor stores an applied record: a Decision that
-// lists only the anchor's slot.
+// transaction. A participant that is applied without waiting for the primary participant's decision stores an applied
+// record: a Decision that lists only the primary's slot.
 //
 //	clock(u64) { slot(u16) }
 type Decision struct {
@@ -165,8 +175,10 @@ type Decision struct {
 	Slots []katakv.Slot
 }
 
-// Anchor returns the anchor of a transaction whose decision or applied record is stored in a slot.
-func (d *Decision) Anchor(stored katakv.Slot) katakv.Slot {
+// Primary returns the slot of the transaction's primary participant. stored is the slot in which d is stored. An
+// applied record lists only the primary's slot. A real decision lists several slots, and is stored by the primary
+// itself.
+func (d *Decision) Primary(stored katakv.Slot) katakv.Slot {
 	if len(d.Slots) == 1 {
 		return d.Slots[0]
 	}
@@ -194,13 +206,14 @@ func DecodeDecision(data []byte) (d Decision, err error) {
 	return d, nil
 }
 
-// AbortedID returns the request id under which a slot remembers that a transaction was aborted, or that its part is
-// refused.
+// AbortedID returns the request id under which a slot remembers that a transaction was aborted, or that its participant
+// is refused.
 func AbortedID(s katakv.Slot, id txn.ID) layout.RequestID {
 	return layout.RequestID{Slot: s, ID: appendTransactionID([]byte("\x00aborted"), id)}
 }
 
-// TransactionsIn returns how many parts and decisions the engine holds for some slots.
+// TransactionsIn returns how many prepared participants and commit decisions the engine holds for some slots. Splits
+// and recovery use it to recompute [layout.Meta.Transactions].
 func TransactionsIn(r engine.Reader, slots slot.Range) (n int64, err error) {
 	err = r.Scan(layout.SlotSpan(layout.PrefixTransaction, slots), func(_, _ []byte) bool {
 		n++

@@ -13,20 +13,21 @@ import (
 	"github.com/katakv/katakv/internal/store/kv/layout"
 )
 
-// CopyPatches returns about maxBytes of the patches that build a copy of all records in some slots, with the names of
-// their parts. That includes expired records, unfinished collections, staging keys and the internal databases. A large
-// value becomes a replacement followed by updates, and is incomplete until the last one is applied.
+// CopyPatches returns one page, of about maxBytes, of the base copy for a standby cluster: key patches that rebuild all
+// records in some slots. Subkeys keep their names, so that later patches from the log apply to the copy. The copy
+// includes expired records, unfinished collections, staging keys and the internal databases. A large value becomes a
+// replacement followed by updates, and is incomplete until the last one is applied.
 //
 // Pass a nil cursor first, and then next, always with the same snapshot r. next is nil after the last patch.
 func CopyPatches(
 	r engine.Reader, slots slot.Range, cursor []byte, maxBytes int,
 ) (patches []patch.Patch, next []byte, err error) {
-	// A cursor is the engine key of the next record, with its length in front, and the name of its next part if the
+	// A cursor is the engine key of the next record, with its length in front, and the name of its next subkey if the
 	// record has been copied already.
-	var from, part []byte
+	var from, subkey []byte
 	if len(cursor) > 0 {
 		d := codec.Decoder{Data: cursor}
-		if from, part = d.Bytes(), d.Data; d.Failed {
+		if from, subkey = d.Bytes(), d.Data; d.Failed {
 			return nil, nil, fmt.Errorf("malformed copy cursor %x", cursor)
 		}
 	}
@@ -39,10 +40,11 @@ func CopyPatches(
 			span.Start = from
 		}
 		err := r.Scan(span, func(key, data []byte) bool {
+			// The cursor's subkey applies only to the record at which the previous page has stopped.
 			if !bytes.Equal(key, from) {
-				part = nil
+				subkey = nil
 			}
-			return c.add(key, data, part)
+			return c.add(key, data, subkey)
 		})
 		if err := errors.Join(err, c.failure); err != nil {
 			return nil, nil, fmt.Errorf("copy keys: %w", err)
@@ -63,8 +65,10 @@ type patchCopier struct {
 	failure error
 }
 
-// add adds the patch for a record and its parts from a name on, and reports whether the page has room for more.
-func (c *patchCopier) add(engineKey, data, part []byte) bool {
+// add appends the patch for one key to a page of a standby's base copy: the key's record and as many of its subkeys as
+// fit. subkey is the name at which to resume a value that the previous page has begun, or empty. add reports whether
+// the page can take more. When the page is full, it sets the resume cursor c.next.
+func (c *patchCopier) add(engineKey, data, subkey []byte) bool {
 	if c.left <= 0 {
 		c.next = command.AppendBytes(nil, engineKey)
 		return false
@@ -76,22 +80,24 @@ func (c *patchCopier) add(engineKey, data, part []byte) bool {
 		return false
 	}
 	p := PatchOfRecord(database, key, &r)
-	if c.left -= p.Bytes(); len(part) > 0 {
+	// A resumed value is updated. Replacing it would delete the subkeys of the earlier pages.
+	if c.left -= p.Bytes(); len(subkey) > 0 {
 		p.Kind = patch.KindUpdate
 	}
-	if r.MayHaveParts() {
+	if r.MayHaveSubkeys() {
 		span := r.ValueID(database, p.Slot()).Span()
 		prefixBytes := len(span.Start)
-		span.Start = append(span.Start, part...)
+		span.Start = append(span.Start, subkey...)
 		c.failure = c.reader.Scan(span, func(key, value []byte) bool {
 			name := key[prefixBytes:]
-			if len(p.Parts) > 0 && len(name)+len(value) > c.left {
+			// The first subkey is always taken, so that an oversized one cannot stall the copy.
+			if len(p.Subkeys) > 0 && len(name)+len(value) > c.left {
 				c.next = append(command.AppendBytes(nil, engineKey), name...)
 				return false
 			}
 			c.left -= len(key) + len(value)
-			p.Parts = append(p.Parts, patch.PartChange{
-				Kind: patch.PartSet, Name: bytes.Clone(name), Value: bytes.Clone(value),
+			p.Subkeys = append(p.Subkeys, patch.SubkeyChange{
+				Kind: patch.SubkeySet, Name: bytes.Clone(name), Value: bytes.Clone(value),
 			})
 			return true
 		})

@@ -5,48 +5,59 @@ import (
 	"slices"
 
 	"github.com/katakv/katakv"
-	"github.com/katakv/katakv/internal/store/kv/notes"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 )
 
 // backlogSteps is how many steps of indexing a replica may lag before its leader delays writes. A query has to do that
 // much work before it can start.
 const backlogSteps = 2
 
-// Filter implements [notes.Observer].
-func (x *Indexer) Filter() *notes.Filter { return x.filter.Load() }
+// Filter implements [dirtykeys.Observer].
+func (x *Indexer) Filter() *dirtykeys.Filter { return x.filter.Load() }
 
-// Noted implements [notes.Observer].
-func (x *Indexer) Noted(report *notes.Report) (obsolete katakv.Index) {
+// Recorded implements [dirtykeys.Observer].
+func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r, applied := x.replicas[report.Shard], report.Meta.Applied
 	if r == nil || r.id != report.Meta.Replica {
 		return 0
 	}
+	// After a flush, a split or a gap, or with a filter from before the last Define, report.Keys does not name all
+	// affected indexes. Each must then read the dirty-key log, or currentLocked would advance it over changes that it
+	// has missed.
 	if report.Everything || report.Filter != x.Filter() {
 		for _, d := range x.definitions {
-			x.noteLocked(r.partitions[d.ID], applied, 0)
+			x.markDirtyLocked(r.partitions[d.ID], applied, 0)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
 		if p := r.partitions[id]; p != nil {
-			x.noteLocked(p, applied, report.Keys[id]*max(keyWork+report.Bytes/report.Records, int(p.noteWork.Load())))
+			perKey := max(keyWork+report.Bytes/report.Records, int(p.workPerKey.Load()))
+			x.markDirtyLocked(p, applied, report.Keys[id]*perKey)
 		}
 	}
+	// Set last, because markDirtyLocked needs the previous commit: the last one known not to concern a partition.
 	r.reported = applied
+	// The dirty-key log is trimmed up to the manifest, not up to the states in memory, because a restart continues from
+	// there.
 	return r.durable
 }
 
-// noteLocked records that the commit at an index concerns a partition.
-func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
+// markDirtyLocked records that the commit at an index has changed keys of a partition, and schedules an update. work is
+// the estimated cost of indexing them.
+func (x *Indexer) markDirtyLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
 	}
+	// The partition was clean up to the previous commit. That mark stays while it is stale: it must never pass a commit
+	// whose dirty keys are unread.
 	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
-		p.quiet, p.updateAt = p.replica.reported, p.changedAt+updateDelay
+		p.cleanThrough, p.updateAt = p.replica.reported, p.changedAt+updateDelay
 	}
-	p.noted = max(p.noted, at)
+	p.lastDirty = max(p.lastDirty, at)
 	wasUrgent := x.urgentLocked(p)
+	// Work counts toward backpressure only while updates can reduce it. Otherwise writes would be delayed indefinitely.
 	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
 		x.addBacklogLocked(p, work)
 	}
@@ -56,22 +67,22 @@ func (x *Indexer) noteLocked(p *partition, at katakv.Index, work int) {
 }
 
 // staleLocked reports whether the partition needs an update.
-func (p *partition) staleLocked() bool { return !p.tracked || p.noted > p.state.position.Index }
+func (p *partition) staleLocked() bool { return !p.tracked || p.lastDirty > p.state.position.Index }
 
 // currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
-// indexes that they do not touch, and those do not keep notes from being trimmed.
+// indexes that they do not touch, and those indexes do not keep the dirty-key log from being trimmed.
 func (p *partition) currentLocked() state {
 	if !p.staleLocked() {
-		p.quiet = p.replica.reported
+		p.cleanThrough = p.replica.reported
 	}
 	s := p.state
-	if s.started() && p.quiet > s.position.Index {
-		s.position, s.horizon = notes.Position{Index: p.quiet}, max(s.horizon, p.quiet)
+	if s.started() && p.cleanThrough > s.position.Index {
+		s.position, s.horizon = dirtykeys.Position{Index: p.cleanThrough}, max(s.horizon, p.cleanThrough)
 	}
 	return s
 }
 
-// urgentLocked reports whether a partition has enough unread notes to index them without waiting for more.
+// urgentLocked reports whether a partition has enough dirty keys to index them without waiting for more.
 func (x *Indexer) urgentLocked(p *partition) bool {
 	return p.backlog >= x.stepWork*3/4 || x.overLimit(p.replica)
 }
@@ -109,7 +120,7 @@ func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 // advanced publishes the result of an update's step, which has done some of the backlog.
 func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
 	x.mu.Lock()
-	if p.staleLocked() || sizeOf(s.pieces) != sizeOf(p.state.pieces) {
+	if p.staleLocked() || sizeOf(s.segments) != sizeOf(p.state.segments) {
 		x.checkpointWithinLocked(checkpointDelay)
 	}
 	if p.state.building() {

@@ -12,12 +12,12 @@ import (
 	"github.com/katakv/katakv"
 	"github.com/katakv/katakv/internal/base/invariant"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/inventory"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/schema"
 )
 
-// Config has what an [Indexer] needs. All fields but NewTurn are required.
+// Config has what an [Indexer] needs. All fields but NewStateLock are required.
 type Config struct {
 	Engine engine.Engine
 	Files  Files
@@ -30,37 +30,37 @@ type Config struct {
 	Wake func(Lane)
 	// Resume is called when a shard is no longer [Indexer.Backlogged].
 	Resume func(katakv.ShardID)
-	// NewTurn may be nil if the indexer is never called concurrently.
-	NewTurn func() Turn
+	// NewStateLock may be nil if the indexer is never called concurrently.
+	NewStateLock func() StateLock
 	// Warn receives errors from which the indexer recovers by retrying or rebuilding.
 	Warn func(error)
 }
 
-// Turn is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each other's
-// work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
-type Turn interface {
-	// Acquire waits for the turn. It returns false without it, soon after goOn has.
+// StateLock is the exclusive right to replace a partition's state, so that concurrent queries do not repeat each
+// other's work. It is not a mutex, because its holder reads the disk, and a waiting query must be able to time out.
+type StateLock interface {
+	// Acquire waits for the lock. It gives up and returns false soon after goOn has returned false.
 	Acquire(goOn func() bool) bool
 	Release()
 }
 
-// uncontended is the [Turn] of an indexer that is never called concurrently.
+// uncontended is the [StateLock] of an indexer that is never called concurrently.
 type uncontended struct{ held bool }
 
-// Acquire implements [Turn].
+// Acquire implements [StateLock].
 func (t *uncontended) Acquire(func() bool) bool {
-	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewTurn")
+	invariant.Check(!t.held, "concurrent use of an indexer without Config.NewStateLock")
 	t.held = true
 	return true
 }
 
-// Release implements [Turn].
+// Release implements [StateLock].
 func (t *uncontended) Release() { t.held = false }
 
 const (
 	// maxStepWork keeps one step of an update, for which queries may wait, to some tens of milliseconds.
 	maxStepWork = 4 << 20
-	// One step is at most one part in stepShare of the memory.
+	// One step is at most 1/stepShare of the memory.
 	stepShare = 16
 	// maxHeapBytes bounds the segments that a crash loses.
 	maxHeapBytes = 64 << 20
@@ -72,9 +72,9 @@ type Indexer struct {
 	stepWork  int
 	heapLimit int // for segments that are only in memory
 
-	filter     atomic.Pointer[notes.Filter]
-	lastPiece  atomic.Uint64
-	backlogged atomic.Int32 // number of replicas
+	filter        atomic.Pointer[dirtykeys.Filter]
+	lastSegmentID atomic.Uint64
+	backlogged    atomic.Int32 // number of replicas
 	// changes counts the calls of ReplicasChanged, and listed those that replicas reflects.
 	changes, listed atomic.Uint64
 	outdated        atomic.Bool // see [Indexer.SetOutdated]
@@ -97,7 +97,8 @@ type replica struct {
 	id         katakv.ReplicaID
 	first      katakv.Slot // which a split does not change
 	partitions map[uint64]*partition
-	// holder has the notes of this replica: its parent while a split awaits replay, otherwise itself or nil.
+	// holder is the replica whose log has this one's dirty keys: its parent while a split awaits replay, otherwise
+	// itself or nil.
 	holder *replica
 	// reported is the index of the last commit, and durable the lowest position in the manifest.
 	reported, durable katakv.Index
@@ -109,22 +110,22 @@ type replica struct {
 
 // partition is one index in one replica.
 type partition struct {
-	index    *definition
-	replica  *replica
-	turn     Turn
-	dropped  atomic.Bool
-	noteWork atomic.Int64 // the recent mean work for one note
-	// readAt has the applied index at which large documents were last indexed, by engine key. It needs the turn.
+	index      *definition
+	replica    *replica
+	stateLock  StateLock
+	dropped    atomic.Bool
+	workPerKey atomic.Int64 // the recent mean work for one dirty key
+	// readAt has the applied index at which large documents were last indexed, by engine key. stateLock guards it.
 	readAt map[string]katakv.Index
 
 	// Indexer.mu guards the rest.
 	state state
-	// tracked is set once an update has completed. From then on, noted is the last commit that concerned the
-	// partition, and none after the state's position did up to quiet.
-	tracked      bool
-	noted, quiet katakv.Index
-	backlog      int // estimated work of the unread notes
-	// updateAt is when unread notes are due, and changedAt when the last ones arrived.
+	// tracked is set once an update has completed. From then on, lastDirty is the last commit that concerned the
+	// partition, and no commit after the state's position and up to cleanThrough did.
+	tracked                 bool
+	lastDirty, cleanThrough katakv.Index
+	backlog                 int // estimated work of the unread dirty keys
+	// updateAt is when the unread dirty keys are due to be indexed, and changedAt when the last ones arrived.
 	updateAt, changedAt time.Duration
 	lanes               [Lanes]laneState
 }
@@ -132,8 +133,8 @@ type partition struct {
 // Open returns an indexer that continues from the manifest in cfg.Files, if there is a valid one. Call it before log
 // entries are replayed.
 func Open(cfg Config) (*Indexer, error) {
-	if cfg.NewTurn == nil {
-		cfg.NewTurn = func() Turn { return &uncontended{} }
+	if cfg.NewStateLock == nil {
+		cfg.NewStateLock = func() StateLock { return &uncontended{} }
 	}
 	x := &Indexer{
 		cfg: cfg, stepWork: min(cfg.MemoryBytes/stepShare, maxStepWork),
@@ -189,12 +190,12 @@ func find(definitions []*definition, id uint64) *definition {
 	return nil
 }
 
-func filterOf(definitions []*definition) *notes.Filter {
-	scopes := make([]notes.Scope, len(definitions))
+func filterOf(definitions []*definition) *dirtykeys.Filter {
+	scopes := make([]dirtykeys.Scope, len(definitions))
 	for i, d := range definitions {
-		scopes[i] = notes.Scope{ID: d.ID, Database: uint8(d.Database), Prefixes: d.prefixes}
+		scopes[i] = dirtykeys.Scope{ID: d.ID, Database: uint8(d.Database), Prefixes: d.prefixes}
 	}
-	return notes.NewFilter(scopes)
+	return dirtykeys.NewFilter(scopes)
 }
 
 // ReplicasChanged must be called after a replica was created, deleted or replaced by a snapshot. It does not block.
@@ -219,6 +220,8 @@ func (x *Indexer) listReplicas() error {
 		return err
 	}
 	metas = slices.DeleteFunc(metas, func(m inventory.ShardMeta) bool { return m.Slots == nil })
+	// After a crash the manifest may know a shard that the engine has lost, because the split was not flushed. Its
+	// partitions stay while the parent still owns their slots: log replay will create the shard again.
 	for _, r := range x.replicasLocked() {
 		if at := slices.IndexFunc(metas, r.belongsTo); at >= 0 {
 			r.holder = x.replicas[metas[at].Shard]
@@ -238,10 +241,12 @@ func (x *Indexer) listReplicas() error {
 				x.addLocked(r, d, inherit(others, d, &m))
 			}
 		}
+		// A snapshot advances a replica without a call from the core. Marking its partitions dirty makes them read the
+		// dirty-key log, and find the gap in it.
 		if r.empty = m.Empty(); r.reported < m.Applied { // perhaps by a snapshot
 			for _, d := range x.definitions {
 				p := r.partitions[d.ID]
-				x.noteLocked(p, m.Applied, 0)
+				x.markDirtyLocked(p, m.Applied, 0)
 				p.updateAt, p.lanes[Update].retryAt = 0, 0 // so that a gap is found without delay
 				x.enqueueLocked(p, Update)
 			}
@@ -259,9 +264,11 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 }
 
 // inherit returns the first state for a new replica. A state with more slots than the replica is that of an ancestor
-// before the split. Whether the replica's notes continue from there is checked when they are read.
+// before the split. Whether the replica's dirty-key log continues from there is checked when it is read.
 func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	best := state{rebuild: true}
+	// Segments are immutable, so parent and child can share them; each deletes the other's documents in
+	// [update.narrow]. Among several ancestors, the most recent state leaves the fewest dirty keys to index.
 	for _, r := range others {
 		s := r.partitions[d.ID].currentLocked()
 		if !m.Empty() && s.horizon > best.horizon && s.slots != *m.Slots &&
@@ -278,7 +285,7 @@ func (x *Indexer) addReplicaLocked(shard katakv.ShardID, id katakv.ReplicaID, fi
 }
 
 func (x *Indexer) addLocked(r *replica, d *definition, s state) {
-	p := &partition{index: d, replica: r, turn: x.cfg.NewTurn()}
+	p := &partition{index: d, replica: r, stateLock: x.cfg.NewStateLock()}
 	r.partitions[d.ID] = p
 	x.publishLocked(p, &s)
 }
@@ -296,7 +303,8 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	if p.dropped.Load() {
 		return
 	}
-	s.pieces = slices.DeleteFunc(slices.Clone(s.pieces), func(c piece) bool { return c.live() == 0 })
+	// A running merge whose input disappears here treats all its entries as deleted: see [state.replace].
+	s.segments = slices.DeleteFunc(slices.Clone(s.segments), func(c segmentRef) bool { return c.live() == 0 })
 	old := p.state
 	p.state, p.tracked = *s, p.tracked && !s.building()
 	if old.behindPeers() {
@@ -312,10 +320,10 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	}
 	if old.building() && !s.building() {
 		x.checkpointWithinLocked(0)
-	} else if slices.EqualFunc(old.pieces, s.pieces, func(a, b piece) bool { return a.Live == b.Live }) {
+	} else if slices.EqualFunc(old.segments, s.segments, func(a, b segmentRef) bool { return a.Live == b.Live }) {
 		return
 	}
-	if x.heapBytes += sizeOf(s.pieces).heapBytes - sizeOf(old.pieces).heapBytes; x.heapBytes >= x.heapLimit/2 {
+	if x.heapBytes += sizeOf(s.segments).heapBytes - sizeOf(old.segments).heapBytes; x.heapBytes >= x.heapLimit/2 {
 		x.cfg.Wake(Checkpoint)
 	}
 	x.enqueueLocked(p, ShortMerge)
@@ -324,10 +332,10 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 
 // edit publishes a modified copy of a partition's state.
 func (x *Indexer) edit(p *partition, modify func(*state)) {
-	p.turn.Acquire(func() bool { return true })
-	defer p.turn.Release()
+	p.stateLock.Acquire(func() bool { return true })
+	defer p.stateLock.Release()
 	s := x.stateOf(p)
-	s.pieces = slices.Clone(s.pieces)
+	s.segments = slices.Clone(s.segments)
 	modify(&s)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -385,8 +393,8 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 func (x *Indexer) SetOutdated(outdated bool) { x.outdated.Store(outdated) }
 
 // ExpectSnapshot must be called when a snapshot at an index begins to arrive. The shard counts as [Indexer.Reindexing]
-// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the notes is found too
-// late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
+// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the dirty-key log is
+// found too late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
 func (x *Indexer) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -440,11 +448,11 @@ func (x *Indexer) Status() (rows []Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for p := range x.partitionsLocked() {
-		s, sum := &p.state, sizeOf(p.state.pieces)
+		s, sum := &p.state, sizeOf(p.state.segments)
 		rows = append(rows, Status{
 			Shard: p.replica.shard, Index: p.index.ID, Name: p.index.Name,
 			Building: s.building(), Progress: s.progress(p.index),
-			Documents: sum.entries, Segments: len(s.pieces), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
+			Documents: sum.entries, Segments: len(s.segments), Bytes: sum.bytes, Backlog: p.backlog / keyWork,
 		})
 	}
 	return rows

@@ -30,7 +30,7 @@ type Job func(goOn func() bool)
 const Never = time.Duration(math.MaxInt64)
 
 const (
-	// updateDelay is how long notes are collected, so that a trickle of writes makes few segments.
+	// updateDelay is how long dirty keys are collected, so that a trickle of writes makes few segments.
 	updateDelay = time.Second
 	// retryDelay is the pause after a failed job. If a replica was only unavailable, the first pause is
 	// firstRetryDelay, and each further one twice as long.
@@ -42,7 +42,7 @@ type laneState struct {
 	queued, running bool
 	failures        int // of the last jobs in a row
 	retryAt         time.Duration
-	merging         []piece // the inputs of a running merge
+	merging         []segmentRef // the inputs of a running merge
 }
 
 // end records the result of a job.
@@ -118,10 +118,10 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 	return func(goOn func() bool) error {
 		u := x.newUpdate(p, goOn)
 		defer u.close()
-		if !p.turn.Acquire(goOn) {
+		if !p.stateLock.Acquire(goOn) {
 			return segment.ErrStopped
 		}
-		defer p.turn.Release()
+		defer p.stateLock.Release()
 		err := u.begin()
 		if err == nil {
 			err = u.step()

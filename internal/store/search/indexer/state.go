@@ -15,8 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/base/slot"
 	"github.com/katakv/katakv/internal/store/command"
 	"github.com/katakv/katakv/internal/store/engine"
+	"github.com/katakv/katakv/internal/store/kv/dirtykeys"
 	"github.com/katakv/katakv/internal/store/kv/layout"
-	"github.com/katakv/katakv/internal/store/kv/notes"
 	"github.com/katakv/katakv/internal/store/search/aggregate"
 	"github.com/katakv/katakv/internal/store/search/schema"
 	"github.com/katakv/katakv/internal/store/search/segment"
@@ -82,17 +82,17 @@ func (d *definition) span(slots slot.Range) engine.Span {
 // state is one version of a partition; see the package comment. The zero value has not begun its backfill.
 type state struct {
 	slots    slot.Range
-	position notes.Position
+	position dirtykeys.Position
 	horizon  katakv.Index
 	// cursor is the engine key at which the backfill continues. It is empty once that has ended.
-	cursor []byte
-	pieces []piece
+	cursor   []byte
+	segments []segmentRef
 	// rebuild is set during a backfill that other replicas do not need. stepped is set after the first step of any
 	// backfill, which reads no keys in a rebuild: see [state.awaitsTransfer].
 	rebuild, stepped bool
 	// transferFailed means that the backfill has to continue, because no other replica could provide the index.
 	transferFailed bool
-	// catchingUp is set for a state from the manifest or from another replica, until all its notes have been read.
+	// catchingUp is set for a state from the manifest or from another replica, until all its dirty keys are indexed.
 	catchingUp bool
 }
 
@@ -116,11 +116,12 @@ func (s *state) progress(ix *definition) float64 {
 }
 
 func (s *state) buildingError(ix *definition) error {
-	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.pieces).entries}
+	return &BuildingError{Progress: s.progress(ix), Documents: sizeOf(s.segments).entries}
 }
 
-// piece is a segment in a state.
-type piece struct {
+// segmentRef is a state's reference to an immutable segment: where it is stored, and which entries are deleted in that
+// state.
+type segmentRef struct {
 	segment.Live // without a Segment until the first use after a restart
 	// id stays the same when the segment moves to another file.
 	id      uint64
@@ -138,12 +139,12 @@ type piece struct {
 	nextExpiry int64
 }
 
-func (c *piece) set(s *segment.Segment) {
+func (c *segmentRef) set(s *segment.Segment) {
 	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
 }
 
-// open verifies the segment in the piece's file.
-func (c *piece) open(ix *definition, files Files) error {
+// open verifies the segment in its file, and makes it readable.
+func (c *segmentRef) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
@@ -160,10 +161,10 @@ func (c *piece) open(ix *definition, files Files) error {
 	return nil
 }
 
-func (c *piece) live() int { return c.entries - c.Deletions() }
+func (c *segmentRef) live() int { return c.entries - c.Deletions() }
 
 // delete marks entries, which may be nil, in a copy of the bitmap: earlier states share the old one.
-func (c *piece) delete(entries *roaring.Bitmap) {
+func (c *segmentRef) delete(entries *roaring.Bitmap) {
 	switch {
 	case entries == nil || entries.IsEmpty():
 	case c.Deleted == nil:
@@ -173,7 +174,7 @@ func (c *piece) delete(entries *roaring.Bitmap) {
 	}
 }
 
-// size sums up pieces.
+// size has the totals of some segments.
 type size struct {
 	entries                           int // live ones
 	bytes, heapBytes, unverifiedBytes int
@@ -182,9 +183,9 @@ type size struct {
 // segmentOverhead is the approximate heap use of an open segment.
 const segmentOverhead = 2 << 10
 
-func sizeOf(pieces []piece) (sum size) {
-	for i := range pieces {
-		c := &pieces[i]
+func sizeOf(segments []segmentRef) (sum size) {
+	for i := range segments {
+		c := &segments[i]
 		sum.entries += c.live()
 		if sum.bytes += c.bytes; c.file == nil {
 			sum.heapBytes += c.bytes + segmentOverhead

@@ -17,8 +17,9 @@ import (
 // of a new index asks for a copy only if the first step of its backfill does not complete it.
 //
 // All replicas apply the same entries, so the invariants of a state hold in any of them. The source first advances its
-// state to the target's applied index or beyond. The target has notes from that index on, and keeps them because its
-// own state stands still meanwhile. So it continues from the copy like after a restart, and no notes are sent.
+// state to the target's applied index or beyond. The target has the dirty keys from that index on, and keeps them
+// because its own state does not advance meanwhile. So it continues from the copy as after a restart, and no dirty keys
+// are sent.
 //
 // The target reads a stream in chunks. Numbers are uvarints.
 //
@@ -93,6 +94,9 @@ func (x *Indexer) planTransferLocked(p *partition, now time.Duration) (task, tim
 				x.cfg.Warn(fmt.Errorf("copy index %q of %v from %v: %w", p.index.Name, p.replica.shard, node, err))
 			}
 		}
+		// A source that is unavailable may have the index, and a copy is much cheaper than a backfill, so it is asked
+		// again. Sources that are building are not waited for: if all replicas waited for each other, none would
+		// finish.
 		if retry && !lastRound {
 			return errUnavailable
 		}
@@ -118,10 +122,13 @@ func (x *Indexer) copyFrom(node katakv.NodeID, p *partition, goOn func() bool) e
 		return err
 	}
 	x.edit(p, func(s *state) { s.rebuild = true }) // another replica has the index, and so should lead
-	defer x.unpin(copied.pieces)
-	if err := x.readSegments(stream, p.index, copied.pieces); err != nil {
+	defer x.unpin(copied.segments)
+	if err := x.readSegments(stream, p.index, copied.segments); err != nil {
 		return err
 	}
+	// The copy replaces the state in one step, after all its segments are verified. It may be ahead of this replica,
+	// and then its horizon keeps it from being used until the replica has caught up. readAt describes the entries of
+	// the old state, and is dropped with them.
 	x.edit(p, func(s *state) {
 		if s.building() {
 			*s, p.readAt = copied, nil
@@ -153,14 +160,15 @@ func (x *Indexer) readHeader(stream *download) (state, error) {
 	return s, nil
 }
 
-// readSegments stores and verifies the segments of pieces. It pins their files, also if it fails later.
-func (x *Indexer) readSegments(stream io.Reader, ix *definition, pieces []piece) (err error) {
+// readSegments receives, stores and verifies the segments that the header has listed. It pins their files, also if it
+// fails later.
+func (x *Indexer) readSegments(stream io.Reader, ix *definition, segments []segmentRef) (err error) {
 	heap := x.stepWork // small segments stay in memory until a checkpoint, which syncs many at once
 	if x.heapExhausted() {
 		heap = 0
 	}
-	for i := 0; i < len(pieces) && err == nil; i++ {
-		c := &pieces[i]
+	for i := 0; i < len(segments) && err == nil; i++ {
+		c := &segments[i]
 		write := func(w io.Writer) error {
 			_, err := io.CopyN(w, stream, int64(c.bytes))
 			return err

@@ -98,13 +98,15 @@ func (u *update) runForQuery() error {
 	switch s := u.x.stateOf(u.p); {
 	case s.building() && s.stepped:
 		return s.buildingError(u.p.index)
-	case sizeOf(s.pieces).unverifiedBytes > maxVerifiedByQuery:
+	case sizeOf(s.segments).unverifiedBytes > maxVerifiedByQuery:
 		return errVerifying
-	case !u.p.turn.Acquire(u.goOn):
+	case !u.p.stateLock.Acquire(u.goOn):
 		return errStopped
 	}
-	defer u.p.turn.Release()
+	defer u.p.stateLock.Release()
 	err := u.begin()
+	// All steps use the snapshot from begin, so the loop ends however fast new writes arrive. Each step is published,
+	// so a query that times out still leaves less work for its retry.
 	for err == nil && !u.complete {
 		if err = u.step(); err == nil && u.state.building() {
 			return u.state.buildingError(u.p.index)
@@ -118,8 +120,8 @@ func (u *update) runForQuery() error {
 
 func (u *update) view() *View {
 	v := &View{Slots: u.state.slots, update: u}
-	v.Segments = make([]segment.Live, len(u.state.pieces))
-	for i, c := range u.state.pieces {
+	v.Segments = make([]segment.Live, len(u.state.segments))
+	for i, c := range u.state.segments {
 		v.Segments[i], v.NextExpiry = c.Live, earliest(v.NextExpiry, c.nextExpiry)
 	}
 	return v

@@ -79,7 +79,7 @@ type ranking struct {
 	hits    heap.Heap[int, *Hit] // with their positions in rows as keys; once full, the worst is on top
 }
 
-// usualRows is how many rows a ranking has room for from the start: more than a usual page has.
+// usualRows is the initial capacity of a ranking: more rows than a usual page has.
 const usualRows = 32
 
 // excludes reports whether a score is too low for a ranking by score.
@@ -92,8 +92,8 @@ func (r *ranking) offer(row *Row) {
 	at := len(r.rows)
 	switch {
 	case at == 0:
-		room := min(r.limit, usualRows)
-		r.rows, r.hits = append(make([]*Row, 0, room), new(Row)), make(heap.Heap[int, *Hit], 0, room)
+		capacity := min(r.limit, usualRows)
+		r.rows, r.hits = append(make([]*Row, 0, capacity), new(Row)), make(heap.Heap[int, *Hit], 0, capacity)
 	case at < r.limit:
 		r.rows = append(r.rows, new(Row))
 	case r.compare(&row.Hit, r.hits[0].Value) < 0:

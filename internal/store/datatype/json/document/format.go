@@ -14,7 +14,7 @@ import (
 //	head         text, or:  0  last page ID  text with references
 //	reference    1  'a', 'o' or 's'  decimal ID of the root page
 //	page name    'p'  ID(8 B)
-//	leaf         0  { element or member  ',' }, or:  0  piece of an escaped string
+//	leaf         0  { element or member  ',' }, or:  0  chunk of an escaped string
 //	inner page   height(1 B)  { ID  count }
 //	bucket name  'x'  ID of the object's root page(8 B)  number(4 B)
 //	bucket       0xff  { hash of the quoted name(4 B)  position(4 B) }
@@ -33,7 +33,7 @@ const (
 // sizes determines how documents are divided. Readers do not depend on it. It is a variable so that tests can build
 // tall trees from small documents.
 var sizes = struct {
-	// head is the longest document without parts, and inline the longest value within a page, in bytes.
+	// head is the longest document without subkeys, and inline the longest value within a page, in bytes.
 	head, inline int
 	// leaf is the capacity of a leaf in bytes, and links that of an inner page.
 	leaf, links int
@@ -42,13 +42,16 @@ var sizes = struct {
 // pageID numbers the pages of a document from 1.
 type pageID uint64
 
-// partName names a page, or with a bucket from 1 on, a bucket of the index of the object with that root page.
-type partName struct {
+// subkeyName identifies a subkey of a document. If bucket is 0, that is the page with this ID. Otherwise it is bucket
+// number bucket-1 in the index of the object with this root page.
+type subkeyName struct {
 	page   pageID
 	bucket int
 }
 
-func (n partName) encode() []byte {
+// encode returns the name under which a page or index bucket of a JSON document is stored: 'p' and the page ID, or 'x',
+// the ID of the object's root page and the bucket field.
+func (n subkeyName) encode() []byte {
 	name := binary.BigEndian.AppendUint64(append(make([]byte, 0, 16), 'p'), uint64(n.page))
 	if n.bucket == 0 {
 		return name
@@ -69,7 +72,9 @@ func (r reference) append(dst []byte) []byte {
 
 func isReference(text []byte) bool { return len(text) > 0 && text[0] == referenceMark }
 
-// cutReference finds the first reference in a text. A damaged one names a page that does not exist.
+// cutReference splits stored JSON text around its first reference, the placeholder for a large value that is stored in
+// pages. A reference is referenceMark, a letter for the kind, and the decimal ID of the root page. Malformed references
+// are not detected here: they name a page that does not exist, which fails when it is read.
 func cutReference(text []byte) (before []byte, r reference, after []byte, found bool) {
 	at := bytes.IndexByte(text, referenceMark)
 	if at < 0 {
@@ -85,6 +90,7 @@ func cutReference(text []byte) (before []byte, r reference, after []byte, found 
 	return text[:at], r, after, true
 }
 
+// references yields the references in stored JSON text: the placeholders for large values that are stored in pages.
 func references(text []byte) iter.Seq[reference] {
 	return func(yield func(reference) bool) {
 		_, r, rest, found := cutReference(text)
@@ -94,8 +100,9 @@ func references(text []byte) iter.Seq[reference] {
 	}
 }
 
-// textBytes returns what a stored text adds to the length of the document. A reference adds the two quotes of a string,
-// or one bracket: the comma after the last entry in the leaves accounts for the other.
+// textBytes returns how many bytes a stored text adds to the length of the whole JSON document. The content of a
+// referenced value is counted in its own pages, so a reference adds only the delimiters: two quotes for a string, and
+// one bracket for a container. The comma after the last entry in the container's leaves accounts for the other bracket.
 func textBytes(text []byte) (n int) {
 	for {
 		before, r, after, found := cutReference(text)
@@ -108,8 +115,9 @@ func textBytes(text []byte) (n int) {
 	}
 }
 
-// partBytes is textBytes for any part.
-func partBytes(data []byte) int {
+// subkeyTextBytes returns what a stored subkey adds to the length of the document. Only leaves, which begin with the
+// height 0, add anything.
+func subkeyTextBytes(data []byte) int {
 	if len(data) == 0 || data[0] != 0 {
 		return 0
 	}

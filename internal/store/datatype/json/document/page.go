@@ -19,7 +19,7 @@ type page struct {
 	// entries are valid once scanned is set.
 	scanned bool
 	count   int
-	stored  []byte // the part as it was read
+	stored  []byte // the encoded page as it was read
 
 	links   []link
 	text    []byte
@@ -39,9 +39,11 @@ type entry struct {
 	node       *Node
 }
 
-// readPage returns a stored page, or an empty leaf after an error.
+// readPage reads and decodes a page of the B-tree that stores a large JSON string, array or object. Its first byte is
+// the height. A leaf then has JSON text, and an inner page the ID and entry count of each child. After an error, which
+// is recorded in the document, it returns an empty leaf.
 func (d *Document) readPage(kind value.Kind, id pageID) *page {
-	p := &page{id: id, kind: kind, stored: d.read(partName{page: id})}
+	p := &page{id: id, kind: kind, stored: d.read(subkeyName{page: id})}
 	if d.err != nil {
 		return p
 	}
@@ -61,7 +63,7 @@ func (d *Document) readPage(kind value.Kind, id pageID) *page {
 		p.count += int(count)
 	}
 	if len(data) > 0 || p.count == 0 || p.count > katakv.MaxValueBytes || p.height > maxHeight {
-		d.damaged("an inner page is malformed")
+		d.damaged("corrupt B-tree page: malformed inner page")
 		return &page{kind: kind}
 	}
 	return p
@@ -75,28 +77,32 @@ func (p *page) encode() []byte {
 	return append(data, p.text...)
 }
 
-// child returns the i-th child of an inner page, without scanning it.
+// child returns the i-th child of an inner B-tree page, and reads it on first use. It does not parse the entries of a
+// leaf. A child must be exactly one level lower, which keeps corrupt links from forming a cycle; otherwise it is
+// reported as corrupt and replaced by an empty leaf.
 func (d *Document) child(p *page, i int) *page {
 	l := &p.links[i]
 	if l.page == nil {
 		if l.page = d.readPage(p.kind, l.id); l.page.height != p.height-1 {
-			d.damaged("a page has the wrong height")
+			d.damaged("corrupt B-tree page: height does not match its parent")
 			l.page = &page{kind: p.kind}
 		}
 	}
 	return l.page
 }
 
-// scannedChild returns a child whose count is that of its link, unless the document has failed.
+// scannedChild returns the i-th child of an inner B-tree page, with the entries of a leaf parsed. It reports corruption
+// unless the child's count equals that in the parent's link, on which lookups by position rely.
 func (d *Document) scannedChild(p *page, i int) *page {
 	child := d.scan(d.child(p, i))
 	if child.count != p.links[i].count {
-		d.damaged("a page has the wrong count")
+		d.damaged("corrupt B-tree page: entry count does not match its parent")
 	}
 	return child
 }
 
-// scan finds the entries of a leaf.
+// scan parses a leaf of a JSON value's B-tree on first use, and returns p. It finds the boundaries of the array
+// elements or object members, or counts the unescaped bytes of a string. Inner pages need no parsing.
 func (d *Document) scan(p *page) *page {
 	if p.height > 0 || p.scanned || !d.Spend(len(p.text)) {
 		return p
@@ -120,8 +126,9 @@ func (d *Document) scan(p *page) *page {
 	return p
 }
 
-// seek returns the leaf with a position, which may be the end, and the position within that leaf. It adds growth to the
-// counts on the way. The leaf is nil after an error.
+// seek descends from p to the leaf that holds the position at, which may be the end, and returns the position within
+// that leaf. It adds growth to every count on the way, so the caller must then add that many entries (bytes, for a
+// string) to the leaf, or remove them if growth is negative. The leaf is nil after an error.
 func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 	for d.err == nil {
 		if p.count += growth; p.height == 0 {
@@ -132,6 +139,7 @@ func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 			at -= p.links[i].count
 		}
 		d.Spend(i)
+		// scannedChild checks the child's count against the link's, so the link must change only afterwards.
 		child := d.scannedChild(p, i)
 		p.links[i].count += growth
 		p = child
@@ -139,7 +147,9 @@ func (d *Document) seek(p *page, at, growth int) (leaf *page, offset int) {
 	return nil, 0
 }
 
-// cut removes the entries in [from, to) below a page.
+// cut removes the array elements at the positions [from, to) below a B-tree page, in memory, and lowers the counts on
+// the way. The pages of removed values are scheduled for deletion. Pages that become empty stay in the tree until
+// [Document.settle] rebalances it.
 func (d *Document) cut(p *page, from, to int) {
 	if !d.Spend(len(p.links) + len(p.entries)/4) {
 		return
@@ -180,8 +190,9 @@ func (p *page) hasName(i int, name []byte) bool {
 	return bytes.HasPrefix(p.text[p.entries[i].start:], name)
 }
 
-// appendLeaf appends the content of a leaf, with a comma after each entry. The functions append stored text, and the
-// value of a node.
+// appendLeaf appends the current content of a leaf of a JSON value to dst, with a comma after each entry. It calls text
+// for unchanged stored text, and node for the value of an entry that has a node and so may have been edited. These
+// callbacks decide whether references to pages are kept, for storing, or resolved, for a reply.
 func (p *page) appendLeaf(dst []byte, text func(dst, text []byte) []byte, node func(*Node, []byte) []byte) []byte {
 	if !p.scanned || p.kind == value.String {
 		return text(dst, p.text)
@@ -189,6 +200,7 @@ func (p *page) appendLeaf(dst []byte, text func(dst, text []byte) []byte, node f
 	for rest := p.entries; len(rest) > 0; dst = append(dst, ',') {
 		e := rest[0]
 		if rest = rest[1:]; e.node == nil {
+			// Untouched entries that are adjacent in the stored text are copied as one run.
 			for ; len(rest) > 0 && rest[0].node == nil && rest[0].start == e.end+1; rest = rest[1:] {
 				e.end = rest[0].end
 			}

@@ -1,0 +1,224 @@
+package tlsconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/katakv/katakv/internal/base/clock"
+	"github.com/katakv/katakv/internal/base/socket"
+)
+
+const (
+	// HandshakeByte is the first byte of every TLS connection. No command, HTTP request or message between nodes begins
+	// with it.
+	HandshakeByte = 0x16
+
+	// handshakeTimeout is how long a handshake may take.
+	handshakeTimeout = 10 * time.Second
+
+	// How long a client without TLS may take to read why it is refused, and how much it may send meanwhile.
+	refusalTimeout = time.Second
+	refusalBytes   = 64 << 10
+
+	// maxRefusals bounds the set of refusals that were logged. When it is full it is cleared, and refusals may be
+	// logged again.
+	maxRefusals = 256
+)
+
+// Port says which connections a port accepts.
+type Port struct {
+	Keeper *Keeper
+	Mode   Mode
+	// Nodes requires the certificate of a node from everybody who uses TLS. ClientCerts requires any certificate of the
+	// authority.
+	Nodes, ClientCerts bool
+	// Refusal is sent to clients without TLS if Mode is Require.
+	Refusal string
+	// Log, if not nil, gets one line for each host and reason of a refusal. Read returns the reason in any case.
+	Log *slog.Logger
+}
+
+type listener struct {
+	net.Listener
+	port Port
+	mu   struct {
+		sync.Mutex
+		refused map[string]bool
+	}
+}
+
+// Listen returns a listener that accepts TCP connections as port says.
+func Listen(tcp net.Listener, port Port) net.Listener {
+	l := &listener{Listener: tcp, port: port}
+	l.mu.refused = map[string]bool{}
+	return l
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	accepted, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	tcp, ok := accepted.(*net.TCPConn)
+	if !ok {
+		return nil, errors.Join(fmt.Errorf("TLS over %T", accepted), accepted.Close())
+	}
+	return &conn{Conn: tcp, tcp: tcp, listener: l}, nil
+}
+
+// refused logs a refusal once for each host and reason.
+func (l *listener) refused(from net.Addr, reason error) {
+	if l.port.Log == nil {
+		return
+	}
+	host, _, _ := net.SplitHostPort(from.String()) // the port differs for each connection
+	if broken, ok := errors.AsType[*net.OpError](reason); ok {
+		if _, explained := errors.AsType[*Error](reason); !explained {
+			reason = fmt.Errorf("%s: %w", broken.Op, broken.Err) // without the port
+		}
+	}
+	key := host + " " + reason.Error()
+	l.mu.Lock()
+	known := l.mu.refused[key]
+	if !known && len(l.mu.refused) >= maxRefusals {
+		clear(l.mu.refused)
+	}
+	l.mu.refused[key] = true
+	l.mu.Unlock()
+	if !known {
+		l.port.Log.Warn("client refused", "port", l.Addr().String(), "from", from.String(), "reason", reason)
+	}
+}
+
+// conn is an accepted connection. Its first byte shows whether the client uses TLS. Deadlines apply to the TCP socket
+// in both cases.
+type conn struct {
+	net.Conn // the TCP connection
+	tcp      *net.TCPConn
+	listener *listener
+
+	mu       sync.Mutex // held while waiting for the first byte and the handshake
+	failed   error      // under mu
+	detected atomic.Pointer[net.Conn]
+}
+
+// Detected implements socket.ProtocolDetector.
+func (c *conn) Detected() net.Conn {
+	if known := c.detected.Load(); known != nil {
+		return *known
+	}
+	return nil
+}
+
+// NetConn returns the TCP connection, for its options.
+func (c *conn) NetConn() net.Conn { return c.tcp }
+
+// Read waits for bytes. The first call also waits for the handshake.
+func (c *conn) Read(into []byte) (int, error) {
+	known := c.Detected()
+	if known == nil {
+		var err error
+		if known, err = c.detect(); err != nil {
+			return 0, err
+		}
+	}
+	return known.Read(into)
+}
+
+// Write writes all of data. Before the first Read it only sends plain text, as a last message to a client without TLS.
+func (c *conn) Write(data []byte) (int, error) {
+	if known := c.Detected(); known != nil {
+		return known.Write(data)
+	}
+	if first, ok, _ := socket.Peek(c.tcp, false); c.listener.port.Mode == Require || ok && first == HandshakeByte {
+		return 0, errors.New("written before the TLS handshake")
+	}
+	return c.tcp.Write(data)
+}
+
+// CloseWrite tells the other side that no more bytes follow.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Detected().(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return c.tcp.CloseWrite()
+}
+
+// Close closes the connection. A waiting Read returns.
+func (c *conn) Close() error {
+	if known := c.Detected(); known != nil {
+		return known.Close()
+	}
+	return c.tcp.Close()
+}
+
+// detect finds out whether the client uses TLS, and then makes the handshake.
+func (c *conn) detect() (net.Conn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known := c.Detected(); known != nil || c.failed != nil {
+		return known, c.failed
+	}
+	first, _, err := socket.Peek(c.tcp, true)
+	if err != nil {
+		return nil, err // after a read deadline another Read may succeed
+	}
+	var known net.Conn = c.tcp
+	port := &c.listener.port
+	switch {
+	case first == HandshakeByte:
+		known, err = c.handshake()
+	case port.Mode == Require:
+		err = errNoTLS
+		c.refuse(port.Refusal)
+	}
+	if err != nil {
+		c.failed = err
+		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+			c.listener.refused(c.RemoteAddr(), err)
+		}
+		return nil, err
+	}
+	c.detected.Store(&known)
+	return known, nil
+}
+
+// handshake makes the TLS handshake, with the certificates that the port requires. It refuses the client if that fails.
+func (c *conn) handshake() (net.Conn, error) {
+	port := &c.listener.port
+	m := port.Keeper.current.Load()
+	config := m.clients
+	switch {
+	case port.Nodes:
+		config = m.nodes
+	case port.ClientCerts:
+		config = m.knownClients
+	}
+	secured := socket.Server(c.tcp, config)
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+	defer cancel()
+	if err := secured.HandshakeContext(ctx); err != nil {
+		c.refuse("") // TLS has already sent the reason
+		return nil, Explain(err)
+	}
+	return secured, nil
+}
+
+// refuse sends a last message. Then it reads what the client still sends, since the client's kernel would otherwise
+// drop the message.
+func (c *conn) refuse(message string) {
+	if c.tcp.SetDeadline(clock.Wall().Add(refusalTimeout)) != nil {
+		return
+	}
+	if _, err := io.WriteString(c.tcp, message); err == nil && c.tcp.CloseWrite() == nil {
+		_, _ = io.CopyN(io.Discard, c.tcp, refusalBytes)
+	}
+}

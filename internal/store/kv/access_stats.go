@@ -1,0 +1,87 @@
+package kv
+
+import (
+	"github.com/katakv/katakv/internal/placement"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+	"github.com/katakv/katakv/internal/store/lrustats"
+)
+
+// AccessStats holds a shard's LRU and LFU statistics, and says which databases record them. A leader shares it with the
+// goroutines that read under its read lease.
+type AccessStats struct {
+	*lrustats.Table
+	of placement.DatabaseLimits
+}
+
+// AccessStats returns the statistics that commands on this state update, or nil. A copy of the state keeps them until
+// it is replaced.
+func (m *ShardState) AccessStats() *AccessStats { return m.accessStats }
+
+// RecordLastUses makes a leader record when keys were last accessed, for OBJECT IDLETIME. It reports whether recording
+// was off before.
+func (m *ShardState) RecordLastUses(now int64) bool {
+	if m.lastUses != nil {
+		return false
+	}
+	m.lastUses = lrustats.New(0, now)
+	return true
+}
+
+// recordAccess updates the LRU and LFU statistics of a command's keys. One table serves eviction in databases with a
+// size limit, and a small one serves OBJECT IDLETIME in the others. As in Redis, TOUCH counts as an access even for a
+// client in NO-TOUCH mode.
+func (t *tx) recordAccess(op *command.Operation) {
+	limited, lastUses := t.shard.accessStats.covers(t.database), t.shard.lastUses
+	if !limited && lastUses == nil || !op.Spec.CountsAsAccess() || t.op.NoTouch && op.Spec.Name != "touch" {
+		return
+	}
+	for i := range op.NumKeys() {
+		hash := lrustats.Hash(t.database, op.Key(i))
+		if limited {
+			t.shard.accessStats.Use(hash, t.Now(), t.random.next())
+		}
+		if lastUses != nil {
+			lastUses.Use(hash, t.Now(), 1) // its frequencies are not read
+		}
+	}
+}
+
+// covers reports whether a database has a limit, and so has access statistics. s may be nil.
+func (s *AccessStats) covers(database uint8) bool {
+	return s != nil && int(database) < layout.Databases && s.of[database].MaxBytes != 0
+}
+
+// Used implements [command.Tx]. It returns a key's idle time in milliseconds and its LFU counter. Only databases with a
+// size limit track all keys. For other databases known is false, and idle is a lower bound.
+func (t *tx) Used(key []byte) (idle int64, frequency uint8, known bool) {
+	s := t.shard.accessStats
+	if !s.covers(t.database) {
+		if last := t.shard.lastUses; last != nil {
+			idle = last.LeastIdle(lrustats.Hash(t.database, key), t.Now())
+		}
+		return idle, 0, false
+	}
+	use, _ := s.Of(lrustats.Hash(t.database, key), t.Now())
+	return use.Idle, use.Frequency, true
+}
+
+// ForgetAccessStats must be called when a leadership ends.
+func (m *ShardState) ForgetAccessStats() { m.accessStats, m.lastUses = nil, nil }
+
+// GrowAccessStats enlarges the table of LRU and LFU statistics to fit the number of keys in databases with a size
+// limit, once those are counted. Readers on other goroutines share the old table, so it is replaced rather than
+// changed: afterwards [ShardState.AccessStats] may return another table.
+func (e *Evaluator) GrowAccessStats() {
+	l := e.limited
+	if l == nil || !l.held.known {
+		return
+	}
+	keys := int64(0)
+	for _, n := range l.held.keys {
+		keys += n
+	}
+	if table := e.shard.accessStats.Grown(int(keys)); table != e.shard.accessStats.Table {
+		e.shard.accessStats = &AccessStats{Table: table, of: l.limits}
+	}
+}

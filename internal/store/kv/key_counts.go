@@ -1,0 +1,127 @@
+package kv
+
+import (
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/keyspace"
+	"github.com/katakv/katakv/internal/store/keycounts"
+	"github.com/katakv/katakv/internal/store/kv/layout"
+)
+
+// keyCountIndexes has an index of cached key counts for each database whose keys were counted lately. Writes to other
+// databases cost nothing.
+type keyCountIndexes [slot.Single + 1]*keycounts.Index
+
+// record invalidates the cached key counts that an applied effect changes. A write of one record is journaled in the
+// index of its database. A range deletion or a full journal discards the index. c may be nil.
+func (c *keyCountIndexes) record(kind layout.Effect, key []byte) {
+	switch {
+	case c == nil || !layout.IsRecordKey(key):
+	// Database 0 has a key prefix of its own. All other databases share one, so a range there may cover any of them.
+	case kind == layout.EffectDeleteRange && key[0] == layout.PrefixRecord:
+		c[0] = nil
+	case kind == layout.EffectDeleteRange:
+		clear(c[1:])
+	default:
+		if db := layout.DatabaseOf(key); !slot.Internal(db) && c[db] != nil && !c[db].Written(key) {
+			c[db] = nil
+		}
+	}
+}
+
+// ShareKeyCounts lets operations that count keys reuse the cached counts when they run on another goroutine. It gives
+// frozen, which must be a copy of m as it is now, a view of the cache for each database that they count. A database's
+// cache is created on first use, so that writes to databases that nobody counts cost nothing.
+func (m *ShardState) ShareKeyCounts(frozen *ShardState, ops []command.Operation) {
+	for i := range ops {
+		db := ops[i].DB
+		if !keyspace.AsksKeyCounts(&ops[i]) || slot.Internal(db) {
+			continue
+		}
+		if m.keyCounts == nil {
+			m.keyCounts = new(keyCountIndexes)
+		}
+		if m.keyCounts[db] == nil {
+			m.keyCounts[db] = new(keycounts.Index)
+		}
+		if frozen.keyCountViews == nil {
+			frozen.keyCountViews = make(map[uint8]*keycounts.View)
+		}
+		frozen.keyCountViews[db] = m.keyCounts[db].View()
+	}
+}
+
+// KeyCounts implements [command.Tx]. It counts the keys of the command's database in the slots of w, and finds the
+// biggest. Cached counts cover the whole shard, so a count of only some slots reads every key, as does one without a
+// cache. next is the slot after the last counted one, or 0 if the count is incomplete.
+func (t *tx) KeyCounts(w command.Walk) (result keycounts.Result, next int) {
+	view := t.shard.keyCountViews[t.database]
+	if view == nil || !t.shard.coversDatabase(t.database, w) {
+		result, _ = new(keycounts.View).Count(t.clock.time(), func(_, _ string, visit func(*keycounts.Record)) bool {
+			var r keycounts.Record
+			next = t.Walk(w, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+				r = keyCountRecord(key, v)
+				visit(&r)
+				return true
+			})
+			return next != 0
+		})
+		return result, next
+	}
+	result, ok := view.Count(t.clock.time(), t.scanForKeyCounts)
+	if !ok {
+		return result, 0
+	}
+	return result, int(min(w.Last, t.shard.meta.Slots.Last)) + 1
+}
+
+// coversDatabase reports whether a walk starts in the shard and visits all its keys of a database.
+func (m *ShardState) coversDatabase(database uint8, w command.Walk) bool {
+	slots := m.meta.Slots
+	if database == 0 {
+		return slots != nil && w.First == slots.First && w.Last >= slots.Last
+	}
+	return slots != nil && w.First == slot.In(database, nil) && w.Last >= w.First && slots.Contains(w.First)
+}
+
+func keyCountRecord(name []byte, v command.KeyInfo) keycounts.Record {
+	return keycounts.Record{
+		Name: name, Size: keycounts.Size{Type: v.Type.String(), Length: int64(v.Size)},
+		ExpireAt: v.ExpireAt, RecheckAt: v.ExpireAt,
+	}
+}
+
+// scanForKeyCounts is the [keycounts.Scan] that reads the key ranges whose cached counts are stale. It visits the
+// records of the command's database between two engine keys; an empty bound is open. Expired keys and staging keys are
+// reported as absent. It returns false if the scan has failed or was canceled.
+func (t *tx) scanForKeyCounts(start, end string, visit func(*keycounts.Record)) bool {
+	span := layout.DatabaseIn(*t.shard.meta.Slots, layout.PrefixRecord, t.database)
+	if start != "" {
+		span.Start = []byte(start)
+	}
+	if end != "" {
+		span.End = []byte(end)
+	}
+	var counted keycounts.Record
+	pace := walker{tx: t}
+	t.fail(t.view.reader.Scan(span, func(key, data []byte) bool {
+		name := layout.ClientKey(key)
+		r, err := t.view.decodeRecord(data)
+		if err != nil {
+			t.refuseDamaged(name, err)
+			return false
+		}
+		counted = keyCountRecord(name, valueOf(&r))
+		counted.Key, counted.Absent = key, command.IsStaging(name) || t.gone(name, layout.SlotOf(key), &r)
+		// A hash disappears without a write when its last field expires, so its count holds only until the next field
+		// does.
+		if at := layout.NextFieldExpiry(&r); at != 0 && (r.ExpireAt == 0 || at < r.ExpireAt) {
+			counted.RecheckAt = at
+		}
+		visit(&counted)
+		return pace.continues(0)
+	}), "count keys")
+	t.fail(pace.failure, "count keys")
+	return t.refusal == nil
+}

@@ -1,0 +1,237 @@
+package kv
+
+import (
+	"math"
+
+	"github.com/katakv/katakv"
+	"github.com/katakv/katakv/internal/base/feature"
+	"github.com/katakv/katakv/internal/base/slot"
+	"github.com/katakv/katakv/internal/store/command"
+	"github.com/katakv/katakv/internal/store/command/txn"
+	"github.com/katakv/katakv/internal/store/kv/locks"
+)
+
+// A shard's side of cross-shard transactions: docs/decisions/0046-transactions-over-shards.md has the protocol. To
+// prepare a participant, the leader executes its commands on trial, for the replies, and rolls them back. It logs the
+// commands with the locks of all keys that they have used. Once the transaction is committed, the leader executes the
+// commands again, and logs their effects.
+
+const (
+	// commitReserve is the capacity that the entry which applies a participant needs besides its changes: for the
+	// decision with all slots, and the remembered replies.
+	commitReserve = 2*katakv.SlotCount + 2*katakv.MaxRememberedReplyBytes
+	// slotReserve is the capacity that each command needs in addition, if its slot remembers a request id.
+	slotReserve = 2*katakv.MaxRequestIDBytes + 128
+)
+
+// PrepareParticipant implements [command.Tx]. It is the first phase of the two-phase commit on this shard: it prepares
+// the participant, and replies with a [txn.ParticipantAnswer]. If a key is locked, it decides whether the participant
+// waits or reports a conflict to the coordinator.
+func (t *tx) PrepareParticipant(p *txn.Participant) command.Reply {
+	e := t.writer
+	if !t.ownsSlot(p.Slot) || t.awaitsSchedule(p) {
+		return command.Reply{}
+	}
+	if e.FeatureLevel < feature.CrossShardTransactions {
+		// The coordinator has a newer map, which is about to arrive here.
+		later := txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+		return later.Reply()
+	}
+	t.allowRollback()
+	answer := t.prepare(p)
+	switch {
+	case t.refusal == errLocked:
+		// The transaction may hold locks on other shards. It waits here, by keeping errLocked, only if it has priority
+		// over the holder. Priorities are totally ordered, so waits form no cycle. Otherwise it gets a conflict, and
+		// its coordinator aborts and retries it.
+		if e.RefuseParticipants || !t.locks.blocker.MayBeAwaitedBy(p.Transaction, p.Repeats) {
+			t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+			answer.DB, answer.Key = t.locks.key.DB, []byte(t.locks.key.Key)
+			if !e.RefuseParticipants && e.FeatureLevel >= feature.KeyReservations {
+				answer.HasPriority = true
+				if t.locks.blocker != reservedLock {
+					answer.Priority = t.locks.blocker.Repeats
+				}
+			}
+		}
+	case t.refusal != nil && t.refusal.Code == katakv.CodeNotLeader: // the coordinator does not know of a split yet
+		t.refusal, answer = nil, txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+	}
+	return answer.Reply()
+}
+
+// prepare prepares this shard's participant of a cross-shard transaction. It executes the commands in a trial run to
+// learn their replies and the keys that they use, and rolls their writes back. It then logs the commands and locks
+// those keys, so that executing them again at commit gives the same result. A retry of a request that was executed
+// before gets the stored answer.
+func (t *tx) prepare(p *txn.Participant) txn.ParticipantAnswer {
+	e := t.writer
+	// A node that has found this participant missing may have aborted the transaction. If a late request were prepared
+	// now, the coordinator would see all participants prepared and acknowledge an aborted transaction.
+	if _, aborted := t.view.remembered(locks.AbortedID(p.Slot, p.Transaction)); aborted ||
+		e.pending.locks.Position(p.Slot, p.Transaction) >= 0 {
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantRefused}
+	}
+	if e.RefuseParticipants {
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+	}
+	if p.Idempotent != nil {
+		if answer, recalled := t.writer.participant.recallReplies(p); recalled || t.refusal != nil {
+			return answer
+		}
+	}
+	// Whatever the commands depend on besides their keys is saved with them, and everything that could refuse them is
+	// checked now. Once all participants are prepared, the transaction is committed, and none may fail.
+	logged := locks.Prepared{Primary: p.Primary, Trial: locks.Trial{
+		Index: e.pending.index, Position: e.pending.position, Time: e.pending.state.Time, Random: uint64(t.random),
+		MaxValue: e.MaxValueBytes, Level12: e.FeatureLevel >= feature.TrialLevel,
+	}}
+	for i := range p.Commands {
+		t.database = p.Commands[i].DB
+		if err := t.mayExecute(&p.Commands[i]); err != nil {
+			t.refuse(err)
+			return txn.ParticipantAnswer{}
+		}
+	}
+	logged.Lock = &locks.Lock{
+		Holder: p.Transaction, Home: p.Slot, Index: e.pending.index, Repeats: p.Repeats,
+		Slots: slot.Range{First: p.Slot, Last: p.Slot},
+	}
+	// The trial yields the replies and the keys to lock. Its writes are rolled back until the decision.
+	t.locks.acquiring = logged.Lock
+	mark, changes := e.pending.mark(), t.changes
+	if p.Idempotent != nil && e.FeatureLevel < feature.ParticipantReplyLimit {
+		t.meter.most, t.meter.tooMuch = katakv.MaxRememberedReplyBytes, errLargeReply
+	}
+	replies, unchanged := t.executeParticipant(p)
+	all := command.Reply{Kind: command.ReplyArray, Array: replies}
+	if p.Idempotent != nil && (tooManyReplies(replies) || !fitsRequest(&all)) {
+		t.refuse(errLargeReply)
+	}
+	changed := e.pending.bytes - mark.bytes
+	logged.Changes = t.changes - changes + e.pending.changes - mark.changes + len(e.pending.events) - len(mark.events)
+	e.pending.decide(mark, false)
+	t.last, t.locks.acquiring = found{}, nil
+	if t.refusal != nil {
+		return txn.ParticipantAnswer{}
+	}
+	if e.SplitAt != 0 && logged.Lock.Slots.Last >= e.SplitAt { // new locks there could starve the split
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantConflict}
+	}
+	if !unchanged {
+		if p.Idempotent != nil {
+			// A late attempt could find the key unchanged again, after the client was told otherwise.
+			t.writer.participant.rememberReplies(p, nil)
+		}
+		return txn.ParticipantAnswer{Outcome: txn.ParticipantChanged}
+	}
+	// A participant that only reads is logged too. Locks in the leader's memory would be lost with the leader, and the
+	// keys could change before the other participants are prepared.
+	t.writer.participant.logPrepared(t.op, p, &logged, changed)
+	return txn.ParticipantAnswer{Outcome: txn.ParticipantLogged, Replies: replies}
+}
+
+// executeParticipant executes the commands of a transaction participant, both in the trial run that prepares it and at
+// commit. unchanged is false if a watched key has changed; then no command runs. If a command is refused, there are no
+// replies and t.refusal is set.
+func (t *tx) executeParticipant(p *txn.Participant) (replies []command.Reply, unchanged bool) {
+	t.locks.inParticipant = true
+	defer func() { t.locks.inParticipant = false }()
+	for _, w := range p.Watched {
+		t.database, t.last = w.DB, found{}
+		if !w.OnlyTime && t.revisionOf(w) != w.Revision || w.Recreated(t) {
+			return nil, false
+		}
+	}
+	replies = make([]command.Reply, 0, len(p.Commands))
+	for i := range p.Commands {
+		c := &p.Commands[i]
+		t.database = c.DB
+		reply, ok := t.next(nil, c) // prepare has asked whether it may be executed
+		if !ok || t.abortedBy(&reply) {
+			return nil, true
+		}
+		replies = append(replies, reply)
+	}
+	t.opened = false // [tx.next] has counted all replies
+	return replies, true
+}
+
+// revisionOf returns the current revision of a watched key, to validate a transaction. If a whole database is watched,
+// it returns a digest of all its keys and their revisions instead.
+func (t *tx) revisionOf(w txn.WatchedIn) (revision katakv.Revision) {
+	if !w.AllKeys {
+		return t.Find(w.Key).Revision
+	}
+	home := slot.In(w.DB, nil)
+	t.Walk(command.Walk{First: home, Last: home}, func(_ katakv.Slot, key []byte, v command.KeyInfo) bool {
+		revision = txn.AddToDigest(revision, key, v.Revision)
+		return true
+	})
+	return revision
+}
+
+// replayPrepared executes a committed participant with the inputs of its trial run. Its locks have kept its keys
+// unchanged since, so it writes what the client was told, also on another leader.
+func (t *tx) replayPrepared(op *command.Operation, p *txn.Participant, logged *locks.Prepared) []command.Reply {
+	e := t.writer
+	d := &e.pending
+	// The shard's time goes back to that of the trial: a key that has expired since must still be present for these
+	// commands. The present time is restored below, so the entry's stamp does not go back.
+	present, time, generator, maxValue := t.op, d.state.Time, t.random, e.MaxValueBytes
+	t.op, d.state.Time, t.random, e.MaxValueBytes = op, logged.Time, random(logged.Random), logged.MaxValue
+	level := e.FeatureLevel
+	d.trial, e.FeatureLevel = &logged.Trial, logged.FeatureLevel(level)
+	commands := *p
+	commands.Watched = nil // their revisions were right
+	var replies []command.Reply
+	e.annotateParticipant(p, func() { replies, _ = t.executeParticipant(&commands) })
+	d.trial, e.FeatureLevel = nil, level
+	t.op, d.state.Time, t.random, e.MaxValueBytes = present, time, generator, maxValue
+	t.last = found{}
+	return replies
+}
+
+// StepTransaction implements [command.Tx]. It executes a step of the two-phase commit that follows the prepare, such as
+// commit, abort or apply, and replies with the transaction's state in slot s.
+func (t *tx) StepTransaction(id txn.ID, s katakv.Slot, step txn.Step) command.Reply {
+	if !t.ownsSlot(s) {
+		return command.Reply{}
+	}
+	t.allowRollback()
+	state := t.writer.participant.step(id, s, step)
+	return state.Reply()
+}
+
+// A participant is scheduled if [txn.Watched.From] of all its watched keys lies in the near future. An executor
+// computes such a participant for the time of its commit, because keys expire faster than it can validate them. The
+// participant waits without locks, and the leader then evaluates it in an entry with exactly that time.
+
+// maxScheduleWait is how many milliseconds early a scheduled participant may arrive. An earlier one fails validation:
+// it would miss the deadline for proposing a write.
+const maxScheduleWait = 1400
+
+// awaitsSchedule reports whether a transaction participant has arrived before the time for which its executor has
+// computed it, and blocks the participant until then if so. That time is the earliest From of its watched keys. A
+// participant that is more than maxScheduleWait early is not blocked, and fails validation instead.
+func (t *tx) awaitsSchedule(p *txn.Participant) bool {
+	at, now := int64(math.MaxInt64), t.clock.time()
+	for i := range p.Watched {
+		at = min(at, p.Watched[i].From)
+	}
+	if at <= now || at > now+maxScheduleWait || t.writer.FeatureLevel < feature.ScheduledParticipants {
+		return false
+	}
+	t.locks.block(t.database, nil, nil)
+	t.locks.scheduledAt = at
+	return true
+}
+
+// BlockedUntil returns the shard time of the scheduled participant that is the reason for [Evaluator.Blocked], or zero.
+// The caller should execute the participant again at exactly that time, before any entry gets a later one.
+func (e *Evaluator) BlockedUntil() int64 {
+	if !e.blocked || e.tx.locks.blocker != nil {
+		return 0
+	}
+	return e.tx.locks.scheduledAt
+}
