@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/katakv/katakv/internal/api/server"
+	"github.com/katakv/katakv/internal/base/resp"
 	"github.com/katakv/katakv/internal/node/router"
 )
 
@@ -113,7 +114,7 @@ func TestWritesWaitForCapacityThatOthersExceed(t *testing.T) {
 				}
 			}
 			for range request.replies {
-				if v, err := last.receive(); err != nil || v.Err() != nil {
+				if v, err := last.receive(); err != nil || v.Kind == resp.KindError {
 					t.Errorf("got %.50s, %v", v.Bytes, err)
 				}
 			}

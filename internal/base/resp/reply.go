@@ -54,8 +54,8 @@ func (p *ReplyParser) Commit(n int) {
 	p.in.commit(n)
 }
 
-// Next returns the next reply, in memory that belongs to the caller. An error reply of the server is a reply, too: see
-// [Value.Err]. If more bytes are needed, Next returns [ErrIncomplete]. A [*ProtocolError] or a [*ForeignError] is
+// Next returns the next reply, in memory that belongs to the caller. An error reply of the server is a reply, too, of
+// [KindError]. If more bytes are needed, Next returns [ErrIncomplete]. A [*ProtocolError] or a [*ForeignError] is
 // final: close the connection.
 func (p *ReplyParser) Next() (Value, error) {
 	if p.failed != nil {

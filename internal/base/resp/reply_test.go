@@ -190,20 +190,6 @@ func TestReplyParserLargeValue(t *testing.T) {
 	}
 }
 
-func TestReplyError(t *testing.T) {
-	value := resp.Value{Kind: resp.KindError, Bytes: []byte("MOVED 3999 127.0.0.1:6381")}
-	var reply *resp.ReplyError
-	if !errors.As(value.Err(), &reply) || reply.Prefix() != "MOVED" || reply.Error() != "MOVED 3999 127.0.0.1:6381" {
-		t.Errorf("got %#v, want the error MOVED", value.Err())
-	}
-	if err := (resp.Value{Kind: resp.KindSimple}).Err(); err != nil {
-		t.Errorf("error of a string: got %v, want none", err)
-	}
-	if !(resp.Value{}).IsNull() || value.IsNull() {
-		t.Error("only the zero value is null")
-	}
-}
-
 // writeValue writes a value as RESP3.
 func writeValue(w *resp.Writer, v resp.Value) {
 	if v.Attributes != nil {

@@ -1,7 +1,5 @@
 package resp
 
-import "strings"
-
 // Kind says what a [Value] is.
 type Kind uint8
 
@@ -61,30 +59,4 @@ type Value struct {
 	Elems  []Value
 	// Attributes are keys and values in turn, which the server sent before the value (RESP3 only).
 	Attributes []Value
-}
-
-// IsNull reports whether v is the absence of a value.
-func (v Value) IsNull() bool { return v.Kind == KindNull }
-
-// Err returns a [*ReplyError] if v is an error, and nil otherwise.
-func (v Value) Err() error {
-	if v.Kind != KindError {
-		return nil
-	}
-	return &ReplyError{Text: string(v.Bytes)}
-}
-
-// ReplyError is an error reply of the server.
-type ReplyError struct {
-	// Text is the complete text, such as "MOVED 3999 127.0.0.1:6381".
-	Text string
-}
-
-// Error returns the text.
-func (e *ReplyError) Error() string { return e.Text }
-
-// Prefix returns the first word, which is the kind of the error, such as "MOVED".
-func (e *ReplyError) Prefix() string {
-	prefix, _, _ := strings.Cut(e.Text, " ")
-	return prefix
 }

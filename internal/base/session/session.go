@@ -93,6 +93,3 @@ func (s *Session) Merge(other *Session) {
 	s.dropped = s.dropped || other.dropped
 	s.SeeEpoch(other.epoch)
 }
-
-// Reset empties the session.
-func (s *Session) Reset() { *s = Session{seen: s.seen[:0]} }

@@ -52,8 +52,7 @@ func TestDroppedShardsMayHaveBeenSeenUpToAnyIndex(t *testing.T) {
 	s.See(at(1, 30, katakv.LevelStrong))
 	wantSeen(t, s, 1, 30, true)
 	wantSeen(t, s, 2, 0, false) // evicted
-	s.Reset()
-	wantSeen(t, s, 1, 0, true)
+	wantSeen(t, new(session.Session), 1, 0, true)
 }
 
 // A merged session must keep the guarantees of both inputs, especially for shards that one of them has evicted.

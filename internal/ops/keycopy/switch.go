@@ -133,7 +133,7 @@ func (r *run) checkRefused() error {
 	}
 	var names []string
 	problems := r.problems() // refused keys come first; a worker may have cleared some since they were counted
-	for _, p := range problems[:min(refused, maxNamed, len(problems))] {
+	for _, p := range problems[:min(int(refused), maxNamed, len(problems))] {
 		names = append(names, fmt.Sprintf("%.60q in database %d", p.Key, p.Database))
 	}
 	if refused > maxNamed {
