@@ -18,8 +18,9 @@ var connectionCommands = map[string]string{
 	"watch": "use Transact", "unwatch": "use Transact", "kata|watch": "use Transact",
 }
 
-// anyCall returns a call of any command. A command that the command table does not know is taken for a write and sent
-// to any node.
+// anyCall builds the call for a command that the user passes to Do. The embedded command table says whether the command
+// writes or blocks, and which key routes it. A command that the table does not know is treated as a write, so that it
+// is never retried unsafely, and is sent to any node.
 func anyCall(args []any) (*call, error) {
 	k := &call{slot: noSlot, writes: true}
 	for i, arg := range args {
@@ -34,7 +35,9 @@ func anyCall(args []any) (*call, error) {
 	}
 	info, known := lookupCommand(k.args)
 	if info == nil {
-		k.writes = !known // the server refuses it as well, unless its release knows more
+		// A known name with a wrong subcommand or argument count cannot write, since the server rejects it too, unless
+		// its release is newer. It is still sent, so that the user gets the server's error.
+		k.writes = !known
 		return k, nil
 	}
 	name := info.name
@@ -46,6 +49,7 @@ func anyCall(args []any) (*call, error) {
 	}
 	k.writes = info.writes
 	k.hasKataOnce = name == "kata|once"
+	// Look past prefixes such as KATA ONCE: an error from a script does not prove that nothing was written.
 	if inner, _ := innerCommand(k.args); inner != nil {
 		k.script = inner.name == "eval" || inner.name == "evalsha" || inner.name == "fcall"
 	}

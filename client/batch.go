@@ -37,6 +37,8 @@ var (
 // Value returns the command's reply or its error, once the batch was run.
 func (r *Result[T]) Value() (T, error) { return r.value, r.err }
 
+// add appends an operation to the batch, and returns the Result that [Batch.setResults] fills in later. Until then the
+// Result holds an error that says that the batch was not run.
 func add[T any](b *Batch, o operation[T]) *Result[T] {
 	r := &Result[T]{err: refused(o.call.name(), errNotRun)}
 	b.calls = append(b.calls, o.call)
@@ -44,7 +46,8 @@ func add[T any](b *Batch, o operation[T]) *Result[T] {
 	return r
 }
 
-// start marks the batch as run, and refuses one that cannot be run.
+// start marks the batch as run. It rejects a batch that has run already, and an id from the [RequestID] option, because
+// one id cannot cover several independent writes. An empty batch stays usable.
 func (b *Batch) start(id string) error {
 	switch {
 	case b.ran:
@@ -71,6 +74,7 @@ func (b *Batch) Do(args ...any) *Result[Value] {
 		err = errNoData
 	}
 	if err != nil {
+		// Do has no error result, so a placeholder call that has already failed carries the error to the Result.
 		k = &call{args: text("command")}
 		k.fail(err, nil)
 	}

@@ -24,9 +24,9 @@ type call struct {
 	writes      bool
 	onKeys      bool // a command on keys, which KATA WITH and KATA ONCE accept
 	onDatabase  bool // a command on a whole database
-	onAllNodes  bool // any node executes it on behalf of all
+	onAllNodes  bool // any node can answer it for the whole cluster
 	hasKataOnce bool // the caller wrote KATA ONCE
-	script      bool // it may write and then return an error with any prefix
+	script      bool // a script, which may write and then return an error with any prefix
 
 	// setArgs are the arguments in the form that can be followed by an expiry; nil for commands that set no key.
 	setArgs [][]byte
@@ -36,7 +36,7 @@ type call struct {
 	database string
 
 	wait     *syntax.Blocking // how a blocking command waits for elements; nil for others
-	blockFor time.Duration    // how long it waits in the present round
+	blockFor time.Duration    // how long the server may block it in the current round; see runBlocking
 
 	id string // the request id, "" if the command has none, or none yet
 	// autoID is set if the client chooses the request id. It does so at the first attempt, and keeps it in sequenced.
@@ -62,7 +62,8 @@ func newCall(writes bool, key []byte, args ...[]byte) *call {
 	return &call{args: args, key: key, slot: int(slot.Of(key)), writes: writes, onKeys: true}
 }
 
-// repeatable reports whether the command may be sent again although an attempt may have taken effect.
+// repeatable reports whether the command may be sent again although an attempt may have taken effect. That is safe for
+// reads, and for writes with a request id, which the cluster deduplicates.
 func (k *call) repeatable() bool { return !k.writes || k.id != "" || k.hasKataOnce }
 
 // nextStep is what follows an attempt. Steps that take longer have higher values: the highest one of a round decides
@@ -77,12 +78,12 @@ const (
 	stepRetryUnknown                 // perhaps applied: send again after a pause, if that is safe
 )
 
-// transientPrefixes are the prefixes of refusals that end by themselves.
+// transientPrefixes are the prefixes of temporary errors. The command was not applied, and a retry may succeed.
 var transientPrefixes = map[string]bool{
 	"TRYAGAIN": true, "CLUSTERDOWN": true, "LOADING": true, "MASTERDOWN": true, "BUSY": true, "READONLY": true,
 }
 
-// closingReplies begin refusals after which the node closes the connection. These refusals end by themselves as well.
+// closingReplies begin the errors after which the node closes the connection. They are temporary as well.
 var closingReplies = []string{
 	"ERR max number of clients", "ERR this node holds too many bytes", "CLUSTERDOWN this node is stopping: connect",
 }
@@ -90,7 +91,7 @@ var closingReplies = []string{
 // releasedReply begins the rejection of a request id that has been released. Every further attempt would get it too.
 const releasedReply = "UNKNOWN this request id was released"
 
-// unknownOptionReplies begin the refusals of nodes, or clusters, of releases that lack an option.
+// unknownOptionReplies begin the errors with which a node or cluster of an earlier release rejects a newer option.
 var unknownOptionReplies = []string{"ERR wrong number of arguments for 'kata|get'", "ERR kata|get needs feature level"}
 
 // executionErrors begin the errors with prefix ERR that come from executing a command, in the order of the shard's log.
@@ -118,7 +119,9 @@ func replyBeginsWith(err error, texts []string) bool {
 		slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(reply.Text, text) })
 }
 
-// classify returns the step that follows an attempt with this error.
+// classify is the retry policy: it maps the error of one attempt to the next step. It separates failures after which
+// the command was certainly not applied from those after which it may have been, because only a read or a write with a
+// request id may be retried after the latter.
 func classify(err error) nextStep {
 	var reply *ReplyError
 	var conn *ConnError
@@ -133,6 +136,7 @@ func classify(err error) nextStep {
 		return stepDone
 	case reply.Prefix == "MOVED":
 		return stepRedirect
+	// This must precede the UNKNOWN case: the reply has that prefix, but no retry can succeed.
 	case strings.HasPrefix(reply.Text, releasedReply):
 		return stepDone
 	case transientPrefixes[reply.Prefix], replyBeginsWith(err, closingReplies):
@@ -140,19 +144,24 @@ func classify(err error) nextStep {
 	case reply.Prefix == "UNKNOWN", reply.Prefix == "INTERNAL":
 		return stepRetryUnknown
 	}
-	return stepDone // also for prefixes that nobody here knows, such as a script's own
+	return stepDone // also for unknown prefixes, such as those that a script makes up
 }
 
-// recordReply records the reply to an attempt, or its error, and returns the step that follows.
+// recordReply updates the call with the reply to one attempt, or its error, and returns the next step. It ends the call
+// if the reply is final, or if a write without a request id may have been applied: a retry could apply that write
+// twice. Otherwise it remembers whether any attempt may have been applied, which decides the outcome of a later
+// failure.
 func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 	k.attempts++
 	v := classify(err)
 	if k.olderArgs != nil && replyBeginsWith(err, unknownOptionReplies) {
+		// The node runs an earlier release. Fall back to the older syntax, only once.
 		k.args, k.olderArgs = k.olderArgs, nil
 		return stepOlderForm
 	}
 	if v == stepDone && err == nil && set.needsWith(k.writes) && k.onKeys {
 		if value, err = k.unwrap(value); err != nil {
+			// The node reported success, but the envelope of its reply is malformed.
 			k.maybeApplied = k.writes
 		}
 	}
@@ -169,20 +178,25 @@ func (k *call) recordReply(value Value, err error, set *settings) nextStep {
 	k.lastErr = err
 	var conn *ConnError
 	if errors.As(err, &conn) && conn.Timeout() {
+		// Each timeout doubles the time allowed for the next attempt; see attemptTimeout.
 		k.timeouts++
 	}
 	return v
 }
 
-// finish ends the call with its final reply, or with err. For a command of a transaction, that is its element of the
-// transaction's reply.
+// finish ends the call with its final reply, or with err. For a command of a transaction, value is its element of the
+// transaction's reply. On an error, finish decides whether the outcome is "not applied" or "unknown".
 func (k *call) finish(value Value, err error) {
 	k.done, k.value = true, value
 	if err != nil {
+		// If an earlier attempt may have been applied, only an error from the execution itself removes that doubt: the
+		// shard gives the same reply to all attempts with one request id.
 		inDoubt := k.maybeApplied && !wasExecuted(err)
 		k.maybeApplied = inDoubt || k.writes && OutcomeOf(err) == katakv.OutcomeUnknown
 		k.fail(err, nil)
-		k.keepsID = k.keepsID && (inDoubt || !k.isScriptError(err)) // a retry would only get the same error
+		// A script's own error is the stored reply to its request id. A retry would only get the same error, so the id
+		// can be released, unless the outcome is in doubt.
+		k.keepsID = k.keepsID && (inDoubt || !k.isScriptError(err))
 	}
 }
 
@@ -206,12 +220,15 @@ func wasExecuted(err error) bool {
 	return replyBeginsWith(err, executionErrors)
 }
 
-// fail ends the call with an error. ended is why a retry that could have helped was not made; nil if none could.
+// fail ends the call with an [*Error], which has the outcome and a request id for a retry by the caller. ended is why
+// the client stopped although a retry could have helped, such as the end of the context; nil if no retry could help.
 func (k *call) fail(err, ended error) {
 	outcome, id := katakv.OutcomeNotApplied, k.id
 	if k.maybeApplied {
 		outcome = katakv.OutcomeUnknown
 	}
+	// A write that may have been applied keeps its id out of the pool, so that the shard still deduplicates the
+	// caller's retry. Any other pooled id is about to be released, after which shards may reject it.
 	if k.keepsID = k.maybeApplied || k.isScriptError(err); k.holdsID() && !k.keepsID {
 		id = k.sequenced.Detached() // nothing was applied, so any unused id suits a retry
 	}
@@ -231,7 +248,9 @@ func (k *call) name() string {
 	return strings.ToUpper(name)
 }
 
-// frame appends the arguments to send: the command behind the KATA IN, KATA WITH and KATA ONCE that it needs.
+// frame appends to dst the arguments to send: the command, after the prefixes that it needs. KATA IN selects the
+// database, KATA WITH carries the read level and the session token, and KATA ONCE the request id. These options travel
+// with each command, not as connection state, because calls share connections.
 func (k *call) frame(dst [][]byte, set *settings, token []byte) [][]byte {
 	if k.database != "" {
 		dst = append(dst, []byte("KATA"), []byte("IN"), []byte(k.database))
@@ -249,7 +268,9 @@ func (k *call) frame(dst [][]byte, set *settings, token []byte) [][]byte {
 	return append(dst, k.args...)
 }
 
-// unwrap takes the reply to KATA WITH apart: it records shard indexes and epoch, and returns the command's own reply.
+// unwrap decodes the reply to a command sent with the prefix KATA WITH, and returns the command's own reply. The other
+// two elements are stored in the call: the log index at which each shard answered, for sessions and [Tell], and the
+// epoch of the node's cluster map.
 func (k *call) unwrap(answer Value) (Value, error) {
 	if len(answer.Elems) != 3 {
 		return Value{}, fmt.Errorf("to KATA WITH: %w", unexpected(answer))

@@ -56,7 +56,9 @@ func Open(ctx context.Context, config Config) (*Client, error) {
 	return c, nil
 }
 
-// open asks the addresses in rounds until one returns the cluster's id and map.
+// open bootstraps the client: it tries the configured addresses, with backoff between rounds, until a node returns the
+// cluster's id and map. It gives up when the context ends, or as soon as every address has failed in a way that no
+// retry can fix. The error joins the last failure of each address.
 func (c *Client) open(ctx context.Context) error {
 	ctx, cancel := c.withCallTimeout(ctx, 0)
 	defer cancel()
@@ -85,6 +87,8 @@ func (c *Client) open(ctx context.Context) error {
 // permanentRefusals begin the replies to clients that use the wrong port or wrong credentials.
 var permanentRefusals = []string{"WRONGPASS", "NOAUTH", "NOPERM", "ERR this port speaks TLS only"}
 
+// allPermanent reports whether every address failed because of the client's configuration: a port of another protocol,
+// a TLS mismatch or wrong credentials. Retrying [Open] is useless then.
 func allPermanent(failures map[string]error) bool {
 	for _, err := range failures {
 		if !isForeign(err) && !isUntrusted(err) && !replyBeginsWith(err, permanentRefusals) {
@@ -123,21 +127,22 @@ func (c *Client) withCallTimeout(ctx context.Context, wait time.Duration) (conte
 	return context.WithTimeout(ctx, limit)
 }
 
-// node returns the node at an address, creating it on first use.
+// node returns the connection pool for an address, creating it on first use.
 func (c *Client) node(addr string) *node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.mu.nodes[addr]
 	if n == nil {
 		n = newNode(addr, &c.config)
+		// A pool that is created after Close must not open connections, since nothing would close them.
 		n.mu.closed = c.mu.closed
 		c.mu.nodes[addr] = n
 	}
 	return n
 }
 
-// forgetNodes closes the connections to nodes that are neither in the new map nor configured, which bounds their
-// number.
+// forgetNodes drops the connection pools of addresses that are neither in the new map nor configured, so that pools do
+// not accumulate as nodes come and go. Requests in flight on those pools may finish.
 func (c *Client) forgetNodes(fresh *routes) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,8 +164,9 @@ func (c *Client) knownAddrs() []string {
 	return slices.Compact(addrs)
 }
 
-// anyNode returns a node for a command that any node can execute: round-robin, skipping nodes that failed a moment ago.
-// With a map it uses only addresses of the map: configured addresses may be other ports of the same nodes.
+// anyNode picks a node, round-robin, for a command that any node can execute. It skips nodes that failed recently,
+// unless all did. With a cluster map it uses only the map's addresses: configured addresses may be other ports of the
+// same nodes.
 func (c *Client) anyNode() *node {
 	addrs := c.config.Addresses
 	if known := c.routes.Load(); known != nil {

@@ -38,8 +38,9 @@ func do[T any](ctx context.Context, c Commands, o operation[T]) (T, error) {
 	return o.result()
 }
 
-// runAll executes calls. Each write gets a request id of its own, unless the options set or disable it. With [Tell] it
-// reports how the calls were answered.
+// runAll applies the options to calls (database, expiry, request id) and executes them, with retries. Each call holds
+// its own result or error afterwards. Each write gets a request id of its own, unless the options set or disable it.
+// With [Tell], runAll also reports which replicas answered.
 func (c Commands) runAll(ctx context.Context, calls []*call) {
 	if c.set.databaseChosen && (c.set.database < 0 || c.set.database >= slot.Single) {
 		for _, k := range calls {
@@ -47,12 +48,14 @@ func (c Commands) runAll(ctx context.Context, calls []*call) {
 		}
 		return
 	}
-	if slices.ContainsFunc(calls, func(k *call) bool { return k.done }) { // for example for invalid arguments
+	// Some calls are finished before they are sent, for example because their arguments are invalid.
+	if slices.ContainsFunc(calls, func(k *call) bool { return k.done }) {
 		if calls = unfinished(calls); len(calls) == 0 {
 			return
 		}
 	}
 	for _, k := range calls {
+		// A client without routes is connected to plain ports.
 		k.chooseDatabase(&c.set, c.client.routes.Load() == nil)
 		if k.setArgs != nil && c.set.expiry != "" {
 			k.args = c.set.withExpiry(k.setArgs)
@@ -158,7 +161,7 @@ func (c Commands) Do(ctx context.Context, args ...any) (Value, error) {
 }
 
 // MGet returns the values of several keys in their order, nil for each absent key. Through plain ports all keys are
-// read at one moment, through cluster ports those of each slot: see [Commands.Transact] for more.
+// read from one consistent snapshot, through cluster ports only those of each slot: see [Commands.Transact] for more.
 func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
 	fragments := c.divide(keys, func(key []byte, keys [][]byte) *call {
 		return newCall(false, key, append(text("MGET"), keys...)...)
@@ -190,8 +193,10 @@ func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
 	for key := range values {
 		keys = append(keys, key)
 	}
+	// Map order is random, but a repeated call with the same request id must send the same command.
 	slices.Sort(keys)
 	if c.set.expiry != "" {
+		// MSET cannot set an expiry, so each slot gets a transaction of SET commands.
 		return c.runFragments(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {
 			commands := make([][][]byte, len(keys))
 			for i, key := range keys {

@@ -49,7 +49,7 @@ type Config struct {
 	// [Commands.BLPop], have as many connections of their own. Zero means [DefaultMaxConns].
 	MaxConns int
 
-	// TLS, if set, makes all connections use TLS. User and Password sign in on each connection; see [Options].
+	// TLS, if set, makes all connections use TLS. User and Password authenticate each connection; see [Options].
 	TLS            *tls.Config
 	User, Password string
 

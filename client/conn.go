@@ -44,8 +44,8 @@ type Options struct {
 	// address.
 	TLS *tls.Config
 
-	// User and Password sign in before any command is sent. Without a user the default user signs in; without both
-	// there is no sign-in.
+	// User and Password authenticate the connection before any command is sent. An empty user means the default user.
+	// If both are empty, the connection is not authenticated.
 	User, Password string
 }
 
@@ -98,7 +98,8 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// closeWith closes the socket and returns the cause of the first close.
+// closeWith closes the socket and records cause. If the connection is closed already, it returns the earlier cause, so
+// that callers see the original failure and not its consequence.
 func (c *Conn) closeWith(cause *ConnError) *ConnError {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +181,8 @@ func (c *Conn) allowBlocking(wait time.Duration) {
 	c.blockFor = max(c.blockFor, wait)
 }
 
-// send buffers a command without looking for a blocking timeout in it.
+// send encodes a command into the send buffer and counts its reply as pending. Unlike [Conn.SendBytes], it does not
+// parse the command to extend the reply timeout for a blocking command.
 func (c *Conn) send(args [][]byte) error {
 	if len(args) == 0 {
 		return &ArgumentError{Index: -1}
@@ -190,6 +192,7 @@ func (c *Conn) send(args [][]byte) error {
 	}
 	c.args = append(c.args[:0], args...) // copied, so that the caller's slice can stay on the stack
 	c.out = resp.AppendCommand(c.out, c.args...)
+	// The reused slice must not keep the caller's values alive.
 	clear(c.args)
 	c.unsent++
 	c.pending++
@@ -203,8 +206,8 @@ func (c *Conn) buffer(commands []byte, count int) {
 	c.pending += count
 }
 
-// exchange flushes and passes count replies to answered, in order. If the connection fails, the remaining calls of
-// answered get the error that closed it.
+// exchange runs one pipelined round trip: it flushes the buffered commands, and calls answered exactly count times,
+// with their replies in order. If the connection fails, the remaining calls of answered get the error that closed it.
 func (c *Conn) exchange(ctx context.Context, count int, answered func(Value, error)) {
 	ended := c.Flush(ctx)
 	for range count {
@@ -216,6 +219,8 @@ func (c *Conn) exchange(ctx context.Context, count int, answered func(Value, err
 		if c.Err() != nil {
 			ended = err
 		} else if replyBeginsWith(err, closingReplies) {
+			// The node closes the connection after this reply, and executes none of the later commands. They get the
+			// same error, which is retryable, instead of a broken connection with an unknown outcome.
 			_ = c.Close()
 			ended = err
 		}
@@ -253,6 +258,7 @@ func (c *Conn) Receive(ctx context.Context) (Value, error) {
 	if err := c.Err(); err != nil {
 		return Value{}, err
 	}
+	// Commands that are still in the send buffer cannot have a reply, so a read would only time out.
 	if c.pending == c.unsent {
 		return Value{}, ErrNothingPending
 	}

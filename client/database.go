@@ -11,12 +11,15 @@ import (
 // scanPageSize is the COUNT of each SCAN: few exchanges, and short ones.
 const scanPageSize = "1000"
 
-// chooseDatabase sets the database of a call, and its slot where that follows from the database. Clusters may give
-// plain ports another default database: there, database 0 is named only if an option chose it.
+// chooseDatabase decides whether the call is sent with the prefix KATA IN, which names its database. plain says that
+// the client uses plain ports. Clusters may give plain ports another default database, so database 0 is named there
+// only if an option chose it. A call on a database other than 0 is routed by that database's single slot, not by its
+// key.
 func (k *call) chooseDatabase(set *settings, plain bool) {
 	if !k.onKeys && !k.onDatabase {
 		return
 	}
+	// On a cluster port, KATA IN also makes a command such as SCAN cover the whole database, not one node's share.
 	if set.database != 0 || set.databaseChosen && (plain || k.onDatabase) || k.onAllNodes && !plain {
 		k.database = strconv.Itoa(set.database)
 	}
@@ -26,8 +29,8 @@ func (k *call) chooseDatabase(set *settings, plain bool) {
 }
 
 // Keys returns the keys of the database that match a pattern as SCAN does, "*" for all: "user:*", "page:?", "[ab]*".
-// They come in no order. A key that exists all the time comes exactly once, even if nodes fail and shards move
-// meanwhile; a key that is created or deleted meanwhile may or may not come.
+// Their order is undefined. A key that exists throughout is returned exactly once, even if nodes fail and shards move
+// meanwhile; a key that is created or deleted meanwhile may or may not be returned.
 //
 //	for key, err := range c.Keys(ctx, "user:*") {
 //		if err != nil {

@@ -14,7 +14,9 @@ import (
 // past is a deadline in the past, which interrupts pending reads and writes.
 var past = time.Unix(1, 0)
 
-// begin prepares the socket for one read or write, which ends after the timeout or when ctx ends.
+// begin sets the socket's deadline for one read or write: the earlier of the deadline of ctx and the connection's
+// timeout, which a pending blocking command extends. It also makes the cancellation of ctx interrupt the socket. It
+// fails if the connection is closed or ctx has ended.
 func (c *Conn) begin(ctx context.Context) error {
 	if err := c.Err(); err != nil {
 		return err
@@ -24,10 +26,12 @@ func (c *Conn) begin(ctx context.Context) error {
 		return err
 	}
 	if c.watch(ctx) {
+		// The end of the previous context may have moved the socket's deadline into the past, so set it again.
 		c.deadline = time.Time{}
 	}
 	deadline, ok := ctx.Deadline()
 	now := time.Now()
+	// The second condition excludes a command that blocks for ever, for which the sum would overflow.
 	if c.timeout > 0 && c.blockFor < forever-c.timeout {
 		if limit := now.Add(c.timeout + c.blockFor); !ok || limit.Before(deadline) {
 			deadline, ok = limit, true
@@ -49,7 +53,8 @@ func (c *Conn) begin(ctx context.Context) error {
 	return c.setDeadline(ctx, deadline)
 }
 
-// setDeadline sets the deadline unless ctx has ended: that must not undo the deadline that interrupts the socket.
+// setDeadline sets the socket's deadline, unless ctx has ended. The callback of [Conn.watch] interrupts the socket by
+// setting a deadline in the past, under the same lock. Overwriting that deadline would lose the cancellation.
 func (c *Conn) setDeadline(ctx context.Context, deadline time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,8 +64,9 @@ func (c *Conn) setDeadline(ctx context.Context, deadline time.Time) error {
 	return c.net.SetDeadline(deadline)
 }
 
-// watch makes the end of ctx interrupt the socket. It reports whether ctx differs from the last one; consecutive calls
-// usually pass the same context, which costs nothing.
+// watch registers a callback that interrupts pending socket I/O when ctx ends, and unregisters that of the previous
+// context. It reports whether ctx differs from the previous one. Consecutive calls usually pass the same context, which
+// costs nothing.
 func (c *Conn) watch(ctx context.Context) (changed bool) {
 	done := ctx.Done()
 	if c.watched == done {
@@ -81,6 +87,7 @@ func (c *Conn) watch(ctx context.Context) (changed bool) {
 	c.mu.stopWatched = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		// A callback that has started cannot be stopped. It must not interrupt the I/O of a later context.
 		if c.mu.generation == generation {
 			_ = c.net.SetDeadline(past)
 		}
@@ -88,7 +95,9 @@ func (c *Conn) watch(ctx context.Context) (changed bool) {
 	return true
 }
 
-// read receives more bytes if the parser needs them; any other error of the parser closes the connection.
+// read handles an error of the reply parser. If the reply is merely incomplete, read reads more bytes from the
+// socket into the parser. Any other parser error, and any failed read, closes the connection, because later replies
+// could no longer be matched to their commands.
 func (c *Conn) read(ctx context.Context, wanted error) error {
 	if isForeign(wanted) {
 		wanted = fmt.Errorf("%w: %s", wanted, portHint)
@@ -97,7 +106,7 @@ func (c *Conn) read(ctx context.Context, wanted error) error {
 		return c.closeWith(&ConnError{Addr: c.addr, Doing: "receive", Err: wanted})
 	}
 	if err := c.begin(ctx); err != nil {
-		// Replies are pending: the next user of the connection would take them for its own.
+		// Replies are pending: the next user of the connection would mistake them for its own.
 		return c.closeWith(&ConnError{Addr: c.addr, Doing: "receive", Err: err})
 	}
 	n, err := c.net.Read(c.parser.Space(minReadBytes))
@@ -109,6 +118,7 @@ func (c *Conn) read(ctx context.Context, wanted error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF // a reply was pending
 	}
+	// A server that hangs up before its first byte, without a TLS alert, suggests that the user chose the wrong port.
 	if failure := (&ConnError{Err: err}); !c.received && !failure.Timeout() && !isAlert(err) {
 		err = fmt.Errorf("%w before the first answer; if this is a port for TLS or for other nodes, %s",
 			err, portHint)
@@ -116,7 +126,7 @@ func (c *Conn) read(ctx context.Context, wanted error) error {
 	return c.closeWith(&ConnError{Addr: c.addr, Doing: "receive", Err: c.cause(ctx, err)})
 }
 
-// isAlert reports whether the other side has ended TLS with a reason, such as a certificate that it wants.
+// isAlert reports whether the peer has ended TLS with an alert, such as that it requires a client certificate.
 func isAlert(err error) bool {
 	alert, ok := errors.AsType[*net.OpError](err)
 	return ok && alert.Op == "remote error"
@@ -140,7 +150,8 @@ func (c *Conn) cause(ctx context.Context, err error) error {
 	return err
 }
 
-// unwatch stops watching the context of the last wait.
+// unwatch unregisters the cancellation callback of [Conn.watch] when the connection returns to its pool. An idle
+// connection then holds no reference to the context of its last call, and is not interrupted when that context ends.
 func (c *Conn) unwatch() {
 	c.watched, c.deadline = nil, time.Time{}
 	c.mu.Lock()

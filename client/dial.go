@@ -53,7 +53,8 @@ func connect(ctx context.Context, timeout time.Duration, addr string, config *tl
 	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, addr)
 }
 
-// greet selects the protocol and signs in.
+// greet performs the handshake of a new connection in at most one command: HELLO 3 for RESP3, AUTH for credentials, or
+// HELLO 3 AUTH for both. RESP2 without credentials needs none.
 func (c *Conn) greet(ctx context.Context, options *Options) error {
 	var words []any
 	switch options.Protocol {
@@ -71,10 +72,12 @@ func (c *Conn) greet(ctx context.Context, options *Options) error {
 	case options.User != "":
 		words = append(words, options.User, options.Password)
 	case options.Password != "" && options.Protocol == resp.Protocol3:
+		// HELLO, unlike AUTH, requires a user name.
 		words = append(words, katakv.DefaultUser, options.Password)
 	case options.Password != "":
 		words = append(words, options.Password)
 	default:
+		// Without credentials, drop the trailing AUTH.
 		words = words[:len(words)-1]
 	}
 	if len(words) == 0 {
@@ -83,6 +86,7 @@ func (c *Conn) greet(ctx context.Context, options *Options) error {
 	_, err := c.Do(ctx, words...)
 	var failed *ConnError
 	if errors.As(err, &failed) {
+		// Unsent refers to the caller's commands, none of which can have been sent yet.
 		failed = &ConnError{Addr: c.addr, Doing: "sign in to", Unsent: true, Err: failed.Err}
 		return failed
 	}

@@ -75,8 +75,8 @@
 //
 // # Transactions and databases
 //
-// [Commands.Transact] executes a [Batch] as a whole or not at all, on condition that given records are unchanged. Any
-// keys of a [Database] go together.
+// [Commands.Transact] executes a [Batch] atomically, on condition that given records are unchanged. Any
+// keys of one [Database] may be combined.
 // [Commands.Keys] lists the keys of a database, and [Commands.Count] counts them.
 //
 // # How fresh a read is
@@ -102,7 +102,7 @@
 //
 // # TLS and users
 //
-// [Config] has the settings for TLS and the user that signs in:
+// [Config] has the settings for TLS and the user to authenticate as:
 //
 //	pool := x509.NewCertPool()
 //	pool.AppendCertsFromPEM(authority) // ca.crt of the cluster

@@ -86,7 +86,8 @@ func jsonGet(key, path string) operation[json.RawMessage] {
 		"JSON.GET", key, syntax.DocumentPath(path))
 }
 
-// jsonWrite sends the command after KATA only if it must also set an expiry.
+// jsonWrite builds JSON.SET or JSON.MERGE. The plain command cannot set an expiry, so setArgs holds the variant with
+// the prefix KATA, which is sent instead if the options set one.
 func jsonWrite(name, key, path string, value []byte) operation[bool] {
 	args := append(text("KATA", name, key, path), value)
 	o := writeOperation(asMatched, key, args[1:]...)
@@ -110,7 +111,8 @@ func jsonArrAppend(key, path string, values []json.RawMessage) operation[[]int64
 	return writeOperation(asLengths, key, args...)
 }
 
-// asMatched decodes the reply to either form of [jsonWrite].
+// asMatched decodes whether the path of a [jsonWrite] matched. The plain command replies OK or null, and the KATA
+// variant replies like a conditional write.
 func asMatched(v Value) (bool, error) {
 	if v.IsNull() || v.Kind == KindSimple {
 		return !v.IsNull(), nil
@@ -119,7 +121,7 @@ func asMatched(v Value) (bool, error) {
 	return change.Applied, err
 }
 
-// asSums decodes JSON text: an array for a JSONPath, and otherwise one number.
+// asSums decodes the reply to JSON.NUMINCRBY, which is JSON text: an array for a JSONPath, and otherwise one number.
 func asSums(v Value) (sums []json.Number, err error) {
 	if len(v.Bytes) > 0 && v.Bytes[0] != '[' {
 		return []json.Number{json.Number(v.Bytes)}, nil
@@ -128,6 +130,8 @@ func asSums(v Value) (sums []json.Number, err error) {
 	return sums, err
 }
 
+// asLengths decodes the reply to JSON.ARRAPPEND: an array of new lengths for a JSONPath, and otherwise one integer. A
+// null, for a match that is not an array, becomes -1.
 func asLengths(v Value) ([]int64, error) {
 	if v.Kind == KindInt {
 		return []int64{v.Int}, nil

@@ -92,8 +92,8 @@ func (e *ArgumentError) Error() string {
 	return fmt.Sprintf("argument %d is a %T: send a string, []byte, integer or float", e.Index, e.Value)
 }
 
-// Is lets errors.Is match the code of a refusal: errors.Is(err, &katakv.Error{Code: katakv.CodeWrongType}). Codes with
-// the prefix "ERR" cannot be told apart and never match.
+// Is lets errors.Is match the code of an error reply: errors.Is(err, &katakv.Error{Code: katakv.CodeWrongType}). Codes
+// with the prefix "ERR" cannot be told apart and never match.
 func (e *ReplyError) Is(target error) bool {
 	t, ok := target.(*katakv.Error)
 	return ok && t.Prefix() == e.Prefix && e.Prefix != "ERR"

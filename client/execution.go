@@ -42,11 +42,13 @@ type nodeBatch struct {
 	node     *node
 	calls    []*call
 	bytes    int
-	worst    nextStep // the latest of the steps that follow
+	worst    nextStep // the highest nextStep among the calls
 	outdated bool     // a reply suggests that the cluster map has changed
 }
 
-// run executes calls; each has a value or an error when it returns. It waits no longer than ctx.
+// run is the client's retry loop. In each round it sends the unfinished calls to their nodes in parallel, then
+// refreshes the cluster map and backs off as the replies require. When it returns, each call has a value or an error.
+// It waits no longer than ctx.
 func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	ctx, cancel := c.withCallTimeout(ctx, calls[0].blockFor) // a blocking command is always alone
 	defer cancel()
@@ -55,13 +57,16 @@ func (c *Client) run(ctx context.Context, set settings, calls []*call) {
 	left := calls
 	for {
 		if ended := e.ended(ctx); ended != nil {
+			// Even a write that was never sent reports a request id in its error. Assigning and releasing the ids one
+			// call at a time keeps a large batch from growing the id pool.
 			for i, k := range left {
-				c.ids.assign(left[i : i+1]) // for the error of a write that was never sent
+				c.ids.assign(left[i : i+1])
 				k.fail(k.lastErr, ended)
 				c.ids.release(left[i : i+1])
 			}
 			return
 		}
+		// Writes take their request ids only for the rounds that send them, which keeps the id pool small.
 		round := e.nextRound(left)
 		for _, b := range round {
 			c.ids.assign(b.calls)
@@ -88,8 +93,9 @@ func unfinished(calls []*call) []*call {
 	return left
 }
 
-// ended returns why no further attempt may be made, nil if one may. It checks the wall clock as well as the monotonic
-// clock, which stops while the machine sleeps: the cluster forgets request ids meanwhile.
+// ended returns why the retry loop must stop, or nil if another attempt is allowed. The reasons are a
+// closed client, the end of ctx, and [MaxCallTimeout], after which the cluster may have forgotten the
+// request ids and would apply a retried write again.
 func (e *execution) ended(ctx context.Context) error {
 	select {
 	case <-e.client.closed:
@@ -100,13 +106,17 @@ func (e *execution) ended(ctx context.Context) error {
 		return err
 	}
 	now := time.Now()
+	// Round(0) selects the wall clock. The monotonic clock stops while this machine is suspended, but the cluster
+	// forgets request ids meanwhile.
 	if now.Sub(e.started) > MaxCallTimeout || now.Round(0).Sub(e.started.Round(0)) > MaxCallTimeout {
 		return errRequestExpired
 	}
 	return nil
 }
 
-// nextRound groups as many calls by node as may be sent now. Calls to one node keep their order.
+// nextRound groups the unfinished calls by the node that they go to, one pipelined batch for each node. Calls that
+// would take a batch over maxRoundCommands or maxRoundBytes wait for a later round, but a batch always takes its first
+// call. Calls to one node keep their order.
 func (e *execution) nextRound(left []*call) []*nodeBatch {
 	e.routes = e.client.routes.Load()
 	prefix := e.prefixBytes()
@@ -123,13 +133,15 @@ func (e *execution) nextRound(left []*call) []*nodeBatch {
 			b.bytes = maxRoundBytes // keeps later, smaller calls from overtaking this one
 			continue
 		}
+		// A MOVED address applies to one attempt only.
 		k.redirect = ""
 		b.calls, b.bytes = append(b.calls, k), b.bytes+size
 	}
 	return round
 }
 
-// prefixBytes estimates the size of the KATA prefixes of each command.
+// prefixBytes estimates how many bytes the prefixes KATA IN, KATA WITH and KATA ONCE add to each command, including the
+// session token. The estimate counts toward the size limit of a round.
 func (e *execution) prefixBytes() int {
 	const words = 128
 	if e.set.session == nil {
@@ -148,7 +160,7 @@ func (k *call) size() int {
 }
 
 // chooseNode returns the node for a call: the target of a redirect, the leader of the slot, or a random replica for
-// reads that followers may answer. It avoids replicas that failed a moment ago if there are others.
+// reads that followers may answer. It avoids replicas that failed recently if there are others.
 func (e *execution) chooseNode(k *call) *node {
 	c := e.client
 	switch {
@@ -184,7 +196,9 @@ func (e *execution) sendRound(ctx context.Context, round []*nodeBatch) {
 	group.Wait()
 }
 
-// exchange sends a batch and receives its replies, over a connection of its own or one that it shares with other calls.
+// exchange makes one attempt of a batch: it pipelines the calls to their node, and records a reply or an error for
+// each. The batch normally takes a connection from the node's pool. If it is small and quick, and the node already has
+// enough such exchanges in flight, it shares a connection with the batches of other goroutines instead.
 func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	if b.canShare() {
 		if !b.sharing().begin() {
@@ -197,6 +211,7 @@ func (e *execution) exchange(ctx context.Context, b *nodeBatch) {
 	blocking := b.calls[0].blockFor > 0
 	conn, err := b.node.take(ctx, timeout, reliable, blocking)
 	if err != nil {
+		// If the caller's context has ended, the failure says nothing about the node.
 		if ctx.Err() == nil {
 			b.node.avoid()
 		}
@@ -231,8 +246,12 @@ func (e *execution) token() []byte {
 	return []byte(e.set.session.Token())
 }
 
-// attemptTimeout returns how long the attempt may take. A call that must not be repeated gets no timeout besides that
-// of the whole call, and needs a reliable connection.
+// attemptTimeout returns the timeout for one attempt of the calls. It doubles with each earlier timeout, so that a
+// large value also arrives over a slow network.
+//
+// A write without a request id has only one chance, so abandoning its attempt gains nothing: the timeout is then -1,
+// which leaves only that of the whole call. reliable is then true, and asks the pool to check a long-idle connection
+// first.
 func (e *execution) attemptTimeout(calls []*call) (timeout time.Duration, reliable bool) {
 	doublings := 0
 	for _, k := range calls {
@@ -251,7 +270,9 @@ func (e *execution) failAll(b *nodeBatch, calls []*call, err error) {
 	}
 }
 
-// recordReply records the reply to a call, or its error, and what it says about the cluster map.
+// recordReply records the reply to a call, or its error, and updates the routing state from it. A final reply advances
+// the session and the newest known epoch. A MOVED redirect corrects the slot's leader. A retryable failure marks the
+// batch as outdated, so that the cluster map is fetched again before the next round.
 func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 	v := k.recordReply(value, err, &e.set)
 	b.worst = max(b.worst, v)
@@ -269,21 +290,23 @@ func (e *execution) recordReply(b *nodeBatch, k *call, value Value, err error) {
 			k.redirect = addr
 			e.client.recordLeader(slot, addr)
 		}
-		// A redirected read of a follower means that the node lost its replica; a redirected write only that the leader
-		// changed.
+		// A redirected write only means that the leader changed, which is now recorded. If a read that any replica may
+		// answer is redirected, the node has lost its replica, and only a new map lists the current ones.
 		b.outdated = b.outdated || !ok || !k.writes && e.set.anyReplica()
 	}
 }
 
-// prepareNextRound refreshes the map and pauses as the replies of a round require. It returns early when ctx ends or
-// the client is closed.
+// prepareNextRound runs between two rounds of the retry loop. It fetches the cluster map if a reply suggests that it
+// has changed, and backs off after failures. Redirects are followed without a pause, but only maxRedirects times in a
+// row: more mean that the nodes still disagree about the leader. It returns early when ctx ends or the client is
+// closed.
 func (e *execution) prepareNextRound(ctx context.Context, round []*nodeBatch) {
 	worst, stale := stepDone, false
 	for _, b := range round {
 		worst, stale = max(worst, b.worst), stale || b.outdated
 	}
 	switch worst {
-	case stepDone, stepOlderForm: // the calls exceeded one round
+	case stepDone, stepOlderForm: // nothing failed: calls did not fit into the round, or use the older syntax
 		e.redirects, e.pause = 0, retryDelays.First
 		return
 	case stepRedirect:

@@ -34,7 +34,7 @@ type Error struct {
 	// none.
 	Err error
 	// Ended is why the client stopped retrying where another attempt could have helped: the end of the context,
-	// [ErrClosed], or that too much time had passed. Nil for an error that no attempt can mend.
+	// [ErrClosed], or that too much time had passed. Nil for an error that no retry can fix.
 	Ended error
 }
 
@@ -101,8 +101,9 @@ func refused(command string, err error) *Error {
 	return &Error{Command: command, Outcome: katakv.OutcomeNotApplied, Err: err}
 }
 
-// outcomeOfAll returns one error for the calls of one command or batch, nil if none failed. If some writes took effect
-// and other calls failed, its outcome is unknown.
+// outcomeOfAll combines the errors of the calls of one multi-key command or batch, and returns nil if none failed. The
+// combined outcome is "not applied" only if no write can have taken effect. A partial success is reported as unknown,
+// since the caller must not assume that nothing has changed.
 func outcomeOfAll(calls []*call) error {
 	var first *Error
 	failed, unknown, writes := 0, false, false

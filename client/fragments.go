@@ -27,7 +27,9 @@ func (c Commands) divideBySlot(keys []string, build func(key []byte, keys [][]by
 	return divide(keys, func(key string) katakv.Slot { return slot.In(uint8(c.set.database), []byte(key)) }, build)
 }
 
-// divide groups keys by slotOf, and calls build for each group with its first key and all its keys.
+// divide splits the keys of a multi-key command into one fragment for each slot, as given by slotOf. build makes the
+// call of a fragment from its first key, which routes it, and all its keys. A fragment records the original positions
+// of its keys, so that replies can be put back into the caller's order.
 func divide(keys []string, slotOf func(string) katakv.Slot, build func(key []byte, keys [][]byte) *call) []fragment {
 	index := map[katakv.Slot]int{}
 	var fragments []fragment

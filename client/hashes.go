@@ -43,8 +43,8 @@ func (c Commands) HGetAll(ctx context.Context, key string) (map[string][]byte, e
 }
 
 // HScan returns the fields of a hash of any size whose names match a pattern, "*" for all. It reads in pages, as
-// [Commands.Keys] does: every field that exists all the time comes, in no order. Fields of a small hash may come twice
-// if the hash grows meanwhile.
+// [Commands.Keys] does: every field that exists throughout is returned, in no order. Fields of a small hash may be
+// returned twice if the hash grows meanwhile.
 func (c Commands) HScan(ctx context.Context, key, pattern string) iter.Seq2[Field, error] {
 	return scan(ctx, c, "HSCAN", key, pattern, 2, asField)
 }

@@ -41,11 +41,11 @@ func (c Commands) RPop(ctx context.Context, key string) ([]byte, error) {
 // are empty it waits for an element until the timeout, or for ever if that is zero; a nil element means that the
 // timeout has passed. The client that has waited longest is served first.
 //
-// The wait continues if the leader or the asked node fails; it may then last up to 10 s longer than the timeout. With
-// cluster ports all keys must have one hash tag.
+// The wait continues if the leader or the contacted node fails; it may then last up to 10 s longer than the timeout.
+// With cluster ports all keys must have one hash tag.
 //
 // If ctx ends just as an element is removed, the error is [ErrUnknown] and the element is lost. An element of more than
-// 64 KiB is also lost if its reply is. To lose none, move elements with [Commands.BLMove] to a list of jobs in
+// 64 KiB is also lost if its reply is lost. To lose none, move elements with [Commands.BLMove] to a list of jobs in
 // progress.
 func (c Commands) BLPop(
 	ctx context.Context, timeout time.Duration, keys ...string,

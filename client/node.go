@@ -19,8 +19,8 @@ const (
 	avoidFor = time.Second
 )
 
-// node is one address with its connections. A server answers the commands of a connection in order, so each connection
-// serves one call at a time; only quick calls share one, see sharing.
+// node is the connection pool for one address. A server answers the commands of a connection in order, so each
+// connection serves one call at a time; only quick calls share one, see sharing.
 type node struct {
 	addr          string
 	dialTimeout   time.Duration
@@ -54,10 +54,12 @@ func newNode(addr string, config *Config) *node {
 	return n
 }
 
-// take returns a connection for one exchange; the caller returns it with put. It waits while all are in use. timeout
-// limits each wait of the exchange, unless it is negative. reliable asks for a connection that is not already broken;
-// blocking selects the connections for blocking commands. The error is a [*ConnError], or a [*ReplyError] if the node
-// refuses the user; nothing was sent then.
+// take checks a connection out of the pool for one exchange, and dials if none is idle. The caller returns it with put.
+// take waits while all connections are in use.
+//
+// timeout limits each wait of the exchange, unless it is negative. reliable asks for a connection that is not already
+// broken, for a write that cannot be retried. blocking selects the separate limit for blocking commands. The error is a
+// [*ConnError], or a [*ReplyError] if authentication fails; nothing was sent then.
 func (n *node) take(ctx context.Context, timeout time.Duration, reliable, blocking bool) (*Conn, error) {
 	inUse := n.inUseFor(blocking)
 	select {
@@ -89,7 +91,9 @@ func (n *node) inUseFor(blocking bool) chan struct{} {
 	return n.inUse
 }
 
-// reuse returns an idle connection, or nil if there is none.
+// reuse removes the most recently used idle connection from the pool and returns it, or nil if there is none. With
+// reliable, it first checks a long-idle connection by PING and discards it if that fails. The node may have restarted,
+// and a write without a request id would then end with an unknown outcome.
 func (n *node) reuse(ctx context.Context, reliable bool) (*Conn, error) {
 	for {
 		n.mu.Lock()
@@ -116,7 +120,7 @@ func (n *node) reuse(ctx context.Context, reliable bool) (*Conn, error) {
 	}
 }
 
-// dial opens a new connection and adds it to those that close closes.
+// dial opens a new connection and registers it in the pool, so that [Client.Close] can interrupt it while in use.
 func (n *node) dial(ctx context.Context) (*Conn, error) {
 	conn, err := Dial(ctx, n.addr, n.options)
 	if err != nil {
@@ -124,6 +128,7 @@ func (n *node) dial(ctx context.Context) (*Conn, error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	// The pool may have been closed during the dial, which runs without the lock.
 	if n.mu.closed {
 		_ = conn.Close()
 		return nil, n.unsent("use", ErrClosed)
@@ -136,7 +141,10 @@ func (n *node) unsent(doing string, err error) *ConnError {
 	return &ConnError{Addr: n.addr, Doing: doing, Unsent: true, Err: err}
 }
 
-// put returns a connection. If it broke, all idle connections are closed as well: they have probably broken too.
+// put returns a connection from take to the pool, and frees its place in the semaphore. A connection that is broken or
+// has unread replies is closed, because its next user would get the wrong replies. If the server or the network broke
+// it, the node is marked as failed and all idle connections are closed too: they have probably broken as well.
+// Returning a healthy connection clears that mark and closes the connections idle for longer than maxIdle.
 func (n *node) put(conn *Conn, blocking bool) {
 	broken := conn.Err() != nil || conn.Pending() > 0
 	if !broken {
@@ -171,7 +179,8 @@ func closedByUser(err error) bool {
 		errors.Is(err, ErrClosed)
 }
 
-// takeIdleLocked removes and returns the connections that have been idle since before.
+// takeIdleLocked removes and returns the connections that became idle at or before the given time. They are a prefix of
+// the idle list, which is ordered by that time. The caller closes them after it has released the lock.
 func (n *node) takeIdleLocked(before time.Time) []*Conn {
 	count := 0
 	for count < len(n.mu.idle) && !n.mu.idle[count].since.After(before) {
@@ -193,21 +202,22 @@ func (n *node) drop(conn *Conn) {
 	delete(n.mu.open, conn)
 }
 
-// avoid records that the node could not be reached.
+// avoid records that the node could not be reached, so that other nodes are preferred for avoidFor.
 func (n *node) avoid() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.failed = time.Now()
 }
 
-// avoided reports whether the node failed a moment ago.
+// avoided reports whether the node has failed within the last avoidFor.
 func (n *node) avoided() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.mu.failed.IsZero() && time.Since(n.mu.failed) < avoidFor
 }
 
-// retire closes the idle connections; those in use are closed by put.
+// retire shuts the pool down gracefully, for a node that has left the cluster map. It closes the idle connections.
+// Those in use finish their exchange and are closed by put.
 func (n *node) retire() {
 	n.mu.Lock()
 	n.mu.closed = true

@@ -51,6 +51,8 @@ func get(key string) operation[[]byte]   { return readOperation(asBytes, key, "G
 func strlen(key string) operation[int64] { return readOperation(asInt, key, "STRLEN", key) }
 func exists(key string) operation[bool]  { return readOperation(asBool, key, "EXISTS", key) }
 
+// getRecord builds KATA GET, which returns a key's revision and value, and with PEXPIRETIME also its expiry. Earlier
+// releases reject that option, so the command without it is the fallback.
 func getRecord(key string) operation[Record] {
 	o := readOperation(asRecord, key, "KATA", "GET", key, "PEXPIRETIME")
 	o.call.olderArgs = o.call.args[:3]
@@ -160,6 +162,7 @@ func asOK(v Value) (struct{}, error) {
 	return struct{}{}, nil
 }
 
+// asRevision decodes a revision. Null means an absent key, whose revision is zero.
 func asRevision(v Value) (katakv.Revision, error) {
 	if v.IsNull() {
 		return 0, nil
@@ -193,6 +196,7 @@ func asRecord(v Value) (Record, error) {
 	return record, err
 }
 
+// asChange decodes the reply to a conditional write: 1 if it was applied, and the key's current revision.
 func asChange(v Value) (Change, error) {
 	if len(v.Elems) != 2 || v.Elems[0].Kind != KindInt {
 		return Change{}, unexpected(v)

@@ -94,7 +94,7 @@ func KeepExpiry() Option {
 	return func(s *settings) { s.expiry = "KEEPTTL" }
 }
 
-// Database selects one of the databases 0 to 15; each has keys of its own. Number 0, the default, is spread over all
+// Database selects one of the databases 0 to 15; each has keys of its own. Number 0, the default, is sharded over all
 // nodes. Every other database lives on one shard, which limits its size and speed, and a transaction may use any of its
 // keys.
 func Database(number int) Option {
@@ -106,7 +106,8 @@ func (s *settings) withExpiry(args [][]byte) [][]byte {
 	return slices.Concat(args, text(strings.Fields(s.expiry)...))
 }
 
-// needsWith reports whether a command on keys must be sent behind KATA WITH.
+// needsWith reports whether a command on keys needs the prefix KATA WITH: to carry a session token or a read level, or
+// to get the report for [Tell].
 func (s *settings) needsWith(writes bool) bool {
 	return s.session != nil || s.served != nil || s.readChosen && !writes
 }

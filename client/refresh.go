@@ -33,8 +33,11 @@ type clusterInfo struct {
 	routes  *routes // nil on a plain port
 }
 
-// fetchClusterInfo asks the node for the id of its cluster and for the map.
+// fetchClusterInfo fetches the cluster's id and map from the node, in one pipelined round trip. KATA SESSION returns a
+// token that contains the id, CLUSTER INFO has the map's epoch, and CLUSTER SLOTS the slot ranges. A plain port rejects
+// CLUSTER SLOTS; the result then has no routes.
 func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
+	// These reads are safe to repeat and do not block, so any pooled connection will do.
 	conn, err := n.take(ctx, mapTimeout, false, false)
 	if err != nil {
 		n.avoid()
@@ -49,6 +52,7 @@ func (n *node) fetchClusterInfo(ctx context.Context) (clusterInfo, error) {
 	if err := conn.Flush(ctx); err != nil {
 		return clusterInfo{}, err
 	}
+	// Receive all replies even after an error, so that the connection can be reused.
 	token, err1 := conn.Receive(ctx)
 	info, err2 := conn.Receive(ctx)
 	slots, err3 := conn.Receive(ctx)
@@ -68,7 +72,9 @@ func isPlain(err error) bool {
 	return errors.As(err, &reply) && strings.Contains(reply.Text, "cluster support disabled")
 }
 
-// parseClusterInfo checks and decodes the replies of a node.
+// parseClusterInfo decodes the replies to KATA SESSION (token), CLUSTER INFO (info) and CLUSTER SLOTS (slots) into the
+// cluster's id and the routing table. For a plain port it returns only the id, since such a port routes commands
+// itself.
 func (n *node) parseClusterInfo(token, info, slots Value, plain bool) (clusterInfo, error) {
 	cluster, err := session.ClusterOf(token.Bytes)
 	if err != nil {
@@ -100,13 +106,16 @@ func epochIn(info string) (katakv.Epoch, error) {
 	return 0, errors.New("the reply has no epoch")
 }
 
-// refresh fetches the map, unless a newer one than known has been fetched already. Concurrent callers share one
-// refresh. If no node answers, or the last refresh was less than gap ago, the routes stay as they are.
+// refresh fetches the cluster map and replaces the client's routes. known are the routes that the caller found
+// outdated; if another map has been fetched since, there is nothing to do. Concurrent callers share one fetch, so that
+// many calls that fail together do not flood the nodes. If no node answers, or the last refresh began less than gap
+// ago, the routes stay as they are.
 func (c *Client) refresh(ctx context.Context, known *routes, gap time.Duration) {
 	if known == nil {
 		return // without a map, nodes forward the commands
 	}
 	c.mu.Lock()
+	// Compare the fetch counts, not the pointers: a redirect also replaces the routes, but corrects only one leader.
 	if c.routes.Load().fetched != known.fetched || time.Since(c.mu.refreshed) < gap {
 		c.mu.Unlock()
 		return
@@ -138,7 +147,8 @@ func (c *Client) refresh(ctx context.Context, known *routes, gap time.Duration) 
 	}
 }
 
-// recordEpoch records the epoch of a node's map.
+// recordEpoch raises newestEpoch to the epoch of the cluster map that a node has reported, if that is higher. A later
+// call then refreshes the routes.
 func (c *Client) recordEpoch(epoch katakv.Epoch) {
 	for newest := c.newestEpoch.Load(); uint64(epoch) > newest; newest = c.newestEpoch.Load() {
 		c.newestEpoch.CompareAndSwap(newest, uint64(epoch))
@@ -152,7 +162,8 @@ func (c *Client) refreshIfOutdated(ctx context.Context) {
 	}
 }
 
-// fetchRoutes asks one node after another for a map that is no older than the current one; nil if none has one.
+// fetchRoutes tries a few nodes in turn, and returns the first usable cluster map, or nil. It skips a map with a lower
+// epoch, which comes from a lagging node, and the map of another cluster, which may have taken over an address.
 func (c *Client) fetchRoutes(ctx context.Context) *routes {
 	for _, n := range c.mapSources() {
 		info, err := n.fetchClusterInfo(ctx)
@@ -167,7 +178,8 @@ func (c *Client) fetchRoutes(ctx context.Context) *routes {
 	return nil
 }
 
-// mapSources returns nodes to ask for the map, in random order; those that failed a moment ago come last.
+// mapSources returns up to maxMapSources nodes to fetch the cluster map from. The order is random, so that clients
+// spread their requests. Nodes that failed recently come last.
 func (c *Client) mapSources() []*node {
 	var good, bad []*node
 	for _, addr := range c.knownAddrs() {
@@ -188,7 +200,7 @@ func (c *Client) mapSources() []*node {
 	return all[:min(len(all), maxMapSources)]
 }
 
-// recordLeader applies a MOVED redirect to the routes.
+// recordLeader applies a MOVED redirect to the routes, so that later calls go straight to the new leader at addr.
 func (c *Client) recordLeader(slot katakv.Slot, addr string) {
 	c.mu.Lock()
 	known := c.routes.Load()
@@ -196,6 +208,8 @@ func (c *Client) recordLeader(slot katakv.Slot, addr string) {
 		known = known.withLeader(slot, addr)
 		c.routes.Store(known)
 	}
+	// Redirects can add connection pools without any refresh. Prune them once there are more than a cluster can have
+	// nodes.
 	crowded := len(c.mu.nodes) > len(c.config.Addresses)+katakv.MaxNodes
 	c.mu.Unlock()
 	if known != nil && crowded {

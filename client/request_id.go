@@ -12,8 +12,9 @@ import (
 // nonceBytes is the length of the random part of request ids, which makes them unique among clients.
 const nonceBytes = 12
 
-// requestIDs gives request ids to writes. A write holds its id from its first attempt to its result, so the number of
-// sequences follows the writes in flight, not the size of a batch.
+// requestIDs gives request ids to writes. An id is the next number of a sequence, which has one write in flight at a
+// time, and shards store one reply for each sequence. A write holds its id from its first attempt to its result, so the
+// number of sequences follows the writes in flight, not the size of a batch.
 type requestIDs struct {
 	mu   sync.Mutex
 	pool *requestid.Pool
@@ -25,7 +26,8 @@ func newRequestIDs() *requestIDs {
 	return &requestIDs{pool: requestid.NewPool(base64.RawURLEncoding.EncodeToString(nonce))}
 }
 
-// assign gives an id to the calls that need one.
+// assign gives a request id from the pool to each write that needs one and has none yet. A retry keeps the id of the
+// first attempt, so that the shard applies the write only once. Batches of reads do not take the lock.
 func (r *requestIDs) assign(calls []*call) {
 	if !slices.ContainsFunc(calls, (*call).needsID) {
 		return
@@ -40,7 +42,9 @@ func (r *requestIDs) assign(calls []*call) {
 	}
 }
 
-// release releases the ids of finished calls.
+// release returns the request ids of finished calls to the pool, so that later writes continue their sequences and
+// shards can discard the stored replies. A failed write that may have been applied keeps its id, because the caller may
+// retry with it.
 func (r *requestIDs) release(calls []*call) {
 	if !slices.ContainsFunc(calls, (*call).mayReleaseID) {
 		return

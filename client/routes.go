@@ -22,6 +22,7 @@ func newRoutes(epoch katakv.Epoch, ranges []SlotRange) *routes {
 	return r
 }
 
+// collect rebuilds addrs, the sorted and distinct addresses of all nodes, from the slot ranges.
 func (r *routes) collect() {
 	r.addrs = nil
 	for i := range r.ranges {
@@ -38,7 +39,8 @@ func (r *routes) find(slot katakv.Slot) int {
 	return i
 }
 
-// withLeader returns the routes after a redirect: addr leads the range of the slot.
+// withLeader returns the routes after a MOVED redirect: addr leads the range that contains the slot, and the former
+// leader is listed as a follower. It returns a copy, because other goroutines read the routes without a lock.
 func (r *routes) withLeader(slot katakv.Slot, addr string) *routes {
 	i := r.find(slot)
 	was := r.ranges[i]

@@ -62,7 +62,9 @@ func (s *Session) Merge(token string) error {
 	return nil
 }
 
-// observe records the shard indexes and the map epoch of replies. It does nothing without a session.
+// observe advances the session to the log index at which each shard answered, and to the epoch of the node's cluster
+// map. Later reads carry these in the session token, so that no replica answers from an older state. It does nothing on
+// a nil session.
 func (s *Session) observe(served []katakv.Served, epoch katakv.Epoch) {
 	if s == nil {
 		return

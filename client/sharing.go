@@ -14,7 +14,7 @@ import (
 const (
 	// maxSeparateExchanges is how many exchanges of quick calls may run with one node in parallel, each on a connection
 	// of its own. Further calls wait and then share a connection. While an exchange is shared, no second one runs
-	// beside it, so that more calls join the next.
+	// in parallel, so that more calls join the next.
 	maxSeparateExchanges = 4
 
 	// maxWaitToShare is how long calls wait for a running exchange. After that it counts as slow, and another
@@ -25,8 +25,9 @@ const (
 	maxSharedBytes = 8 << 10
 )
 
-// sharing runs quick calls to one node; reads and writes have one each, because writes take longer. Under load, calls
-// share a connection, so that each system call serves several of them, here and at the node.
+// sharing pipelines the quick calls of different goroutines to one node automatically. An exchange is one round trip:
+// commands are written, then their replies are read. Under load, calls share an exchange, so that each system call
+// serves several of them, here and at the node. Reads and writes have separate instances, because writes take longer.
 type sharing struct {
 	node *node
 
@@ -62,8 +63,8 @@ const (
 	sharedCancelled
 )
 
-// canShare reports whether the calls may share a connection: they must be small and quick, because replies come in
-// order.
+// canShare reports whether the batch may share a connection with those of other goroutines. It must be small, and have
+// only constant-time commands that do not block: replies come in order, so one slow command would delay all others.
 func (b *nodeBatch) canShare() bool {
 	if b.bytes > maxSharedBytes {
 		return false
@@ -76,8 +77,8 @@ func (b *nodeBatch) canShare() bool {
 	return true
 }
 
-// exchangeShared executes a batch in an exchange shared with others. If ctx ends, it returns at once and the others
-// continue.
+// exchangeShared queues a batch for a round trip that it shares with the batches of other goroutines, waits for the
+// replies, and records them. If ctx ends, it returns at once and the other batches continue.
 func (e *execution) exchangeShared(ctx context.Context, b *nodeBatch) {
 	s := &sharedCalls{answers: make([]answer, len(b.calls)), done: make(chan struct{}, 1)}
 	s.timeout, s.reliable = e.attemptTimeout(b.calls)
@@ -94,6 +95,8 @@ func (e *execution) exchangeShared(ctx context.Context, b *nodeBatch) {
 			e.recordReply(b, k, s.answers[i].value, s.answers[i].err)
 		}
 	case <-ctx.Done():
+		// This races with the sender's swap to sharedSent. If the cancellation wins, the commands are never sent, and
+		// so are certainly not applied. Otherwise release tells the sender that one caller fewer is waiting.
 		unsent := s.state.CompareAndSwap(sharedWaiting, sharedCancelled)
 		if !unsent {
 			s.release()
@@ -102,6 +105,8 @@ func (e *execution) exchangeShared(ctx context.Context, b *nodeBatch) {
 	}
 }
 
+// sharing returns the node's queue for this batch: that of writes if any call writes, so that reads do not wait for
+// writes to commit.
 func (b *nodeBatch) sharing() *sharing {
 	if slices.ContainsFunc(b.calls, func(k *call) bool { return k.writes }) {
 		return &b.node.writes
@@ -109,8 +114,9 @@ func (b *nodeBatch) sharing() *sharing {
 	return &b.node.reads
 }
 
-// begin reports whether a batch may start at once, on a connection of its own. If so, the caller must call end after
-// it.
+// begin reports whether a batch may start at once, on a connection of its own. That is so while the
+// number of exchanges (round trips) in flight is below the limit. The caller must then call [sharing.end]
+// afterwards. Otherwise it queues the batch with [sharing.join], to share an exchange with others.
 func (s *sharing) begin() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,13 +127,16 @@ func (s *sharing) begin() bool {
 	return true
 }
 
+// end finishes an exchange that [sharing.begin] allowed. If batches have queued meanwhile, a new
+// goroutine sends them, so that the caller can return its own result.
 func (s *sharing) end() {
 	if s.continueOrStop() {
 		go s.run()
 	}
 }
 
-// maxRunningLocked returns how many exchanges may run in parallel.
+// maxRunningLocked returns how many exchanges may run in parallel. Once batches are being combined it is one, so that
+// more of them accumulate for the next exchange.
 func (s *sharing) maxRunningLocked() int {
 	if s.mu.shared {
 		return 1
@@ -135,7 +144,9 @@ func (s *sharing) maxRunningLocked() int {
 	return maxSeparateExchanges
 }
 
-// join adds a batch to the waiting ones, and starts an exchange if another one may run.
+// join queues a batch for a shared exchange (one round trip for several batches). If the number of exchanges in flight
+// is below the limit, it starts a goroutine that sends the queue. Otherwise the next exchange to finish sends it, and
+// the first batch in the queue starts a timer in case all running exchanges are slow.
 func (s *sharing) join(calls *sharedCalls) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +160,9 @@ func (s *sharing) join(calls *sharedCalls) {
 	}
 }
 
-// startExtraLaterLocked starts one more exchange if batches still wait after maxWaitToShare.
+// startExtraLaterLocked starts or resets the timer that bounds the wait in the queue. If batches are still queued after
+// maxWaitToShare, the timer sends them on another connection, even above the limit of parallel exchanges. So one slow
+// round trip does not hold up all other calls to the node.
 func (s *sharing) startExtraLaterLocked() {
 	if s.mu.extraTimer != nil {
 		s.mu.extraTimer.Reset(maxWaitToShare)
@@ -168,7 +181,8 @@ func (s *sharing) startExtraLaterLocked() {
 	})
 }
 
-// run executes shared exchanges until none is needed.
+// run sends the queued batches, one shared exchange after another, until the queue is empty or too many exchanges run
+// in parallel. The caller has counted it in running.
 func (s *sharing) run() {
 	for again := true; again; again = s.continueOrStop() {
 		runtime.Gosched() // lets goroutines that are about to call join this exchange
@@ -178,8 +192,8 @@ func (s *sharing) run() {
 	}
 }
 
-// continueOrStop is called after an exchange. It reports whether the caller must run the next one; otherwise the
-// exchange no longer counts as running.
+// continueOrStop is called after an exchange (a round trip to the node). It returns true if batches are queued and the
+// limit of parallel exchanges allows the caller to send them. Otherwise the caller no longer counts as running.
 func (s *sharing) continueOrStop() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,12 +202,15 @@ func (s *sharing) continueOrStop() bool {
 	}
 	s.mu.running--
 	if len(s.mu.waiting) > 0 {
+		// The queue is left to the other running exchanges, which may be slow.
 		s.startExtraLaterLocked()
 	}
 	return false
 }
 
-// take removes and returns the waiting batches that fit into one exchange.
+// take removes from the front of the queue the batches for one shared exchange (round trip): at least one, and as many
+// as fit the limits of a round. Batches that cannot be retried (reliable) are not mixed with others, because an
+// exchange has one timeout, and theirs must not end early.
 func (s *sharing) take() []*sharedCalls {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,12 +225,14 @@ func (s *sharing) take() []*sharedCalls {
 	}
 	batch := slices.Clone(s.mu.waiting[:n])
 	s.mu.waiting = slices.Delete(s.mu.waiting, 0, n)
+	// Several queued batches indicate load, which lowers the limit of parallel exchanges; see maxRunningLocked.
 	s.mu.shared = n > 1
 	return batch
 }
 
-// exchange sends batches over one connection and distributes the replies. Callers that stop waiting do not interrupt
-// it: its context is cancelled only when all of them have.
+// exchange pipelines the batches of several callers over one connection, and hands each caller its replies. It skips
+// batches whose callers have given up already. It runs under its own context, so that one caller's cancellation does
+// not fail the others: that context is cancelled only when all callers have stopped waiting.
 func (n *node) exchange(batch []*sharedCalls) {
 	timeout := time.Duration(0)
 	for _, s := range batch {
@@ -245,6 +264,7 @@ func (n *node) exchange(batch []*sharedCalls) {
 	}
 	going, commands := batch[:0], 0
 	for _, s := range batch {
+		// Set release and count the caller before the swap: from then on, the caller may call release at any time.
 		s.release = leave
 		waiting.Add(1)
 		if !s.state.CompareAndSwap(sharedWaiting, sharedSent) {
@@ -255,6 +275,7 @@ func (n *node) exchange(batch []*sharedCalls) {
 		going, commands = append(going, s), commands+len(s.answers)
 	}
 	leave()
+	// Replies arrive in the order of the commands: the next one is answer number next of going[at].
 	at, next := 0, 0
 	conn.exchange(ctx, commands, func(value Value, err error) {
 		s := going[at]

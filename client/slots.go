@@ -32,7 +32,9 @@ func (c *Conn) ClusterSlots(ctx context.Context) ([]SlotRange, error) {
 	return ranges, nil
 }
 
-// newSlotRanges decodes a reply to CLUSTER SLOTS, which must cover every slot exactly once.
+// newSlotRanges decodes a reply to CLUSTER SLOTS. The ranges must cover every slot exactly once, because routing
+// assumes that each slot is in one range. asked is the address of the node that replied, for entries that omit the
+// host.
 func newSlotRanges(reply Value, asked string) ([]SlotRange, error) {
 	ranges := make([]SlotRange, 0, len(reply.Elems))
 	var covered [katakv.SlotCount]bool

@@ -47,7 +47,7 @@ func (c Commands) XLen(ctx context.Context, key string) (int64, error) {
 
 // XRange returns the first count entries from one id to another, both included; zero returns all of them. "-" and "+"
 // stand for the lowest and the highest id, and "(" before an id excludes it. To read a large stream in pages, begin
-// each behind the last entry of the page before: "(" + last.ID.
+// each after the last entry of the page before: "(" + last.ID.
 func (c Commands) XRange(ctx context.Context, key, from, to string, count int64) ([]StreamEntry, error) {
 	return do(ctx, c, xRange("XRANGE", key, from, to, count))
 }
@@ -57,11 +57,11 @@ func (c Commands) XRevRange(ctx context.Context, key, from, to string, count int
 	return do(ctx, c, xRange("XREVRANGE", key, to, from, count))
 }
 
-// XRead returns the first count entries behind an id, or all of them if count is zero. If there are none it waits for
+// XRead returns the first count entries after an id, or all of them if count is zero. If there are none it waits for
 // one until the timeout, or for ever if that is zero; no entries mean that the timeout has passed. "$" stands for the
 // last entry that exists when the call begins. To read without waiting use [Commands.XRange].
 //
-// The wait continues if the leader or the asked node fails, and misses no entry. To wait for several streams use
+// The wait continues if the leader or the contacted node fails, and misses no entry. To wait for several streams use
 // [Commands.Do].
 func (c Commands) XRead(
 	ctx context.Context, key, after string, count int64, timeout time.Duration,
@@ -111,6 +111,8 @@ var (
 	errTwoLimits = errors.New("MaxLen and MinID are mutually exclusive: choose one")
 )
 
+// xAdd builds an XADD command. The id "*" lets the server choose the entry's id, and "~" allows approximate trimming.
+// Invalid options make the call fail before it is sent.
 func xAdd(key string, options XAddOptions, fields []Field) operation[string] {
 	args := text("XADD", key)
 	if options.NoCreate {
@@ -168,7 +170,8 @@ func inMilliseconds(d time.Duration) string {
 	return decimal(syntax.Milliseconds(d))
 }
 
-// waitForEntries completes an operation that has the option BLOCK.
+// waitForEntries marks an XREAD or XREADGROUP operation with the option BLOCK as a blocking call, so that it is
+// executed by runBlocking. A negative timeout makes it fail before it is sent.
 func waitForEntries(o operation[[]StreamEntry], timeout time.Duration) operation[[]StreamEntry] {
 	if o.call.wait = blockingOf(o.call.args); timeout < 0 {
 		o.call.fail(errNegative, nil)
@@ -192,6 +195,8 @@ func asEntries(v Value) ([]StreamEntry, error) {
 	return asSeveral(1, asEntry)(v)
 }
 
+// asEntry decodes one stream entry: its id, and an array of alternating field names and values. The array is null for a
+// pending entry that has been deleted from the stream.
 func asEntry(v []Value) (StreamEntry, error) {
 	elems := v[0].Elems
 	if len(elems) != 2 || elems[0].Kind != KindBulk {

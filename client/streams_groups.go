@@ -12,7 +12,7 @@ type Consumer struct {
 	Group, Name string
 }
 
-// XGroupCreate creates a consumer group that gets the entries behind an id, and the stream if it is absent. "0" stands
+// XGroupCreate creates a consumer group that gets the entries after an id, and the stream if it is absent. "0" stands
 // for all entries, "$" for those that come from now on. It reports whether the group is new; an old one stays as it is.
 func (c Commands) XGroupCreate(ctx context.Context, key, group, after string) (bool, error) {
 	_, err := do(ctx, c, writeOperation(asOK, key, text("XGROUP", "CREATE", key, group, after, "MKSTREAM")...))
@@ -22,7 +22,7 @@ func (c Commands) XGroupCreate(ctx context.Context, key, group, after string) (b
 	return err == nil, err
 }
 
-// XGroupSetID makes a group continue behind an id. Pending entries stay pending.
+// XGroupSetID makes a group continue after an id. Pending entries stay pending.
 func (c Commands) XGroupSetID(ctx context.Context, key, group, after string) error {
 	_, err := do(ctx, c, writeOperation(asOK, key, text("XGROUP", "SETID", key, group, after)...))
 	return err
@@ -50,7 +50,7 @@ func (c Commands) XReadGroup(
 	return do(ctx, c, waitForEntries(xReadGroup(key, consumer, ">", count, blockWords(timeout)), timeout))
 }
 
-// XReadPending returns the first count pending entries of a consumer behind an id, "0" for all, and counts them as
+// XReadPending returns the first count pending entries of a consumer after an id, "0" for all, and counts them as
 // delivered once more. A worker that starts again finds here what it had not finished.
 func (c Commands) XReadPending(
 	ctx context.Context, key string, consumer Consumer, after string, count int64,
@@ -81,8 +81,9 @@ func (c Commands) XClaim(
 	})
 }
 
-// XAutoClaim is [Commands.XClaim] for up to count pending entries from an id on, whoever has them. It also returns the
-// id at which the next call is to begin: "0-0" once it has seen all. So a worker takes over what failed ones have left.
+// XAutoClaim is [Commands.XClaim] for up to count pending entries of any consumer, starting at the id from. It also
+// returns the id at which the next call is to begin: "0-0" once it has seen all. So a worker takes over what failed
+// ones have left.
 func (c Commands) XAutoClaim(
 	ctx context.Context, key string, consumer Consumer, minIdle time.Duration, from string, count int64,
 ) (entries []StreamEntry, next string, err error) {
@@ -93,11 +94,12 @@ func (c Commands) XAutoClaim(
 	return found.entries, found.next, err
 }
 
-// largeReplies begin the refusals of writes whose reply is too large to be remembered.
+// largeReplies begin the errors that reject a write because its reply is too large to store with its request id.
 var largeReplies = []string{"ERR the value to be answered is over"}
 
-// doLarge executes a write whose reply may be larger than what is remembered with a request id. The cluster refuses it
-// then, and it is sent without an id: if that reply is lost, its entries are still pending.
+// doLarge executes a stream command that delivers pending entries, and whose reply may exceed what a shard stores for a
+// request id. The cluster rejects such a write without applying it, and doLarge then sends it again without an id. That
+// is safe: if the reply is lost, its entries are still pending. There is no fallback if the caller has chosen the id.
 func doLarge[T any](ctx context.Context, c Commands, build func() operation[T]) (T, error) {
 	result, err := do(ctx, c, build())
 	if c.set.id == "" && !c.set.noID && replyBeginsWith(err, largeReplies) {

@@ -18,7 +18,7 @@ type StreamInfo struct {
 type GroupInfo struct {
 	Name               string
 	Consumers, Pending int64
-	// LastDelivered is the id behind which the next new entry is.
+	// LastDelivered is the id after which the group reads new entries.
 	LastDelivered string
 	// Lag is how many entries the group has still to get; -1 if that is not known, since entries were deleted.
 	Lag int64
@@ -82,6 +82,8 @@ func asStreamInfo(v Value) (StreamInfo, error) {
 	}, err
 }
 
+// asGroupInfo decodes one group of the reply to XINFO GROUPS. The lag is null if the server cannot compute it because
+// entries were deleted; that becomes -1.
 func asGroupInfo(v []Value) (GroupInfo, error) {
 	a, err := asAttributes(v[0])
 	lag := a["lag"]
@@ -99,6 +101,7 @@ func asConsumerInfo(v []Value) (ConsumerInfo, error) {
 	return ConsumerInfo{Name: a["name"].Text(), Pending: a["pending"].Int, Idle: milliseconds(a["idle"])}, err
 }
 
+// asPending decodes one row of the reply to XPENDING: id, consumer, idle time in milliseconds, and delivery count.
 func asPending(v []Value) (PendingEntry, error) {
 	elems := v[0].Elems
 	if len(elems) != 4 {

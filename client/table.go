@@ -52,6 +52,7 @@ func lookupCommand(args [][]byte) (c *commandInfo, known bool) {
 	if c, known = commandTable()[string(name)]; known && c.hasSubcommands && len(args) > 1 {
 		c = commandTable()[string(syntax.Lower(append(name, '|'), args[1]))]
 	}
+	// As in Redis, a positive arity is the exact number of arguments, and a negative one the minimum.
 	if c == nil || c.arity != len(args) && (c.arity >= 0 || len(args) < -c.arity) {
 		return nil, known
 	}
@@ -68,7 +69,9 @@ func innerCommand(args [][]byte) (*commandInfo, [][]byte) {
 	return c, args
 }
 
-// routingKey returns the first key of a command that shards execute.
+// routingKey returns the first key of a command, whose slot selects the node to send it to. The key is at a fixed
+// position, after a key count as in EVAL, or after STREAMS as in XREAD. ok is false if the command has no key, or its
+// arguments are invalid.
 func routingKey(args [][]byte) (key []byte, ok bool) {
 	c, args := innerCommand(args)
 	switch {
@@ -87,7 +90,9 @@ func routingKey(args [][]byte) (key []byte, ok bool) {
 	return nil, false
 }
 
-// blockingOf returns how a command waits, or nil if it does not.
+// blockingOf returns the timeout of a blocking command, such as BLPOP or XREAD BLOCK, and its position in all, which
+// may begin with prefixes such as KATA ONCE. The client uses them to extend its reply timeout and to rewrite the
+// argument. It returns nil if the command does not block, or its arguments are invalid.
 func blockingOf(all [][]byte) *syntax.Blocking {
 	// Every command passes here, and only names that begin with B, KATA or X can block.
 	if len(all) == 0 || len(all[0]) == 0 || strings.IndexByte("bkx", all[0][0]|0x20) < 0 {

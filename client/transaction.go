@@ -27,8 +27,8 @@ var errChanged = errors.New("the transaction was not executed: a key on which it
 //	b.Append("user1:log", []byte("-3;"))
 //	done, err := c.Transact(ctx, &b, client.Unchanged{Key: "user1:credit", Revision: record.Revision})
 //
-// Any keys of a [Database] go together, but cost less with one hash tag, as in "{user1}:credit". Before feature level
-// 10 of the cluster, those of database 0 must have one, or else the transaction is refused.
+// Any keys of one [Database] may be combined, but cost less with one hash tag, as in "{user1}:credit". Before feature
+// level 10 of the cluster, those of database 0 must have one, or else the transaction is refused.
 //
 // A command that returns an error, such as an Incr of a word, changes nothing, and the others are executed all the
 // same: each Result has its own error, and the returned error sums them up as in [Commands.Run].
@@ -37,6 +37,7 @@ var errChanged = errors.New("the transaction was not executed: a key on which it
 // together. [WithoutRequestID] allows more, and so does a transaction that only reads.
 func (c Commands) Transact(ctx context.Context, b *Batch, conditions ...Unchanged) (bool, error) {
 	const name = "transaction"
+	// Unlike Run, a transaction is a single write, so it may use the id of the RequestID option.
 	if err := b.start(""); err != nil {
 		return false, refused(name, err)
 	}
@@ -56,6 +57,7 @@ func (c Commands) Transact(ctx context.Context, b *Batch, conditions ...Unchange
 	case whole.err != nil:
 		return false, b.failAll(whole.err)
 	case whole.value.IsNull():
+		// As with EXEC, a null reply means that a condition did not hold.
 		_ = b.failAll(refused(name, errChanged))
 		return false, nil
 	case len(whole.value.Elems) != len(calls):
@@ -83,8 +85,8 @@ func (b *Batch) failAll(err error) error {
 	return err
 }
 
-// transaction returns the call that executes several commands as one transaction. It goes to the leader of the first
-// key, which asks the others.
+// transaction combines calls into a single KATA TRANSACTION call, which is a write if any of them is. The call is
+// routed by the first key, of the conditions if there are any. That key's leader coordinates with the other shards.
 func (c Commands) transaction(calls []*call, conditions []Unchanged) *call {
 	var first []byte
 	if len(conditions) > 0 {
@@ -102,7 +104,9 @@ func (c Commands) transaction(calls []*call, conditions []Unchanged) *call {
 	return newCall(writes, first, transactionArgs(first, conditions, commands)...)
 }
 
-// transactionArgs returns the arguments of KATA TRANSACTION.
+// transactionArgs encodes KATA TRANSACTION, which does the work of WATCH, MULTI and EXEC in one command and so needs no
+// connection state. After the routing key come the number of conditions, each condition's key and expected revision,
+// and then each command, preceded by its number of arguments.
 func transactionArgs(key []byte, conditions []Unchanged, commands [][][]byte) [][]byte {
 	args := append(text("KATA", "TRANSACTION"), key, strconv.AppendInt(nil, int64(len(conditions)), 10))
 	for _, c := range conditions {

@@ -90,7 +90,9 @@ func (v Value) Err() error {
 	return newReplyError(string(v.Bytes))
 }
 
-// Served decodes a row of the reply to KATA LAST or KATA WITH: names and values in turn. It skips unknown names.
+// Served decodes a row of the reply to KATA LAST or KATA WITH, which says how one shard answered a request: at which
+// log index, on which node, at which read level, and how stale the answer may be. The row has alternating names and
+// values. Unknown names are skipped.
 func (v Value) Served() katakv.Served {
 	served := katakv.Served{Age: katakv.UnknownAge}
 	for i := 0; i+1 < len(v.Elems); i += 2 {

@@ -11,13 +11,16 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// maxBlockingRound is how long a blocking command waits before the client sends it again. So a node that stops
-// responding delays the call by little more, and a lost reply is asked for while the cluster still remembers it.
+// maxBlockingRound is how long the server blocks a command before the client sends it again. So a node that stops
+// responding delays the call by little more, and a lost reply is requested again while the cluster still stores it.
 const maxBlockingRound = 10 * time.Second
 
-// runBlocking executes a blocking command until its timeout, in rounds of equal length; within a round the command is
-// retried as any write. All rounds send the same arguments and, with a [RequestID], ids that follow from the caller's.
-// So the same call from another process gets the replies to the rounds of this one.
+// runBlocking executes a blocking command, such as BLPOP, as a series of long polls (rounds) of equal length, at most
+// maxBlockingRound each. So the client notices a hung node even if the timeout is long or unlimited. It stops at the
+// first error or non-null reply, or when the timeout has passed. Within a round the command is retried like any write.
+//
+// All rounds send the same arguments. If the caller chose a request id, the id of each round is derived from it. So
+// another process that repeats the call gets the stored replies of these rounds, and does not pop a second element.
 func (c Commands) runBlocking(ctx context.Context, k *call) {
 	if k.wait.AfterLastID && !c.learnLastIDs(ctx, k) {
 		return
@@ -33,8 +36,10 @@ func (c Commands) runBlocking(ctx context.Context, k *call) {
 	k.args[k.wait.TimeoutAt] = k.wait.AppendTimeout(nil, round)
 	id := c.set.id
 	for done := 1; ; done++ {
+		// Each round starts from a copy of the call, without the attempts and the request id of earlier rounds.
 		next := *k
 		if c.set.id = roundID(id, done); k.hasKataOnce {
+			// The caller wrote the id into the command: KATA ONCE id ...
 			next.args = slices.Clone(k.args)
 			next.args[2] = []byte(roundID(string(k.args[2]), done))
 		}
@@ -46,8 +51,10 @@ func (c Commands) runBlocking(ctx context.Context, k *call) {
 	}
 }
 
-// roundID returns the request id of a round, counted from one; "" if the caller has chosen none. The shard remembers
-// that a round was in vain, and would answer the next one alike if it had the same id.
+// roundID derives the request id for one round (long poll) of a blocking command from the caller's id. Rounds count
+// from one, and the first uses id itself. It returns "" if the caller has chosen no id. Each round needs its own id,
+// because the shard stores the null reply of a round that timed out, and would return it again. The hash keeps the id
+// within the length limit.
 func roundID(id string, round int) string {
 	if id == "" || round == 1 {
 		return id
@@ -56,12 +63,13 @@ func roundID(id string, round int) string {
 	return "round-" + base64.RawURLEncoding.EncodeToString(hash[:])
 }
 
-// learnLastIDs puts ids in place of the $ of XREAD, so that no round misses what has come since the first began. It
-// returns false if the call has ended with an error.
+// learnLastIDs replaces each $ in the arguments of a blocking XREAD by the stream's current last id. The command is
+// sent again for each long poll, and the server would resolve $ anew each time, skipping entries that were added in
+// between. It returns false if a lookup fails, which ends the call with that error.
 func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 	k.args = slices.Clone(k.args)
 	_, args := innerCommand(k.args)
-	o, _ := syntax.ParseXRead(args) // blockingOf has accepted them
+	o, _ := syntax.ParseXRead(args) // cannot fail: blockingOf has parsed the same arguments
 	ids := o.IDs(args)
 	for i := range ids {
 		if !syntax.IsLastID(ids[i]) {
@@ -69,6 +77,7 @@ func (c Commands) learnLastIDs(ctx context.Context, k *call) bool {
 		}
 		key := args[o.KeysAt+i]
 		last := newCall(false, key, append([][]byte{[]byte("XREVRANGE"), key}, text("+", "-", "COUNT", "1")...)...)
+		// A stale replica could return an older id, and XREAD would then deliver entries from before the call.
 		if c.With(Strong()).runAll(ctx, []*call{last}); last.err != nil {
 			k.done, k.err = true, last.err
 			return false
