@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/raft/transport"
 )
 
-// accessFlags are the flags for TLS and for signing in. The password has no flag, only a variable or a file: every user
+// accessFlags are the flags for TLS and authentication. The password has no flag, only a variable or a file: every user
 // of the machine can read the arguments of a process.
 type accessFlags struct {
 	files        tlsconfig.Files
@@ -36,8 +36,9 @@ type access struct {
 
 type accessKey struct{}
 
-// addAccess adds the accessFlags to a command. Before the command runs they are read into its context, for
-// [accessOf] and for package admin.
+// addAccess adds the TLS and authentication flags to a command. It wraps the command's RunE, which must be set already,
+// so that the certificate and password files are read first. The result is stored in the command's context, where
+// [accessOf] and the requests of package adminapi find it.
 func addAccess(cmd *cobra.Command) {
 	f := &accessFlags{}
 	addVariable(cmd, &f.files.CA, "tls-ca", "CA certificate file; enables TLS")
@@ -57,7 +58,7 @@ func addAccess(cmd *cobra.Command) {
 	}
 }
 
-// addUser adds the flags with which a command signs in.
+// addUser adds the flags with which a command authenticates.
 func (f *accessFlags) addUser(cmd *cobra.Command) {
 	addVariable(cmd, &f.user, userVariable,
 		"user to authenticate as, with the password from $"+config.EnvName(passwordVariable))
@@ -71,7 +72,8 @@ func addVariable(cmd *cobra.Command, into *string, name, usage string) {
 	cmd.Flags().Lookup(name).DefValue = "" // the help must not depend on the environment
 }
 
-// passwordHint returns how to sign in if err says that a password is missing or wrong, else "".
+// passwordHint returns advice on the authentication flags, to append to an error message, if err says that a password
+// is missing or wrong. It recognizes the errors of both the HTTP port and the Redis ports. Otherwise it returns "".
 func passwordHint(err error) string {
 	reply, ok := errors.AsType[*client.ReplyError](err)
 	if _, wanted := adminapi.Refused(err); !wanted && (!ok || reply.Prefix != "NOAUTH" && reply.Prefix != "WRONGPASS") {
@@ -81,7 +83,8 @@ func passwordHint(err error) string {
 		passwordFileVariable, config.EnvName(passwordVariable), userVariable)
 }
 
-// read reads the files that the flags name.
+// read loads the password and the TLS configuration that the flags name, and rejects incomplete combinations. A
+// password file overrides the environment variable. Only --tls-ca enables TLS.
 func (f *accessFlags) read() (*access, error) {
 	a := &access{files: f.files, user: f.user, password: os.Getenv(config.EnvName(passwordVariable))}
 	if f.passwordFile != "" {
@@ -119,7 +122,8 @@ func clientOptions(ctx context.Context, timeout time.Duration) client.Options {
 	return client.Options{Timeout: timeout, TLS: a.tls, User: a.user, Password: a.password}
 }
 
-// nodeDialer returns how to connect to peer ports. With TLS these accept only connections with a node's certificate.
+// nodeDialer returns the dial function for peer ports, for commands that talk to nodes as another node would. With TLS,
+// peer ports accept only connections with a node's certificate, so --tls-cert is then required.
 func nodeDialer(ctx context.Context) (transport.DialFunc, error) {
 	files := accessOf(ctx).files
 	if files == (tlsconfig.Files{}) {

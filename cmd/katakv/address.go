@@ -41,8 +41,10 @@ func addAddresses(cmd *cobra.Command, into *[]string, accept ...discovery.Port) 
 	}
 }
 
-// resolveAddresses returns the addresses that a command should use for the given ones, or for the default if none is
-// given. It writes a warning for each one that is probably unusable. answered is false if a later call may do better.
+// resolveAddresses translates the addresses that the user gave, which may be any client ports, into the kind of port
+// that the command needs. Without any, it looks for a local node. It writes a warning for each address that is probably
+// unusable. answered is false if some address accepted no connection, so that resolving it again later may give a
+// better result.
 func resolveAddresses(
 	ctx context.Context, stderr io.Writer, resolver discovery.Resolver, given []string,
 ) (addresses []string, answered bool) {
@@ -78,8 +80,10 @@ func upAddresses() []placement.Addresses {
 	return append(localcluster.Addresses(defaultUpDir), localcluster.DefaultAddresses(defaultFirstPort)...)
 }
 
-// defaultAddress returns the port of the first local node that is running, or else that of serve. While $KATAKV_ADDR is
-// set it takes the place of the nodes of up: its user does not mean those.
+// defaultAddress chooses the node for a command without --addr, by probing local ports. It prefers a running 'katakv
+// serve', then $KATAKV_ADDR, then other ports of a local node, then the nodes of 'katakv up'. A user who has set
+// $KATAKV_ADDR does not mean those nodes, so they are not tried then. If nothing is open, it returns the default port
+// of serve.
 func defaultAddress(
 	ctx context.Context, port discovery.Port, serve placement.Addresses, up []placement.Addresses,
 ) string {
@@ -89,7 +93,8 @@ func defaultAddress(
 	if address := os.Getenv(config.EnvName(addrVariable)); address != "" {
 		return address
 	}
-	// The HTTP port of a single node leads to its plain port. Port 6379 is not tried, because it may belong to a Redis.
+	// The resolver finds a single node's plain port through its HTTP port. Port 6379 is not tried, because it may
+	// belong to a Redis.
 	if isOpen(ctx, serve.HTTP) {
 		return serve.HTTP
 	}
@@ -107,8 +112,10 @@ func defaultAddress(
 	return port.In(serve)
 }
 
-// configuredHTTPAddress returns where to reach the HTTP port of a node that has this process's environment, or "" if
-// nothing configures that port.
+// configuredHTTPAddress returns the address at which to reach the HTTP port of a node that was started with this
+// process's environment, as for a container's health check. It looks where the node does, in the same order: the
+// command line of the container's main process, the variable, then the configuration file. It returns "" if nothing
+// configures that port.
 func configuredHTTPAddress() string {
 	const setting = "http-listen"
 	listen := os.Getenv(config.EnvName(setting))
@@ -124,7 +131,7 @@ func configuredHTTPAddress() string {
 	if err != nil {
 		return ""
 	}
-	// All of these accept IPv4, even [::]. Certificates that pass the default health check name this address.
+	// Listeners on all of these accept IPv4, even [::]. Certificates that pass the default health check name 127.0.0.1.
 	if host == "" || host == "localhost" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
@@ -164,7 +171,8 @@ func (a *nodeAddress) get() string {
 	return a.resolved
 }
 
-// resolve resolves the address, unless the node has answered an earlier call.
+// resolve picks one node from --addr, and finds the port of that node that the command needs. The result is cached once
+// the node has accepted a connection. Until then each call tries again, since the node may still be starting.
 func (a *nodeAddress) resolve(ctx context.Context) {
 	if a.answered {
 		return
@@ -177,8 +185,9 @@ func (a *nodeAddress) resolve(ctx context.Context) {
 	a.resolved, a.answered = addresses[0], answered
 }
 
-// choose returns the first address at which a node responds. Failing that, it prefers one that accepts connections, as
-// a node of an earlier release does. The request itself is sent only once, because it may not be safe to repeat.
+// choose picks one of several addresses in --addr: the first at which a node responds with its ports. Failing that, it
+// prefers one that accepts connections, as a node of an earlier release does. It probes beforehand because the
+// command's own request is sent only once: that request may not be safe to repeat on another node.
 func (a *nodeAddress) choose(ctx context.Context, given []string) string {
 	resolver := a.resolver
 	resolver.TLS = accessOf(ctx).tls

@@ -36,6 +36,7 @@ The plan is rejected if the cluster has changed since it was made.`,
 	return cmd
 }
 
+// readPlan reads the output of 'katakv plan --json' from a file, or from stdin if path is "-".
 func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 	if path != "-" {
 		if err := refuseRedisPath(path); err != nil {
@@ -53,6 +54,7 @@ func readPlan(stdin io.Reader, path string) (*adminapi.Plan, error) {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}
 	plan := &adminapi.Plan{}
+	// Any JSON object decodes without an error, but only a plan has the epoch of the cluster map that it was made for.
 	if err := json.Unmarshal(textfile.Decode(data), plan); err != nil || plan.Change.Epoch == 0 {
 		return nil, fmt.Errorf("%s is not a plan: create one with 'katakv plan ... --json'", path)
 	}

@@ -59,6 +59,8 @@ compared with the newer ones. The exit code is 1 if anything is missing, corrupt
 	return cmd
 }
 
+// verifyArchive runs 'katakv archive verify': it rebuilds the archive's latest restore point in a scratch directory,
+// compares the result with the base copies, and removes the directory.
 func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) (*archive.Verified, error) {
 	ctx := cmd.Context()
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
@@ -68,6 +70,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	}
 	p, earlier, err := a.PlanNewest(ctx, time.Now())
 	missing, ok := errors.AsType[*archive.MissingError](err)
+	// Nodes upload their changes slightly after a restore point. That lag is not damage, so verify the previous point.
 	if ok && earlier != nil && missing.OnlyNewest(&earlier.Cut) {
 		p, err = earlier, nil
 	}
@@ -81,6 +84,7 @@ func verifyArchive(cmd *cobra.Command, f *archiveFlags, url string, quiet bool) 
 	if err != nil {
 		return nil, err
 	}
+	// Verification writes the data once, unlike a restore, which also makes a backup of it.
 	space, err := dir.checkSpace(p, 1)
 	if err != nil {
 		return nil, errors.Join(err, dir.remove())

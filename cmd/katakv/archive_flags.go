@@ -47,7 +47,8 @@ func isArchive(ctx context.Context, name string) bool {
 	return err == nil && len(clusters) > 0
 }
 
-// open opens the archive of the cluster that the flags name.
+// open opens the point-in-time recovery archive at url, which may also be a directory path, with the encryption keys
+// from the flags. One location can hold the archives of several clusters; --cluster must then select one.
 func (f *archiveFlags) open(ctx context.Context, url string) (*archive.Archive, error) {
 	if !strings.Contains(url, "://") {
 		path, err := filepath.Abs(url)
@@ -90,11 +91,12 @@ func (f *archiveFlags) open(ctx context.Context, url string) (*archive.Archive, 
 // scratch is a directory of a command's own, in which an archive is rebuilt.
 type scratch struct {
 	path   string
-	parent string // empty if it was there before
+	parent string // the parent directory if this command created it, else ""
 	unlock func()
 }
 
-// makeScratch makes the directory name in --scratch, or opens the one that an interrupted command has left.
+// makeScratch creates the directory name in --scratch, in which an archive is rebuilt, or reuses the one that an
+// interrupted command has left. It locks the directory against concurrent commands.
 func (f *archiveFlags) makeScratch(name string) (*scratch, error) {
 	parent := f.scratch
 	if parent == "" {
@@ -105,6 +107,7 @@ func (f *archiveFlags) makeScratch(name string) (*scratch, error) {
 		parent = filepath.Join(cache, "katakv")
 	}
 	s := &scratch{path: filepath.Join(parent, name)}
+	// Cleanup removes the parent only if this command has created it.
 	if _, err := os.Stat(parent); errors.Is(err, os.ErrNotExist) {
 		s.parent = parent
 	}
@@ -118,20 +121,21 @@ func (f *archiveFlags) makeScratch(name string) (*scratch, error) {
 	return s, nil
 }
 
-// remove removes the directory, and --scratch itself if it was not there before.
+// remove unlocks and deletes the scratch directory, and its parent if this command created that.
 func (s *scratch) remove() error {
 	s.unlock()
 	if err := os.RemoveAll(s.path); err != nil {
 		return fmt.Errorf("remove the scratch directory: %w", err)
 	}
 	if s.parent != "" {
-		_ = os.Remove(s.parent) // somebody else may use it by now
+		_ = os.Remove(s.parent) // fails if another command has put files there
 	}
 	return nil
 }
 
-// checkSpace describes, for the user, how much disk space the plan takes. It returns an error if there is certainly too
-// little. times is how many copies of the data are written.
+// checkSpace describes, for the user, how much disk space rebuilding the restore point takes at most. times is how many
+// copies of the data are written. It returns an error only if even the base copies do not fit: the upper bound counts
+// every change, although changes may overwrite each other.
 func (s *scratch) checkSpace(p *archive.Plan, times int64) (string, error) {
 	free, _, err := disk.Space(s.path)
 	if err != nil {
@@ -145,7 +149,8 @@ func (s *scratch) checkSpace(p *archive.Plan, times int64) (string, error) {
 	return text, nil
 }
 
-// fatal returns what to do when the directory can no longer be written.
+// fatal returns the storage engine's callback for a directory that can no longer be written, as when the disk is full.
+// The callback must not return, so it cleans up and exits.
 func (s *scratch) fatal(cmd *cobra.Command) func(error) {
 	return func(err error) {
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "\nkatakv: rebuild the archive in %s: %v\n", s.path, err)
@@ -154,10 +159,12 @@ func (s *scratch) fatal(cmd *cobra.Command) func(error) {
 	}
 }
 
-// momentText shows the time of a plan's cut.
+// momentText formats the time of a plan's restore point, in a form that --at accepts.
 func momentText(p *archive.Plan) string { return p.Time.Local().Format(momentFormat) }
 
-// planAt returns the plan for the moment that the text names, and the newest one if it is empty.
+// planAt returns the plan to restore the archive as of the time in text, the value of --at, or to the latest restore
+// point if text is empty. say prints notices for the user. If data for the restore point is missing, planAt falls back
+// to an earlier one only without --at. A user who named a time gets an error that suggests the earlier point.
 func planAt(ctx context.Context, a *archive.Archive, text string, say func(format string, args ...any),
 ) (*archive.Plan, error) {
 	now := time.Now()

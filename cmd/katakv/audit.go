@@ -86,7 +86,9 @@ func auditedShards(ctx context.Context, node *httpFlags, args []string) ([]katak
 	return shards, nil
 }
 
-// summarize writes how many shards differ or were not fully compared. It returns errSilent if there are any.
+// summarize writes the conclusion of 'katakv audit': in how many shards replicas differ, search indexes were damaged,
+// or some replicas could not be compared. If there are any, it returns errSilent, for exit code 1 without a further
+// message.
 func summarize(w io.Writer, audits []*auditResult) error {
 	differ, partial, damaged := 0, 0, 0
 	for _, a := range audits {
@@ -120,7 +122,8 @@ func summarize(w io.Writer, audits []*auditResult) error {
 	return nil
 }
 
-// describeAudit returns the result in one line.
+// describeAudit returns the result of one shard's audit in one line: the nodes whose replicas differ from the majority,
+// had damaged search indexes, or reported no checksum. If no majority agrees, it lists each node's checksum instead.
 func describeAudit(a *auditResult) string {
 	if a.Problem != "" {
 		return a.Problem

@@ -35,6 +35,7 @@ func auditShard(
 	if err != nil {
 		return nil, err
 	}
+	// An audit is an entry in the shard's log, so it cannot start in a shard that accepts no writes.
 	if slices.ContainsFunc(view.Shards, func(s adminapi.ShardRow) bool { return s.ID == shard && s.Down }) {
 		return &auditResult{
 			Audit:   &adminapi.Audit{Shard: shard, Replicas: []adminapi.AuditReplica{}},
@@ -65,6 +66,7 @@ func auditShard(
 			return nil, err
 		}
 		err = ask(func(ctx context.Context) error {
+			// Decode into a new value, so that fields that the reply omits do not survive from the previous poll.
 			audit = &adminapi.Audit{}
 			return adminapi.Fetch(ctx, address, fmt.Sprintf("/v1/audit?shard=%d", uint64(shard)), audit)
 		})
@@ -83,7 +85,8 @@ func auditShard(
 	return &auditResult{Audit: audit}, nil
 }
 
-// auditAnswered reports whether every replica has reported its checksum, except those on nodes that are dead or silent.
+// auditAnswered reports whether the audit can stop polling: every replica has reported its checksum, except those on
+// dead or unreachable nodes, which are not worth waiting for.
 func auditAnswered(audit *adminapi.Audit, view *adminapi.ClusterView) bool {
 	for _, r := range audit.Replicas {
 		absent := slices.ContainsFunc(view.Nodes, func(n adminapi.NodeRow) bool {

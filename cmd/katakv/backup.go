@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
-// defaultBackupRate is low enough that clients of a busy cluster keep most of its disk and processor time.
+// defaultBackupRate is low enough that clients of a busy cluster keep most of its disk bandwidth and CPU time.
 const defaultBackupRate = "16MiB"
 
 func newBackupCommand() *cobra.Command {
@@ -148,8 +148,10 @@ type verified struct {
 	Damaged  []backup.Damage  `json:"damaged"`
 }
 
+// writeVerified prints the result of 'katakv backup verify': a line for each damaged file, and a summary.
 func writeVerified(w io.Writer, m *backup.Manifest, damaged []backup.Damage, asJSON bool) error {
 	if asJSON {
+		// The copy makes an empty list appear as [], not null.
 		return writeJSON(w, verified{m.Public(), append([]backup.Damage{}, damaged...)})
 	}
 	for i := range damaged {

@@ -87,6 +87,8 @@ type benchWorkload struct {
 	Seed        uint64  `json:"seed"`
 }
 
+// run runs 'katakv bench': it resolves the addresses to plain or cluster ports, writes all keys first with --fill, runs
+// the workload, and prints the result. The JSON output includes the workload's parameters.
 func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.Plain}}
 	if f.config.Cluster {
@@ -129,7 +131,8 @@ func (f *benchFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return writeBench(stdout, result)
 }
 
-// writeBench shows a result to a person.
+// writeBench prints a benchmark result as text: throughput, latency percentiles in milliseconds, anything that distorts
+// them (misses, redirects, unsent operations, errors), and the CPU usage of servers and client.
 func writeBench(w io.Writer, r *bench.Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintf(t, "%.0f operations/s (%d in %.1f s)\n\n", r.OperationsPerSecond, r.Operations, r.Seconds)

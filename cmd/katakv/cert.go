@@ -97,6 +97,8 @@ func (f *certFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.life, "valid-for", authority.DefaultLife, "validity period")
 }
 
+// issue runs 'katakv cert node' and 'katakv cert client': it writes a certificate and key for subject, signed by the CA
+// in --dir, and prints their paths and expiry. An invalid name is reported as a usage error.
 func (f *certFlags) issue(cmd *cobra.Command, subject authority.Subject) error {
 	if f.life <= 0 {
 		return usagef("valid-for: %v is not a positive duration", f.life)

@@ -56,7 +56,8 @@ func (d certDir) CreateCA() error {
 	return writePair(ca, root)
 }
 
-// Issue writes a new certificate and key, signed by the CA.
+// Issue writes a new certificate and key, signed by the directory's CA, and replaces any of the same name. The
+// subject's name becomes the file name, so it must neither leave the directory nor overwrite the CA's own files.
 func (d certDir) Issue(subject authority.Subject) error {
 	if subject.Name == caName || subject.Name == "" ||
 		subject.Name != filepath.Base(subject.Name) || strings.HasPrefix(subject.Name, ".") {

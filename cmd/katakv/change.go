@@ -23,8 +23,11 @@ type operation struct {
 	parse func(args []string) (placement.Change, error)
 }
 
-// command builds the cobra command of the operation. It calls run with the change that the arguments ask for.
+// command builds the cobra command of the operation. It parses the arguments into a change of the cluster map and
+// passes that to run, which applies or previews it.
 func (o *operation) command(run func(*cobra.Command, placement.Change) error) *cobra.Command {
+	// The usage line gives the number of arguments: each word after the name is one, and those in brackets are
+	// optional.
 	most := strings.Count(o.use, " ")
 	count := cobra.RangeArgs(most-strings.Count(o.use, "["), most)
 	if strings.HasSuffix(o.use, "...") {
@@ -57,7 +60,8 @@ func (f *changeFlags) add(cmd *cobra.Command) {
 	addJSONFlag(cmd, &f.asJSON)
 }
 
-// newChangeCommands returns the commands that change the cluster at once.
+// newChangeCommands returns the commands that apply a change to the cluster, such as drain, move and split. Their
+// previews are under 'katakv plan'.
 func newChangeCommands() []*cobra.Command {
 	var commands []*cobra.Command
 	for _, o := range operations {
@@ -69,8 +73,9 @@ func newChangeCommands() []*cobra.Command {
 	return commands
 }
 
-// apply changes the cluster and writes the plan that follows from the change. With --wait it returns once all replicas
-// have moved.
+// apply submits a change of the cluster map, and prints the replica moves that follow from it. The moves run in the
+// background. With --wait, apply shows their progress and returns once all have finished and every shard accepts
+// writes.
 func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
 	plan, err := f.submit(cmd, change)
 	if err != nil {
@@ -98,7 +103,9 @@ func (f *changeFlags) apply(cmd *cobra.Command, change placement.Change) error {
 // maxMovesShown bounds the table of moves, so that the plan of a large cluster fits a screen.
 const maxMovesShown = 20
 
-// writePlan describes what a change does, for people.
+// writePlan prints the plan of a cluster change as text: its summary after heading, its cost, the replica moves, the
+// fault tolerance during the change, and the risks. A long list of moves is cut at maxMovesShown, unless that would
+// hide only one.
 func writePlan(w io.Writer, plan *adminapi.Plan, heading string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(t, "%s: %s.\n", heading, plan.Summary)
@@ -137,6 +144,7 @@ func writePlan(w io.Writer, plan *adminapi.Plan, heading string) error {
 func describeCost(plan *adminapi.Plan) string {
 	copies := 0
 	for i := range plan.Moves {
+		// A move without a target only removes a replica.
 		if plan.Moves[i].Target != 0 {
 			copies++
 		}
@@ -158,7 +166,8 @@ func describeCost(plan *adminapi.Plan) string {
 	}
 }
 
-// writeNodes writes a row for each node that a plan changes.
+// writeNodes writes a table row for each node that a plan affects, with its numbers of replicas and leaders before and
+// after.
 func writeNodes(w io.Writer, plan *adminapi.Plan) {
 	_, _ = fmt.Fprintln(w, "NODE\tREPLICAS\tLEADS")
 	for _, n := range plan.Nodes {
@@ -176,8 +185,9 @@ func nodeOrNone(id katakv.NodeID) string {
 	return id.String()
 }
 
-// submit sends a change to the cluster. It repeats a removal for as long as the node hands off its clients; the server
-// waits before each such rejection.
+// submit sends a change to the cluster to be applied, and returns its plan. The removal of a node is rejected while
+// that node still hands off its clients, so submit retries it. The loop needs no pause: the server waits before each
+// such rejection.
 func (f *changeFlags) submit(cmd *cobra.Command, change placement.Change) (*adminapi.Plan, error) {
 	for {
 		ctx, cancel := context.WithTimeout(cmd.Context(), f.node.timeout)

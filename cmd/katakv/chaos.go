@@ -58,6 +58,7 @@ skipped. The exit code is 1 if a guarantee was violated.`,
 	return cmd
 }
 
+// run runs 'katakv chaos': it validates the flags, then lists the selected fault-injection scenarios or runs them.
 func (f *chaosFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	scenarios, err := chaos.Find(f.scenarios...)
 	if err != nil {
@@ -77,7 +78,9 @@ func (f *chaosFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return f.play(ctx, scenarios, stdout, stderr)
 }
 
-// play runs the scenarios and writes their results.
+// play runs the fault-injection scenarios on temporary clusters of this executable, and prints their
+// results, also after an interruption. It deletes the clusters' files, unless a scenario failed and there
+// is no --report to preserve them. A failed scenario makes the exit code 1.
 func (f *chaosFlags) play(ctx context.Context, scenarios []*chaos.Scenario, stdout, stderr io.Writer) (err error) {
 	o := &f.options
 	if o.Binary, err = os.Executable(); err != nil {
@@ -121,6 +124,7 @@ type chaosRow struct {
 	Missing string `json:"missing,omitempty"` // why it cannot run here
 }
 
+// writeList prints the scenarios for --list, each with the reason why it cannot run on this machine, if any.
 func (f *chaosFlags) writeList(ctx context.Context, w io.Writer, scenarios []*chaos.Scenario) error {
 	var rows []chaosRow
 	for _, s := range scenarios {
@@ -143,7 +147,8 @@ func (f *chaosFlags) writeList(ctx context.Context, w io.Writer, scenarios []*ch
 	return t.Flush()
 }
 
-// writeChaos writes the results for people.
+// writeChaos prints the results of fault-injection scenarios as text: a table row for each, the totals, and then the
+// reasons for skipped or inconclusive scenarios and every violation.
 func writeChaos(w io.Writer, results []*chaos.Result, took time.Duration) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "scenario\tchecked\tunknown\trefused\t"+

@@ -55,6 +55,9 @@ client has full access, and nodes without --insecure-listen accept only local cl
 	return cmd
 }
 
+// run runs 'katakv cluster create': it makes the empty nodes at --peers form a cluster, through their peer ports. It
+// asks for confirmation only on a terminal. A repeated run completes an interrupted creation, or reports that the
+// cluster exists.
 func (f *createFlags) run(cmd *cobra.Command) error {
 	if f.peers = config.TrimList(f.peers); len(f.peers) == 0 {
 		return usagef("no nodes given: pass --peers HOST:PORT,...")
@@ -83,6 +86,7 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	// The shard counts below leave out the meta shard, which stores the cluster map and no keys.
 	m := result.Map
 	if f.asJSON {
 		return writeJSON(cmd.OutOrStdout(), map[string]any{
@@ -105,8 +109,8 @@ func (f *createFlags) run(cmd *cobra.Command) error {
 	return err
 }
 
-// accessArgs returns the TLS and password arguments that the next command needs for the new cluster. Settings from
-// variables are left out, since the next command reads the same variables.
+// accessArgs returns the TLS and password flags for the 'katakv cluster status' command line that is suggested after a
+// cluster is created. Settings from environment variables are left out, since that command reads the same variables.
 func (f *createFlags) accessArgs(cmd *cobra.Command) string {
 	var args strings.Builder
 	for _, name := range []string{"tls-ca", "tls-cert", "tls-key"} {
@@ -120,10 +124,13 @@ func (f *createFlags) accessArgs(cmd *cobra.Command) string {
 	return args.String()
 }
 
+// askYes prints a confirmation prompt, and returns nil only if the user answers yes. Any other answer, including an
+// empty one, is a usage error.
 func askYes(in io.Reader, out io.Writer, question string) error {
 	_, _ = fmt.Fprintf(out, "%s [y/N] ", question)
 	line, err := bufio.NewReader(io.LimitReader(in, 100)).ReadString('\n')
 	if err != nil {
+		// The input ended without a newline, so the cursor is still on the prompt's line.
 		_, _ = fmt.Fprintln(out)
 	}
 	switch answer := strings.ToLower(strings.TrimSpace(line)); answer {

@@ -50,7 +50,9 @@ func (f *copyFlags) register(cmd *cobra.Command) {
 	addAccess(cmd)
 }
 
-// runE calls run with the command's argument, and with the configuration that the common flags describe.
+// runE returns the RunE function of import or export. That function sets up the progress display, builds the key copy
+// configuration from the flags that both commands share, and calls run with it and the command's argument, a URL or a
+// file.
 func (f *copyFlags) runE(run func(context.Context, string, keycopy.Config) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		rate, err := config.ParseBytes(f.rate)
@@ -70,7 +72,8 @@ func (f *copyFlags) runE(run func(context.Context, string, keycopy.Config) error
 	}
 }
 
-// lockState chooses the state file, and locks it.
+// lockState chooses the path of the file in which an import or export saves its progress, and locks the file against
+// concurrent runs. The default name contains the Redis's address, so that repeating the command finds the file again.
 func (f *copyFlags) lockState(state *importState) (release func(), err error) {
 	server := strings.NewReplacer(":", "-", "/", "-").Replace(state.source.Addr)
 	state.path = cmp.Or(f.statePath, "katakv-"+f.command+"-"+server+".state")
@@ -81,7 +84,8 @@ func (f *copyFlags) lockState(state *importState) (release func(), err error) {
 	return release, nil
 }
 
-// copy runs the import or export from its saved state, and reports the result. explain adds advice to its error.
+// copy runs the import or export, and prints the result. If there is a state file, it resumes from that file, saves
+// progress to it, and removes it only after a successful cutover. explain adds advice to an error.
 func (f *copyFlags) copy(ctx context.Context, c keycopy.Config, explain func(error) error) (err error) {
 	if f.state != nil {
 		if c.State, err = f.state.load(f.restart); err != nil {
@@ -102,8 +106,8 @@ func (f *copyFlags) copy(ctx context.Context, c keycopy.Config, explain func(err
 	return f.report(c.Switch, progress, explain(err))
 }
 
-// confirmation returns the question that --overwrite asks on a terminal, or nil if nobody is to be asked. target names
-// what is overwritten.
+// confirmation returns the callback that asks the user before --overwrite deletes and replaces keys. It returns nil,
+// for no prompt, with --yes or without a terminal. target names what is overwritten.
 func (f *copyFlags) confirmation(ctx context.Context, target string) func(keycopy.Overwriting) error {
 	if f.yes || !isTerminal(f.stdin) || !isTerminal(f.stderr) {
 		return nil
@@ -112,7 +116,7 @@ func (f *copyFlags) confirmation(ctx context.Context, target string) func(keycop
 		question := fmt.Sprintf("%s has %s. --overwrite will DELETE %d of them, which the source lacks, "+
 			"and replace the other %d. Continue?", target, english.Count(o.Keys, "key"), o.Deleted, o.Keys-o.Deleted)
 		answered := make(chan error, 1)
-		go func() { answered <- askYes(f.stdin, f.stderr, question) }() // Ctrl-C does not end a read
+		go func() { answered <- askYes(f.stdin, f.stderr, question) }() // Ctrl-C cannot interrupt the read
 		select {
 		case err := <-answered:
 			return err
@@ -130,7 +134,9 @@ type importAnswer struct {
 	Error         string              `json:"error,omitempty"`
 }
 
-// report prints how an import or export has ended, and returns its error.
+// report prints the result of an import or export, as text or JSON, and returns err with advice on the flags that would
+// help. s is the cutover, or nil if none was requested. Keys that the target rejected make the command fail, unless the
+// user accepted that with --without-refused.
 func (f *copyFlags) report(s *keycopy.Switch, p keycopy.Progress, err error) error {
 	f.display.end()
 	if err == nil && p.Refused > 0 && (s == nil || !s.WithoutRefused) {

@@ -31,7 +31,8 @@ func newCopyDisplay(out io.Writer, total int64, quiet bool) *copyDisplay {
 
 func (d *copyDisplay) show(records, bytes int64) { d.showAs(english.Count(records, "key")+", ", bytes) }
 
-// showAs shows how many bytes are done, behind a text.
+// showAs shows a progress line: the label what, the bytes done and the rate, and if the total is known, the percentage
+// and the time left. Updates are throttled, more strongly without a terminal, where each one adds a line.
 func (d *copyDisplay) showAs(what string, bytes int64) {
 	every := plainProgressInterval
 	if d.terminal {

@@ -26,7 +26,7 @@ import (
 // sentinelPasswordVariable is for sentinels that have a password of their own.
 const sentinelPasswordVariable = "sentinel-password"
 
-// redisFlags are the flags for signing in to a Redis, beside its URL.
+// redisFlags are the flags for TLS and authentication to a Redis, in addition to its URL.
 type redisFlags struct {
 	files        tlsconfig.Files
 	passwordFile string
@@ -42,7 +42,8 @@ func (f *redisFlags) register(cmd *cobra.Command) {
 	addVariable(cmd, &f.passwordFile, redisPasswordFileVariable, "read the Redis password from this file")
 }
 
-// source parses a URL, and adds what it should not or cannot hold: password and authority.
+// source parses the URL of the Redis server of an import or export, and adds the passwords and TLS files from flags and
+// variables. A password file overrides the variable, which overrides a password in the URL.
 func (f *redisFlags) source(url string) (remote.Server, error) {
 	source, err := remote.ParseURL(url)
 	if err != nil {
@@ -82,15 +83,16 @@ const (
 	exportRules = "~* +@read +@write +@connection +@transaction +info"
 )
 
-// closedWithoutCertificate reports whether the Redis has closed a connection by TLS on which this program has shown no
-// certificate. If it wants one, its alert may be lost.
+// closedWithoutCertificate reports whether Redis has closed a TLS connection on which this program presented no client
+// certificate. Redis then probably requires one: its TLS alert may be lost when the connection is reset.
 func closedWithoutCertificate(err error, source remote.Server) bool {
 	closed := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
 	return closed && source.TLS != nil && len(source.TLS.Certificates) == 0
 }
 
-// explainRedis adds to a refusal of a Redis what to do. The result is no [client.ReplyError], for which the program
-// would explain how to sign in to the cluster.
+// explainRedis adds advice to an error from the Redis server of an import or export: which flag, variable or permission
+// is missing. rules are the ACL rules that the Redis user needs. Error replies are quoted, not wrapped: for a wrapped
+// [client.ReplyError], main would add advice on authenticating to the KataKV cluster, which is the wrong server.
 func explainRedis(err error, source remote.Server, rules string) error {
 	if errors.Is(err, remote.ErrSentinelAccess) {
 		return fmt.Errorf("%w: put their password into $%s; a user goes into the URL, as ?sentinel_username=NAME", err,
@@ -148,8 +150,8 @@ func (s *importState) file(state keycopy.State) importStateFile {
 	}
 }
 
-// lock keeps other imports from working with the same file until release is called. The lock has a file of its own,
-// since save replaces the one with the progress. release removes it.
+// lock keeps other imports and exports from using the same state file until release is called. It locks a separate
+// file, because each save replaces the state file and would lose a lock on it. release removes the lock file.
 func (s *importState) lock() (release func(), err error) {
 	name := s.path + ".lock"
 	for {
@@ -164,15 +166,17 @@ func (s *importState) lock() (release func(), err error) {
 		}
 		if !unlinked(file) {
 			return func() {
-				_ = os.Remove(name) // while it is locked, so that it is never another import's file
+				_ = os.Remove(name) // before unlocking, so that it cannot be another run's lock file
 				_ = filelock.Close(file)
 			}, nil
 		}
-		_ = file.Close() // its holder released it between the two calls above
+		// The previous holder removed the file between our open and our lock. A lock on a removed file excludes no
+		// other process, so start again.
+		_ = file.Close()
 	}
 }
 
-// unlinked reports whether an open file no longer has its name.
+// unlinked reports whether an open file has been removed, or replaced by another file of the same name.
 func unlinked(file *os.File) bool {
 	opened, err := file.Stat()
 	if err != nil {
@@ -182,7 +186,9 @@ func unlinked(file *os.File) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, named)
 }
 
-// load returns where an earlier import of the same source into the same cluster has ended.
+// load returns the progress that an earlier import or export has saved, or an empty state if there is no file or
+// restart is set. It rejects the file of another source, database or cluster: resuming from that would skip keys that
+// were never copied.
 func (s *importState) load(restart bool) (keycopy.State, error) {
 	data, err := os.ReadFile(s.path)
 	if errors.Is(err, fs.ErrNotExist) || restart {
@@ -204,7 +210,8 @@ func (s *importState) load(restart bool) (keycopy.State, error) {
 	return file.State, nil
 }
 
-// remove removes the file after a switch: the cluster is ahead of the source now, and must not follow it again.
+// remove deletes the state file after a cutover. The target is ahead of the source from then on, so replication must
+// not resume.
 func (s *importState) remove() error {
 	if err := os.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove the state file: %w", err)

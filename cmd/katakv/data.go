@@ -27,6 +27,8 @@ type dataFlags struct {
 	reading
 }
 
+// register adds the flags that get, put, del and incr share. It also makes the command warn about a misspelled
+// $KATAKV_ADDR, which would otherwise silently send the request to the default node.
 func (f *dataFlags) register(cmd *cobra.Command) {
 	f.addr.add(cmd, discovery.Plain)
 	f.addr.given = os.Getenv(config.EnvName(addrVariable))
@@ -55,6 +57,7 @@ func (f *dataFlags) do(ctx context.Context, args ...any) (client.Value, error) {
 // connect returns a connection with the consistency and the database that the flags choose. The caller closes it.
 func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 	conn, err := client.Dial(ctx, f.addr.get(), clientOptions(ctx, f.timeout))
+	// An error reply, as for a wrong password, proves that a node is running, so the advice below would mislead.
 	if _, refused := errors.AsType[*client.ReplyError](err); refused {
 		return nil, err
 	}
@@ -75,7 +78,8 @@ func (f *dataFlags) connect(ctx context.Context) (*client.Conn, error) {
 	return conn, nil
 }
 
-// send sends one command over conn, and shows its journey if the flags ask for that.
+// send sends one command over conn, and shows its request trace (journey) if the flags ask for that. It does not follow
+// MOVED: a redirect means that --addr names a cluster port, so the error advises the plain port, which serves any key.
 func (f *dataFlags) send(ctx context.Context, conn *client.Conn, args ...any) (client.Value, error) {
 	if f.wanted() {
 		return f.follow(ctx, conn, f.asJSON, args)
@@ -90,11 +94,13 @@ func (f *dataFlags) send(ctx context.Context, conn *client.Conn, args ...any) (c
 	return value, err
 }
 
-// write sends one command that writes. Its error says whether the write was applied.
+// write sends one write command over a new connection. After a connection error it adds to the message whether the
+// write may have been applied, so that the user knows if repeating it is safe. An error reply of the node says that
+// itself, and errNotShown means that the command was answered.
 func (f *dataFlags) write(ctx context.Context, args ...any) (client.Value, error) {
 	value, err := f.do(ctx, args...)
 	var answered *client.ReplyError
-	if err == nil || errors.As(err, &answered) || errors.Is(err, errNotShown) { // an error of the node says so itself
+	if err == nil || errors.As(err, &answered) || errors.Is(err, errNotShown) {
 		return value, err
 	}
 	if client.OutcomeOf(err) == katakv.OutcomeUnknown {

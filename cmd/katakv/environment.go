@@ -17,12 +17,12 @@ const (
 	// localNodesVariable is set by 'katakv up': the number of nodes that share the machine.
 	localNodesVariable = "local-nodes"
 
-	// For signing in: see accessFlags.
+	// For authentication: see accessFlags.
 	userVariable         = "user"
 	passwordVariable     = config.PasswordVariable
 	passwordFileVariable = "password-file"
 
-	// For signing in to a Redis, to import from it or to export to it.
+	// For authentication to a Redis, to import from it or to export to it.
 	redisPasswordVariable     = "redis-password"
 	redisPasswordFileVariable = "redis-password-file"
 )

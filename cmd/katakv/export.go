@@ -65,6 +65,9 @@ Redis password in $KATAKV_REDIS_PASSWORD or --redis-password-file.`,
 	return cmd
 }
 
+// run runs 'katakv export': it copies the cluster's keys to the Redis at url, or to an RDB file if url is a path. It
+// uses the same key copier as import, with the cluster as the source. With --follow or --switch it also replicates
+// changes from the cluster's change feed, and only then saves its progress in a state file.
 func (f *exportFlags) run(ctx context.Context, url string, c keycopy.Config) error {
 	access := accessOf(ctx)
 	c.Source, c.Database, c.Method = remote.FromCluster(f.addrs), remote.AllDatabases, keycopy.MethodNone

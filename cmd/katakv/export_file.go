@@ -20,7 +20,9 @@ import (
 // exportRequestTimeout bounds the requests of an RDB export that carry no data.
 const exportRequestTimeout = 20 * time.Second
 
-// runFile writes an RDB file.
+// runFile exports the cluster to the RDB file name, which it replaces only with --overwrite. The file is a consistent
+// snapshot if the nodes can provide one through their HTTP ports. Otherwise the keys are read one by one, and the user
+// is warned.
 func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.follow || f.switchOver {
 		return usagef("--follow and --switch require a server URL, not a file")
@@ -53,12 +55,15 @@ func (f *exportFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	return err
 }
 
-// findSnapshotSource returns a client for the HTTP port of the first node that answers there.
+// findSnapshotSource finds the HTTP port of a node from the given plain ports, and returns a client that reads a
+// consistent snapshot there for an RDB export. It returns an [exporter.NoSnapshotError] if no HTTP port is found or the
+// cluster's feature level is too low; the export then reads the keys one by one.
 func findSnapshotSource(ctx context.Context, plainAddrs []string) (adminapi.BackupClient, error) {
 	resolver := discovery.Resolver{Accept: []discovery.Port{discovery.HTTP}, TLS: accessOf(ctx).tls}
 	var failure error = exporter.NoSnapshotError(
 		"a snapshot needs nodes of this release, and their HTTP ports. " + exporter.UnreachableAdvice)
 	for i, found := range resolver.ResolveAll(ctx, plainAddrs) {
+		// The resolver returns the address unchanged if it finds no HTTP port.
 		if found.Address == plainAddrs[i] {
 			continue
 		}

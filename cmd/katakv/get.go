@@ -66,7 +66,8 @@ Text is quoted and escaped if it is empty, starts with a quote or contains unpri
 	return cmd
 }
 
-// show prints a key of any type.
+// show prints a key of any type for 'katakv get'. It tries GET first, so that a string takes one request, and looks up
+// the type only after WRONGTYPE. Remarks that are not part of the value go to notes.
 func (f *getFlags) show(ctx context.Context, conn *client.Conn, key string, out, notes io.Writer) error {
 	if f.path != "" {
 		return f.showDocument(ctx, conn, key, out)
@@ -91,7 +92,8 @@ func (f *getFlags) show(ctx context.Context, conn *client.Conn, key string, out,
 	return f.showItems(ctx, conn, key, kind.Text(), out, notes)
 }
 
-// showString prints a string, or reports that the key is absent.
+// showString prints a string value, or reports that the key is absent, which makes the exit code 1. It adds a newline
+// only on a terminal, so that redirected output is exactly the value.
 func (f *getFlags) showString(key string, value client.Value, out io.Writer) error {
 	switch {
 	case f.asJSON:

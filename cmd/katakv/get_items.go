@@ -27,8 +27,8 @@ const (
 	shownItems = 100
 )
 
-// tooLarge is the prefix of the error for a page whose items are too large together. Others have it, too: they come
-// again for a page with one item.
+// tooLarge is the prefix of the error for a page whose items are too large together. Unrelated errors have the same
+// prefix; those recur for a page of one item, and are then returned.
 var tooLarge = (&katakv.Error{Code: katakv.CodeTooLarge}).Prefix()
 
 // itemReader reads a collection page by page.
@@ -60,6 +60,7 @@ func (r *itemReader) page(ctx context.Context, wanted int) ([]client.Value, erro
 	for {
 		v, err := sendOperation(ctx, r.conn, r.Page([]byte(r.key), r.next, count))
 		if refused, ok := errors.AsType[*client.ReplyError](err); ok && refused.Prefix == tooLarge && count > 1 {
+			// The reply would exceed the server's size limit. Retry with an eighth of the items, rounded up.
 			count = (count + 7) / 8
 			continue
 		}
@@ -70,7 +71,9 @@ func (r *itemReader) page(ctx context.Context, wanted int) ([]client.Value, erro
 	}
 }
 
-// advance returns the items in the reply to a request for count of them, and records where the next page starts.
+// advance decodes the reply to a request for count items of a collection, and records where the next page starts and
+// whether there is one. It returns the items' components, such as field and value, as one flat list. Depending on the
+// type, pages start at an index, at a stream id, or at a SCAN cursor, where "0" marks the end.
 func (r *itemReader) advance(page client.Value, count int) (parts []client.Value, err error) {
 	switch r.Start {
 	case command.AtIndex:
@@ -98,7 +101,9 @@ func (r *itemReader) advance(page client.Value, count int) (parts []client.Value
 	return page.Elems[1].Elems, nil
 }
 
-// each calls visit with the parts of every item, or of the first wanted items if wanted is above zero.
+// each reads the collection page by page, and calls visit with the components of each item, such as field and value. If
+// wanted is above zero it stops after that many items, even within a page: a SCAN page may have more than was
+// requested.
 func (r *itemReader) each(ctx context.Context, wanted int, visit func(index int, parts []client.Value) error) error {
 	for index := 0; !r.ended && (wanted == 0 || index < wanted); {
 		page, err := r.page(ctx, wanted-index)
@@ -118,7 +123,9 @@ func (r *itemReader) each(ctx context.Context, wanted int, visit func(index int,
 	return nil
 }
 
-// showItems prints the items of a collection to out, and to notes how many were left out.
+// showItems prints the items of a collection of type kind to out. Without --limit, a terminal gets only the first
+// shownItems, and a pipe or --json gets all. The remark that items were left out goes to notes, so that out has only
+// data.
 func (f *getFlags) showItems(ctx context.Context, conn *client.Conn, key, kind string, out, notes io.Writer) error {
 	items := command.ItemsOf(kind)
 	if items == nil {
@@ -202,6 +209,7 @@ func (r *itemReader) writeJSON(ctx context.Context, w *bufio.Writer, kind string
 	if err != nil {
 		return err
 	}
+	// Leave out the closing brace, so that the items can follow in the same object.
 	_, _ = w.Write(data[:len(data)-1])
 	_, _ = w.WriteString(`,"items":[`)
 	err = r.each(ctx, wanted, func(index int, parts []client.Value) error {
@@ -212,6 +220,7 @@ func (r *itemReader) writeJSON(ctx context.Context, w *bufio.Writer, kind string
 				continue
 			}
 			score, err := strconv.ParseFloat(parts[i].Text(), 64)
+			// JSON has no number for inf and -inf, so those scores stay strings.
 			if name == "score" && err == nil && json.Valid(parts[i].Bytes) {
 				item[name] = score
 				continue

@@ -15,9 +15,9 @@ const imageWorkDir = "/data"
 // inImage reports whether the program runs in the katakv image, as opposed to katakv-redis or no container.
 func inImage() bool { return os.Getenv(config.EnvName(config.ImageVariable)) == "true" }
 
-// keepRootRelativePaths changes to the root directory if an argument or a variable names a path relative to it, and
-// always for serve, whose configuration file may name one. That was the image's working directory up to release 0.5, so
-// KATAKV_DATA=data must not turn into an empty /data/data.
+// keepRootRelativePaths keeps container setups from release 0.5 and earlier working. The image's working directory was
+// / then and is /data now, so KATAKV_DATA=data would turn into an empty /data/data. The function changes to / if an
+// argument or a variable names a path relative to it, and always for serve, whose configuration file may name one.
 func keepRootRelativePaths(args []string) {
 	if dir, _ := os.Getwd(); !inImage() || dir != imageWorkDir {
 		return
@@ -44,7 +44,9 @@ func isRootRelative(word string) bool {
 	return here != nil && there == nil
 }
 
-// containerFlag returns the value of a flag in the command line of the container's main process, or "".
+// containerFlag returns the value of a flag in the command line of the container's main process, or "". A command in
+// the same container, such as the health check, finds the node's port that way. The last occurrence wins, as in flag
+// parsing.
 func containerFlag(name string) string {
 	commandLine, err := os.ReadFile("/proc/1/cmdline")
 	if err != nil {

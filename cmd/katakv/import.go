@@ -18,7 +18,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/keycopy/remote"
 )
 
-// defaultImportRate lets a Redis serve its clients beside the import.
+// defaultImportRate lets a Redis keep serving its clients during the import.
 const defaultImportRate = "64MiB"
 
 type importFlags struct {
@@ -88,6 +88,8 @@ writable again.`,
 	return cmd
 }
 
+// run runs 'katakv import'. from is a file, or the URL of a Redis, which --look only surveys. Otherwise run copies the
+// Redis's keys into the cluster, and replicates changes until it is interrupted or the cutover is complete.
 func (f *importFlags) run(ctx context.Context, from string, c keycopy.Config) (err error) {
 	c.Database = f.database
 	if !strings.Contains(from, "://") {
@@ -109,6 +111,7 @@ func (f *importFlags) run(ctx context.Context, from string, c keycopy.Config) (e
 		return err
 	}
 	defer target.Close()
+	// The state file records the cluster's id, so that an import into another cluster cannot resume from it.
 	f.state.cluster = target.Cluster()
 	c.Target = importer.ToWatchedCluster(target, targetConfig(ctx, f.addrs))
 	c.ConfirmOverwrite = f.confirmation(ctx, "The cluster")
@@ -132,7 +135,8 @@ func targetConfig(ctx context.Context, addrs []string) *client.Config {
 	return &client.Config{Addresses: addrs, TLS: access.tls, User: access.user, Password: access.password}
 }
 
-// source reads the URL, and checks the flags that go with one.
+// source parses the URL of the Redis to import from, and rejects flags that do not fit it or each other. --database
+// renumbers a single database, so the URL must then name one.
 func (f *importFlags) source(url string) (remote.Server, error) {
 	source, err := f.redis.source(url)
 	if err != nil {
@@ -154,6 +158,8 @@ func (f *importFlags) source(url string) (remote.Server, error) {
 	return source, nil
 }
 
+// runLook runs 'katakv import --look': it prints the size of the source and what KataKV could not import, without
+// copying anything. rate, in bytes per second, is for the estimate of the duration.
 func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate int64) error {
 	survey, err := importer.Look(ctx, source, f.maxValueBytes(ctx))
 	if err != nil {
@@ -166,7 +172,8 @@ func (f *importFlags) runLook(ctx context.Context, source remote.Server, rate in
 	return err
 }
 
-// maxValueBytes returns the cluster's limit for a value, or the default one if no cluster answers yet.
+// maxValueBytes returns the cluster's maximum value size, against which --look checks the source's values. On any error
+// it returns the default limit, because users may survey a Redis before they have a cluster.
 func (f *importFlags) maxValueBytes(ctx context.Context) int64 {
 	conn, err := client.Dial(ctx, f.addrs[0], clientOptions(ctx, time.Second))
 	if err != nil {

@@ -40,6 +40,9 @@ func (d *importDisplay) end() {
 	d.lines.end()
 }
 
+// show shows the progress line of an import or export: the phase, its percentage and time left, the keys read, and
+// while changes are replicated, the lag. Without a terminal each update adds a line, so updates are throttled, except
+// when the phase changes.
 func (d *importDisplay) show(p keycopy.Progress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,7 +79,8 @@ func (d *importDisplay) show(p keycopy.Progress) {
 	d.lines.redraw(text)
 }
 
-// surveyText describes what a source holds. rate is that of copying, in bytes a second; 0: no bound.
+// surveyText formats the report of 'katakv import --look': what the source Redis holds, how long copying takes, and
+// what prevents a migration. rate is the copy limit in bytes per second, or 0 for none.
 func surveyText(s *importer.Survey, rate int64) string {
 	var b strings.Builder
 	_, _ = fmt.Fprintf(&b, "%s: %s, %s in memory\n", s.Server, english.Count(s.Keys(), "key"), sizeText(s.Bytes))
@@ -119,7 +123,9 @@ func surveyText(s *importer.Survey, rate int64) string {
 // targetNames are what each command writes to.
 var targetNames = map[string]string{"import": "cluster", "export": "Redis"}
 
-// importText says how an import or export has ended.
+// importText formats the final report of an import or export (command): the keys with problems, and the totals. After a
+// cutover it adds the commands that make the source writable again, for a rollback. s is nil if no cutover was
+// requested, and s.Closed, the time for which writes were blocked, is zero if none happened.
 func importText(command string, s *keycopy.Switch, p keycopy.Progress) string {
 	var b strings.Builder
 	for _, problem := range p.Problems {

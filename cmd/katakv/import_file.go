@@ -22,7 +22,9 @@ import (
 // wholeAOFAdvice follows the refusal of a part of an AOF.
 const wholeAOFAdvice = "Import the directory with all its files and the manifest"
 
-// runFile imports an RDB file or an AOF.
+// runFile imports an RDB file or an append-only file (AOF) into the cluster. It rejects a single file of a multi-part
+// AOF, which has only some of the writes; --aof-base allows the base file. A file import saves no progress, so an
+// interrupted one starts over.
 func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config) error {
 	if f.look || f.switchOver || f.events || f.database != remote.AllDatabases {
 		return usagef("--look, --switch, --events and --database require a server URL, not a file")
@@ -61,6 +63,8 @@ func (f *importFlags) runFile(ctx context.Context, name string, c keycopy.Config
 	return f.report(nil, progress, err)
 }
 
+// importRDB imports the RDB file name into the target of c. file has the caller's options, and gets the size and the
+// opener here.
 func importRDB(ctx context.Context, name string, file importer.File, c keycopy.Config) (keycopy.Progress, error) {
 	info, err := os.Stat(name)
 	if err != nil {

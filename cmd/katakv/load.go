@@ -94,6 +94,8 @@ record differs.`,
 	return cmd
 }
 
+// run runs 'katakv load': it opens the file name, or stdin for "-", converts the text to UTF-8, and writes its records
+// to the cluster or verifies them. It rejects Redis's RDB and AOF files, which need 'katakv import'.
 func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if f.verify && (f.statePath != "" || f.restart) {
 		return usagef("--verify cannot be combined with --state, --resume or --restart")
@@ -127,8 +129,9 @@ func (f *loadFlags) run(ctx context.Context, name string, stdin io.Reader, stdou
 	}
 	buffered := bufio.NewReader(in)
 	_, _ = buffered.Peek(1) // fills the buffer with one read; load.Text reports an error
+	// Peek only at what has arrived: asking for more could block on a slow pipe.
 	head, _ := buffered.Peek(min(buffered.Buffered(), redisfiles.HeadBytes))
-	if err := refuseRedisData("-", redisfiles.FormatOf(head)); err != nil { // a pipe
+	if err := refuseRedisData("-", redisfiles.FormatOf(head)); err != nil { // a pipe has no path to check
 		return fmt.Errorf("load: %w", err)
 	}
 	in, converted, err := load.Text(buffered, f.config.Encoding)
@@ -161,6 +164,8 @@ type loadAnswer struct {
 	Error         string  `json:"error,omitempty"`
 }
 
+// runWrite writes the records of in to the cluster, and prints the result. If there is a progress file, it resumes from
+// that file and keeps saving to it. The file is kept only after a failure from which a later run can resume.
 func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDisplay, stdout io.Writer) error {
 	state := load.NewCheckpoint(ctx, f.statePath, &f.config)
 	buffered := bufio.NewReaderSize(in, load.CheckpointHeadBytes)
@@ -217,6 +222,9 @@ func (f *loadFlags) runWrite(ctx context.Context, in io.Reader, display *loadDis
 	return err
 }
 
+// runVerify runs 'katakv load --verify': it compares the records of in with the cluster, through every address, and
+// prints the differences. It fails if any record is missing or different. If the input was cut off, it reports on the
+// records before the cut and then fails.
 func (f *loadFlags) runVerify(ctx context.Context, in io.Reader, display *loadDisplay, stdout io.Writer) error {
 	f.config.OnProgress = display.show
 	began := time.Now()

@@ -27,12 +27,14 @@ func newLoadDisplay(out io.Writer, size int64) *loadDisplay {
 	return d
 }
 
-// show shows the progress p. If there was none for stuckAfter, it also shows the reason, once.
+// show redraws the progress line of a bulk load: records, rate, and if the input's size is known, percentage and time
+// left. If no record has completed for stuckAfter, it also prints the error that is being retried, once for each stall.
 func (d *loadDisplay) show(p load.Progress) {
 	if p.Complete {
 		p.Bytes = d.total
 	}
 	if d.from < 0 {
+		// A resumed load starts in the middle. The time left is estimated only from the bytes of this run.
 		d.from = p.Bytes
 	}
 	if d.progressed.IsZero() || p.Records != d.records {

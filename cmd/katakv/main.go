@@ -25,6 +25,7 @@ const (
 func main() {
 	ctx := onSignal(func() { os.Exit(exitAborted) })
 	args := os.Args[1:]
+	// Through a link with the name of a Redis or Valkey program, katakv stands in for that program.
 	switch filepath.Base(os.Args[0]) {
 	case redisCLIName, "valkey-cli":
 		os.Exit(runRedisCLI(ctx, args, os.Stdout, os.Stderr))
@@ -46,6 +47,9 @@ func onSignal(abort func()) context.Context {
 	return stopOnSignal(signals, abort)
 }
 
+// stopOnSignal returns a context that the first signal cancels, for a graceful shutdown. A further signal calls abort,
+// but only if it comes at least repeatWindow after the first: one request to stop often arrives twice, as from
+// timeout(1) or from a parent process that forwards Ctrl-C.
 func stopOnSignal(signals <-chan os.Signal, abort func()) context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -62,7 +66,8 @@ func stopOnSignal(signals <-chan os.Signal, abort func()) context.Context {
 	return ctx
 }
 
-// run executes one command line and returns its exit code.
+// run executes one command line, prints its error, and returns the exit code for that kind of error. began
+// distinguishes a command that failed from a command line that cobra rejected, which is a usage error.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root, began := newRootCommand()
 	root.SetArgs(args)
@@ -71,7 +76,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
 	defer flushOutput(cmd)
-	stderr = cmd.ErrOrStderr() // a node has put a queue in front of it
+	stderr = cmd.ErrOrStderr() // serve replaces it by a queue, so that a stalled reader cannot block the exit
 	var usage *usageError
 	var settings *settingsError
 	switch {

@@ -81,6 +81,7 @@ func section(page *bytes.Buffer, title, text string) {
 	fmt.Fprintf(page, ".SH %s\n.nf\n%s\n.fi\n", title, roff(text))
 }
 
+// flags appends to a man page a section with the visible flags of set, or nothing if there are none.
 func flags(page *bytes.Buffer, title string, set *pflag.FlagSet) {
 	if !set.HasAvailableFlags() {
 		return

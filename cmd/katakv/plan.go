@@ -10,6 +10,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
+// newPlanCommand builds 'katakv plan', with a subcommand for each cluster operation. A subcommand sends the same change
+// as the real command, but the node only returns the plan and applies nothing.
 func newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan COMMAND",
@@ -45,7 +47,8 @@ while it runs. Nothing is changed. Sizes are estimates that exclude the last min
 	return cmd
 }
 
-// joinOperation only exists for `katakv plan`: nodes join by themselves.
+// joinOperation describes 'katakv plan join', which previews the rebalancing to a new node by adding a placeholder node
+// to the plan. There is no 'katakv join': nodes join by themselves.
 func joinOperation() *operation {
 	return &operation{
 		use:     "join",
@@ -61,7 +64,8 @@ func joinOperation() *operation {
 	}
 }
 
-// splitsOperation only exists for `katakv plan`: the cluster finds the shards that should be split.
+// splitsOperation describes 'katakv plan splits'. Its change names no shard, which asks the cluster to find the shards
+// that should be split. It exists only as a preview; 'katakv apply' executes the plan.
 func splitsOperation() *operation {
 	return &operation{
 		use:   "splits",

@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// positive makes flags refuse zero and negative values. Zero would mean "not given", and be replaced by the default.
+// positive makes the named flags reject zero and negative values. The program treats zero as "not given", so an
+// explicit zero would silently be replaced by the default.
 func positive(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		flag := flags.Lookup(name)

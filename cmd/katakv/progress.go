@@ -50,6 +50,9 @@ func (p *progress) say(line string) {
 	}
 }
 
+// show updates the progress of replica moves from a new view of the cluster: it redraws the bars on a terminal, and
+// writes a line of JSON if anything has changed. The cluster reports only the remaining moves, so the highest number
+// seen so far serves as the total.
 func (p *progress) show(view *adminapi.ClusterView) error {
 	left := view.Moving + view.Planned
 	if p.most = max(p.most, left); p.most == 0 {
@@ -66,6 +69,8 @@ func (p *progress) show(view *adminapi.ClusterView) error {
 	return writeJSON(p.json, now)
 }
 
+// movesOf returns the progress of each replica move that is under way. A move's target is the node of the shard's
+// learner, since a new replica is a learner until it has caught up.
 func movesOf(view *adminapi.ClusterView) []moveView {
 	moves := []moveView{}
 	for i := range view.Shards {
@@ -86,6 +91,7 @@ func movesOf(view *adminapi.ClusterView) []moveView {
 func (p *progress) draw(now *progressView) {
 	var b strings.Builder
 	if p.lines > 0 {
+		// Move the cursor up to the first bar, and erase everything below.
 		_, _ = fmt.Fprintf(&b, "\x1b[%dA\r\x1b[J", p.lines)
 	}
 	_, _ = fmt.Fprintf(&b, "%s%d of %d replicas moved, %d in progress\n",
@@ -98,7 +104,8 @@ func (p *progress) draw(now *progressView) {
 	_, _ = io.WriteString(p.w, b.String())
 }
 
-// line describes the progress of one move, with a bar.
+// line describes the progress of one replica move, with a bar. The new replica first receives a snapshot, which the bar
+// measures, and then the log entries after it. SentBytes is zero again once the snapshot has arrived.
 func (m *moveView) line() string {
 	switch {
 	case m.Stage == placement.MoveCancelled:

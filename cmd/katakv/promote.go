@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// roleTimeout is the default --timeout of the commands that change a role. It covers elections, and a large last cut.
+// roleTimeout is the default --timeout of the commands that change a role. It covers elections, and applying a large
+// last restore point.
 const roleTimeout = 2 * time.Minute
 
 // roleFlags are the flags of the commands that change a cluster's role.
@@ -66,6 +67,9 @@ returns. If the primary is healthy, use 'katakv switchover', which loses no writ
 	return cmd
 }
 
+// describePromoted returns the output of 'katakv promote': the time as of which the former standby has the primary's
+// data, what was not replicated, and what to do next. That time is zero after a forced promotion during a base copy,
+// whose data is not a consistent snapshot.
 func describePromoted(role *standby.Role) string {
 	text := "Promoted. THE DATA IS NOT A CONSISTENT SNAPSHOT: keys may be missing or differ in age."
 	if !role.Instant.IsZero() {
@@ -110,6 +114,8 @@ need them.`,
 	return cmd
 }
 
+// describeDemoted returns the output of 'katakv demote': the cluster is a standby of url, and whether its data is first
+// replaced by a full copy of the new primary (a base copy).
 func describeDemoted(url string, done *standby.Demoted) string {
 	switch {
 	case done.Already:

@@ -22,7 +22,8 @@ func (r *reading) register(cmd *cobra.Command) {
 		`session token from KATA SESSION or Kata-Session; makes "session" the default read level`)
 }
 
-// choose sets the session and the consistency of a connection.
+// choose applies --session and --consistency to a connection. A session token without --consistency selects the read
+// level "session", so that the read reflects the writes in the token.
 func (r *reading) choose(ctx context.Context, conn *client.Conn) error {
 	level := strings.Fields(r.consistency)
 	if r.session != "" {

@@ -66,6 +66,8 @@ contains no keys or values.`,
 	return cmd
 }
 
+// newRecoverPlanCommand builds 'katakv recover plan', the second step of a recovery from quorum loss. It combines the
+// survivors' reports, and shows what may be lost. It writes the plan file only if --accept names those losses.
 func newRecoverPlanCommand() *cobra.Command {
 	var out string
 	var accept []string
@@ -92,6 +94,7 @@ omitted node is running.`,
 			if err != nil {
 				return err
 			}
+			// A node that the plan omits must not be running: it may have newer data, and could still serve clients.
 			dial, err := nodeDialer(cmd.Context())
 			if err == nil {
 				err = survivor.CheckStopped(cmd.Context(), dial, plan)

@@ -11,8 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/recovery/survivor"
 )
 
-// writeRecovery describes a plan: the surviving nodes, the replica from which each shard continues, and what may be
-// lost.
+// writeRecovery prints a plan for recovery from quorum loss, for the operator to review: the surviving and the
+// abandoned nodes, the replica from which each shard is recovered, and what may be lost. That replica is the first of
+// the shard's Copies.
 func writeRecovery(w io.Writer, p *recovery.Plan) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(t, "Cluster %v, last known epoch %d.\n\nNODE\tSTATE\tPEER\n",
@@ -70,6 +71,8 @@ var lossMeaning = map[recovery.Loss]string{
 	recovery.LossShard: "empty-shards: some shards have no surviving replica. All keys in their slots are lost.",
 }
 
+// describeCopies lists a shard's surviving replicas for the recovery plan, each with its node and its last term and
+// index. "as" marks a replica of the shard from which this one was split.
 func describeCopies(s *recovery.Shard) string {
 	copies := make([]string, len(s.Copies))
 	for i, c := range s.Copies {
@@ -87,6 +90,8 @@ func describeCopies(s *recovery.Shard) string {
 	return strings.Join(copies, ", ")
 }
 
+// describeLoss returns what a shard may lose in a recovery, for the column MAY BE LOST. The meta shard stores the
+// cluster map, so it loses changes of the cluster, not keys.
 func describeLoss(s *recovery.Shard) string {
 	switch {
 	case s.ID == katakv.MetaShard && s.Loss == recovery.LossWrites:
@@ -116,7 +121,8 @@ func joinLosses(losses []recovery.Loss) string {
 	return strings.Join(words, ",")
 }
 
-// writeAccepted writes the plan to the file out if accept names all losses that the plan brings.
+// writeAccepted saves the recovery plan in the file out, and prints the command to run on each surviving node. It
+// fails, and saves nothing, unless accept names every kind of data loss that the plan risks.
 func writeAccepted(w io.Writer, p *recovery.Plan, accept []string, out string) error {
 	losses := make([]recovery.Loss, len(accept))
 	for i, word := range accept {
@@ -138,6 +144,8 @@ func writeAccepted(w io.Writer, p *recovery.Plan, accept []string, out string) e
 	return err
 }
 
+// writeApplied prints the result of 'katakv recover apply' on one node: where its previous state is kept, and the next
+// steps.
 func writeApplied(w io.Writer, p *recovery.Plan, done *survivor.Done) error {
 	kept := "The plan was already applied, and nothing was changed."
 	if done.Kept != "" {

@@ -52,8 +52,8 @@ func redisFlagAdvice(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// redisHint returns a line of advice for a refused command line that has a Redis command or one of Redis's files, as in
-// 'katakv hgetall cart' or 'katakv serve redis.conf'. Otherwise it returns "".
+// redisHint returns a line of advice for a rejected command line that has a Redis command or one of Redis's files, as
+// in 'katakv hgetall cart' or 'katakv serve redis.conf'. Otherwise it returns "".
 func redisHint(cmd *cobra.Command, args []string) string {
 	if !takesServerOptions(cmd) || len(args) == 0 {
 		return ""

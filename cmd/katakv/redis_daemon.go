@@ -31,7 +31,9 @@ func runsAsDaemon(redis *redisconf.Config) bool {
 	return redis.Daemonize && !systemd
 }
 
-// startDaemon starts `katakv redis-server` in the background, and waits for its report.
+// startDaemon implements Redis's "daemonize yes". A Go program cannot fork, so it starts this executable again as
+// redis-server, in a new session. It returns once the daemon reports through an inherited pipe that it serves clients,
+// or why it failed. So a script can connect as soon as this process has exited.
 func startDaemon(args []string, stdin io.Reader) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -47,6 +49,7 @@ func startDaemon(args []string, stdin io.Reader) error {
 	daemon.Env = append(os.Environ(), config.EnvName(daemonVariable)+"=true")
 	daemon.Stdin, daemon.ExtraFiles = stdin, []*os.File{childEnd}
 	daemon.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	// Close this process's copy of the write end, or the read below would never end.
 	if err := errors.Join(daemon.Start(), childEnd.Close()); err != nil {
 		return fmt.Errorf("start the daemon: %w", err)
 	}
@@ -73,7 +76,9 @@ func inheritedLauncher() *launcher {
 	return &launcher{pipe: os.NewFile(launcherFD, "launcher")}
 }
 
-// report tells the launcher how the start has ended. Only the first call has an effect.
+// report sends the result of the daemon's start to the process that launched it, which waits for that before it exits.
+// A nil failure means that the daemon serves clients. Only the first call has an effect, so an error at a later
+// shutdown is not reported. It does nothing if l is nil, in a process that is not a daemon.
 func (l *launcher) report(failure error) {
 	if l == nil {
 		return

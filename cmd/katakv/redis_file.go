@@ -10,6 +10,9 @@ import (
 // refuseRedisPath returns advice if a command other than import is given data of Redis, and otherwise nil.
 func refuseRedisPath(path string) error { return refuseRedisData(path, redisfiles.Identify(path)) }
 
+// refuseRedisData returns an error that points to 'katakv import' if format is one of Redis's file formats, and
+// otherwise nil. The suggested source is what import accepts: the directory for one file of a multi-part AOF, and
+// dump.rdb for a directory with an RDB file. The path "-" is standard input.
 func refuseRedisData(path string, format redisfiles.Format) error {
 	source := path
 	switch format {

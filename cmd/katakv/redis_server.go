@@ -59,6 +59,9 @@ is set.`,
 	}
 }
 
+// runRedisServer runs a single node from the arguments and configuration file of redis-server, and logs where Redis
+// would. With "daemonize yes" it only starts the daemon, which calls this function again with a launcher to report its
+// start to.
 func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error {
 	var input bytes.Buffer // what was read of standard input, for a daemon
 	cfg, err := loadRedisSettings(args, io.TeeReader(cmd.InOrStdin(), &input))
@@ -78,6 +81,7 @@ func runRedisServer(cmd *cobra.Command, args []string, launcher *launcher) error
 	stderr := cmd.ErrOrStderr()
 	out := daemon.NewOutput(log, log, &cfg, 0)
 	err = runNode(cmd.Context(), &daemon.Config{Config: cfg, Answering: func() { launcher.report(nil) }}, out)
+	// The caller prints the error to standard error, but the operator looks for it in the log.
 	if err != nil && (cfg.Redis.LogFile != "" || cfg.Redis.Syslog.Enabled) {
 		out.Logger.Error(err.Error())
 	}

@@ -93,6 +93,8 @@ type restoreAnswer struct {
 	Seconds float64 `json:"seconds"`
 }
 
+// run restores the backup in dir into the cluster at --addr, and prints the result. The default progress file has the
+// target cluster's id in its name, so that only a restore into the same cluster resumes from it.
 func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	if err := f.choose(); err != nil {
 		return err
@@ -107,6 +109,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+	// The restore continues through other nodes if the one at --addr hangs.
 	cluster.Fallbacks = into.Addresses
 	if f.options.Progress == "" {
 		f.options.Progress = filepath.Join(dir, "restore-"+into.ID+".json")
@@ -146,12 +149,15 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	return err
 }
 
+// restore calls [backup.Restore] with callbacks that show its progress on display. Notices of retries are throttled,
+// since every connection reports its own failures.
 func (f *restoreFlags) restore(ctx context.Context, dir string,
 	cluster adminapi.BackupClient, display *copyDisplay,
 ) (*backup.Written, error) {
 	defer display.end()
 	f.options.OnResume = func(w backup.Written) {
 		display.say("Resuming after %s (use --restart to start over).", english.Count(w.Records, "restored key"))
+		// Bytes of the earlier run must not count toward the rate.
 		display.from = w.Bytes
 	}
 	f.options.OnProgress = func(w backup.Written) { display.show(w.Records, w.Bytes) }
@@ -165,7 +171,9 @@ func (f *restoreFlags) restore(ctx context.Context, dir string,
 	return backup.Restore(ctx, dir, cluster, f.options)
 }
 
-// choose sets f.options.Choice from --database and --into.
+// choose validates --database and --into, which restore a single database, perhaps under another number,
+// and sets f.options.Choice from them. A negative value means that the flag was not given. The number
+// after 15, [slot.Single], stands for the separate database 0 of the plain port.
 func (f *restoreFlags) choose() error {
 	if f.database < 0 {
 		if f.into >= 0 {

@@ -17,7 +17,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/backup"
 )
 
-// runArchive restores a moment of an archive: it makes a backup of the state at that moment, and restores that.
+// runArchive performs a point-in-time recovery from an archive. It rebuilds the restore point as an ordinary backup in
+// a scratch directory, and then restores that backup into the cluster. If the second step fails, the directory is kept,
+// so that a repeated command resumes without rebuilding.
 func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 	if err := f.choose(); err != nil {
 		return err
@@ -54,13 +56,16 @@ func (f *restoreFlags) runArchive(cmd *cobra.Command, url string) error {
 	return dir.remove()
 }
 
-// scratchName returns the name of the directory for a moment and a choice of keys.
+// scratchName names the scratch directory after the cluster, the restore point and the key filter, so that a repeated
+// command reuses the rebuilt data only if all three match.
 func (f *restoreFlags) scratchName(a *archive.Archive, p *archive.Plan) string {
 	choice := crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %s", f.database, f.prefix))
 	return fmt.Sprintf("restore-%s-%s-%08x", a.Cluster(), p.Time.UTC().Format("20060102T150405.000"), choice)
 }
 
-// rebuild makes the backup of the plan's moment, unless an interrupted restore has made it already.
+// rebuild replays the archive up to the plan's restore point, and writes the keys that --database and --prefix select
+// as a backup in dir. It does nothing if an interrupted restore has left a complete backup there, unless --restart is
+// given.
 func (f *restoreFlags) rebuild(
 	cmd *cobra.Command, a *archive.Archive, p *archive.Plan, dir *scratch, say func(string, ...any),
 ) error {
@@ -68,6 +73,7 @@ func (f *restoreFlags) rebuild(
 	if _, err := backup.ReadManifest(filepath.Join(dir.path, archive.BackupName)); err == nil && !f.options.Restart {
 		return nil
 	}
+	// Check that the target is reachable and empty before the replay, which may take long.
 	cluster := adminapi.BackupClient{Address: f.node.address(), Timeout: f.node.timeout}
 	if _, err := cluster.Look(ctx); err != nil {
 		return err
@@ -75,6 +81,7 @@ func (f *restoreFlags) rebuild(
 	if err := backup.CheckEmpty(ctx, cluster, f.options.Choice); err != nil {
 		return err
 	}
+	// The data is written twice: into a scratch engine, and from there into the backup.
 	space, err := dir.checkSpace(p, 2)
 	if err != nil {
 		return err
@@ -108,7 +115,8 @@ func (f *restoreFlags) rebuild(
 	return err
 }
 
-// listArchive shows what can be restored.
+// listArchive prints the contents of an archive for --list: its size, base copies and last verification, and the
+// periods of time that can be restored.
 func (f *restoreFlags) listArchive(ctx context.Context, out io.Writer, a *archive.Archive) error {
 	c, err := a.Contents(ctx)
 	if err != nil {

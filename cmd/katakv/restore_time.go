@@ -9,19 +9,19 @@ import (
 	_ "time/tzdata" // containers and minimal systems have no time zone files
 )
 
-// momentFormat is how commands show moments. parseMoment reads it.
+// momentFormat is how commands print the times of restore points. parseMoment accepts it.
 const momentFormat = "2006-01-02 15:04:05.000 -0700"
 
-// momentPattern divides a moment into the day, which may be missing, the time of day, and the time zone, which may be
-// missing, too.
+// momentPattern splits a time into the optional date, the time of day, and the optional time zone.
 var momentPattern = regexp.MustCompile(
 	`^(?:(\d{4}-\d{1,2}-\d{1,2})(?:[Tt]|\s+))?(\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?)\s*(.*)$`)
 
 var errMoment = errors.New(`write a date and a time, such as "2026-12-22 14:05", "2026-12-22 14:05:30 +0100" or ` +
 	`"2026-12-22T13:05:30Z"`)
 
-// parseMoment reads a moment as people write it. Without a day it is one of today; without a time zone it is in that of
-// now, and assumed says so.
+// parseMoment parses the time of 'katakv restore --at'. The date defaults to today. The time zone defaults to that of
+// now, and assumed is then a notice for the user. It rejects a time that daylight saving skips or repeats, because a
+// guess could restore data that is an hour off.
 func parseMoment(text string, now time.Time) (moment time.Time, assumed string, err error) {
 	parts := momentPattern.FindStringSubmatch(strings.TrimSpace(text))
 	if parts == nil {
@@ -43,12 +43,13 @@ func parseMoment(text string, now time.Time) (moment time.Time, assumed string, 
 	if err != nil {
 		return moment, "", errMoment
 	}
-	// When clocks change, an hour is left out or comes twice.
+	// ParseInLocation silently shifts a skipped time. Parsing in UTC, which skips none, gives the time as typed.
 	typed, _ := time.Parse(layout, day+" "+clock)
 	const wall = "2006-01-02 15:04:05"
 	if moment.Format(wall) != typed.Format(wall) {
 		return moment, "", fmt.Errorf("there was no %s on that day: clocks were put forward", parts[2])
 	}
+	// In a repeated hour, the same wall-clock time occurs an hour earlier or later.
 	for _, shift := range []time.Duration{-time.Hour, time.Hour} {
 		if other := moment.Add(shift); other.Format(wall) == moment.Format(wall) {
 			return moment, "", fmt.Errorf("%s is ambiguous on that day, because clocks were put back: add %s or %s",
@@ -63,7 +64,8 @@ func parseMoment(text string, now time.Time) (moment time.Time, assumed string, 
 	return moment, assumed, nil
 }
 
-// parseZone reads a time zone: Z, an offset, or a name such as Europe/Berlin. Without any it returns the local one.
+// parseZone parses a time zone: Z, an offset, or a name such as Europe/Berlin. For an empty text it returns local, and
+// known is false. Abbreviations such as CET are rejected.
 func parseZone(text string, local *time.Location) (zone *time.Location, known bool, err error) {
 	switch strings.ToUpper(text) {
 	case "":

@@ -67,6 +67,8 @@ Without --keys, the keys are user:0, user:1 and so on.`,
 	return cmd
 }
 
+// run runs 'katakv ring compare', which needs no cluster: it places the keys with each partitioning scheme, and prints
+// how many move when nodes join or leave.
 func (f *ringFlags) run(stdin io.Reader, stdout io.Writer) error {
 	comparison, err := compare.New(f.options)
 	if err != nil {
@@ -87,6 +89,8 @@ func (f *ringFlags) run(stdin io.Reader, stdout io.Writer) error {
 	return f.write(stdout, &result)
 }
 
+// addKeys adds the keys to a comparison of partitioning schemes: each non-empty line of --keys, where "-" is stdin, or
+// generated keys without that flag.
 func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 	if f.keys == "" {
 		for i := range generatedKeys {
@@ -108,6 +112,7 @@ func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 		return err
 	}
 	lines := bufio.NewScanner(in)
+	// The two extra bytes are for CR and LF.
 	lines.Buffer(nil, katakv.MaxKeyBytes+2)
 	for lines.Scan() {
 		if key := bytes.TrimSuffix(lines.Bytes(), []byte("\r")); len(key) > 0 {
@@ -120,7 +125,8 @@ func (f *ringFlags) addKeys(c *compare.Comparison, stdin io.Reader) error {
 	return lines.Err()
 }
 
-// write writes the result as a table.
+// write prints the comparison as a table. For each partitioning scheme it shows the keys that move when nodes join and
+// when they leave, also as a multiple of the minimum, and how far the fullest node is above an even share.
 func (f *ringFlags) write(w io.Writer, r *compare.Result) error {
 	source := "from " + f.keys
 	switch f.keys {

@@ -48,7 +48,8 @@ Raft, so that acknowledged writes survive the failure of a node. It works with e
 	return root, began
 }
 
-// showArguments adds the usage line to the error of each command for a wrong number of arguments.
+// showArguments makes cmd and all its subcommands append their usage line to the error for a wrong number
+// of arguments.
 func showArguments(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		showArguments(sub)
@@ -87,7 +88,9 @@ func group(cmd *cobra.Command, args []string) error {
 	return usagef("unknown command %q: use one of %s", args[0], strings.Join(names, ", "))
 }
 
-// suggestFlag adds to the error for an unknown flag which one was probably meant.
+// suggestFlag is cobra's handler for flag errors, which it marks as usage errors. For an unknown flag it adds advice:
+// the equivalent of a Redis option, or a flag with a similar name. In a data command the "flag" may be a key or value
+// that begins with a dash, so the last resort is to explain "--".
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {

@@ -81,7 +81,9 @@ hands leadership to other nodes, and stops. A second signal stops it at once, ex
 	return cmd
 }
 
-// runNode completes the configuration of a node, and runs it until ctx ends.
+// runNode runs a node until ctx ends, for serve and redis-server. First it completes the configuration: it sizes the
+// memory for this machine or container, and prepares the cluster that a new node forms. It also logs warnings about the
+// memory and about misspelled variables.
 func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err error) {
 	capacity := config.FindCapacity(os.DirFS("/"), os.Getenv(config.EnvName(localNodesVariable)))
 	cfg.FitMemory(capacity, datadir.Sized(cfg.Data))
@@ -95,6 +97,7 @@ func runNode(ctx context.Context, cfg *daemon.Config, out *daemon.Output) (err e
 		return &settingsError{err}
 	}
 	cfg.Version = versionString()
+	// While the node runs, a panic in one request is logged and does not end the process.
 	defer panics.Contain(out.Logger)()
 	return daemon.Run(ctx, cfg, out)
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// formation describes the cluster that the node forms, alone or with its peers. It returns nil if it forms none.
+// formation returns the options of the cluster that an empty node creates automatically, alone or with --peers: initial
+// settings, a random id and the first password. It returns nil if the node is not configured to create one.
 func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	if cfg.Formation.Peers == "" && !cfg.FormsAlone() {
 		return nil, nil
@@ -23,6 +24,7 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	options, err := parseInitialSettings(cfg.Formation.Settings)
 	if err == nil {
 		options.Peers, options.Cluster = cfg.JoinPeers(), bootstrap.NewClusterID(rand.Reader)
+		// Plan with placeholder nodes, only to reject invalid settings at startup and not when the peers have met.
 		_, err = bootstrap.Plan(make([]placement.Node, max(1, len(options.Peers))), options)
 	}
 	if err != nil {
@@ -34,7 +36,8 @@ func formation(cfg *config.Config) (*bootstrap.Options, error) {
 	return &options, requirePassword(&options, "initial-password-file", cfg.Formation.PasswordFile)
 }
 
-// parseInitialSettings reads NAME=VALUE,... as flags of 'katakv cluster create'.
+// parseInitialSettings parses the setting initial-settings, NAME=VALUE,... It treats the pairs as flags of 'katakv
+// cluster create', so that both accept the same names and values.
 func parseInitialSettings(text string) (bootstrap.Options, error) {
 	var settings settingsFlags
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -63,6 +66,9 @@ func requirePassword(options *bootstrap.Options, flag, file string) error {
 	return setInitialPassword(options, password)
 }
 
+// setInitialPassword makes a new cluster require password for the default user, who gets full access. It also generates
+// the secret key with which nodes sign the tokens that prove a user's authentication to each other. An empty password
+// changes nothing.
 func setInitialPassword(options *bootstrap.Options, password string) error {
 	if password == "" {
 		return nil

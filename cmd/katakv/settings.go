@@ -38,7 +38,7 @@ func (f *settingsFlags) add(flags *pflag.FlagSet) {
 // shardsValue is the value of --shards: a number, or auto.
 type shardsValue int
 
-// Set implements pflag.Value.
+// Set implements pflag.Value. It parses --shards: a number, or "auto".
 func (v *shardsValue) Set(text string) error {
 	if text == "auto" {
 		*v = bootstrap.AutoShards
@@ -48,7 +48,8 @@ func (v *shardsValue) Set(text string) error {
 	if err != nil {
 		return errors.New("it must be a number, or auto")
 	}
-	*v = shardsValue(max(n, 0)) // positive refuses zero
+	// A negative number could be mistaken for bootstrap.AutoShards. It becomes zero, which [positive] rejects.
+	*v = shardsValue(max(n, 0))
 	return nil
 }
 
@@ -63,7 +64,8 @@ func (v *shardsValue) String() string {
 // Type implements pflag.Value.
 func (*shardsValue) Type() string { return "int" }
 
-// check returns the settings, or an error if one is out of range.
+// check validates the flags for a new cluster's settings, and returns them as bootstrap options. A zero value means the
+// default.
 func (f *settingsFlags) check() (bootstrap.Options, error) {
 	s := f.settings
 	var err error

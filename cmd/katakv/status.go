@@ -25,7 +25,7 @@ func (f *httpFlags) add(cmd *cobra.Command) {
 	addAccess(cmd)
 }
 
-// limitWaiting adds to the help of --timeout that together with --wait it limits the whole wait.
+// limitWaiting changes only the help of --timeout, to say that with --wait it limits the whole wait.
 func (f *httpFlags) limitWaiting(cmd *cobra.Command) {
 	cmd.Flags().Lookup("timeout").Usage = "request timeout; if given with --wait, limits the whole wait"
 }
@@ -110,6 +110,8 @@ type statusPage struct {
 	height int
 }
 
+// String renders the output of 'katakv status': problems, notes, nodes and shards. If that does not fit the terminal, a
+// hint replaces the shard table, so that the problems at the top stay visible.
 func (p statusPage) String() string {
 	text := describeProblems(p.view, p.now) + "\n"
 	if notes := p.keys + describeOperation(p.view, p.now); notes != "" {

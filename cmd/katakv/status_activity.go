@@ -16,13 +16,14 @@ const (
 	notableKeysTimeout = 3 * time.Second
 	// minNotableRate, in operations per second, omits the hottest key of a nearly idle cluster.
 	minNotableRate = 100
-	// notableScripts is how many cross-shard scripts are added up. From crossShardShare of all commands on they take
-	// most of the CPU time, since each costs about four times as much as in one shard.
+	// notableScripts is how many cross-shard scripts are added up. At crossShardShare of all commands or more, they
+	// take most of the CPU time, since each costs about four times as much as in one shard.
 	notableScripts, crossShardShare = 20, 0.2
 )
 
-// notableKeys returns lines for the hottest and the largest key that the user may see, and the advice of
-// crossShardAdvice. It returns none if the request fails, as it does on nodes of earlier releases.
+// notableKeys returns optional lines for 'katakv status': the hottest and the largest key that the user may see, and
+// advice if cross-shard scripts dominate the load. It returns none if the request fails, as it does on nodes of earlier
+// releases.
 func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView) (text string) {
 	ctx, cancel := context.WithTimeout(ctx, min(f.timeout, notableKeysTimeout))
 	defer cancel()
@@ -46,7 +47,9 @@ func (f *httpFlags) notableKeys(ctx context.Context, view *adminapi.ClusterView)
 	return text + crossShardAdvice(view, &s)
 }
 
-// crossShardAdvice returns a line if cross-shard scripts dominate a cluster in which every node holds all data.
+// crossShardAdvice returns a line for 'katakv status' that suggests a single shard, or "". It does so if cross-shard
+// scripts are a large share of the load, and the cluster has no more nodes than replicas. Every node then holds all
+// data anyway, so sharding adds no storage capacity and only makes those scripts slower.
 func crossShardAdvice(view *adminapi.ClusterView, s *activity.Summary) string {
 	calls := 0.0
 	for i := range s.CrossShardScripts {

@@ -15,7 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// describeState returns the verdict on a cluster.
+// describeState returns the cluster's state in a word: "not ready" if a shard accepts no writes, "degraded" if there
+// are other problems, and otherwise "ready".
 func describeState(view *adminapi.ClusterView) string {
 	switch {
 	case !view.Ready:
@@ -47,6 +48,9 @@ func describeProblems(view *adminapi.ClusterView, now time.Time) string {
 	return b.String()
 }
 
+// describeSince returns the suffix that says when a problem began, or "" if that is unknown. With OrEarlier the time is
+// only an upper bound, so no age is shown. The age is never negative, even if the node's clock is ahead of this
+// machine's.
 func describeSince(p *problems.Problem, now time.Time) string {
 	switch since := p.Since.UTC().Format(time.DateTime); {
 	case p.Since.IsZero():
@@ -58,7 +62,9 @@ func describeSince(p *problems.Problem, now time.Time) string {
 	}
 }
 
-// describeOperation returns a line for each feature that is in use: moves, standby, archive, limits and Sentinel.
+// describeOperation returns the lines of 'katakv status' about background work and optional features: replica moves,
+// standby replication, index builds, the archive, size limits, Sentinel and leader placement. A feature that is not in
+// use has no line.
 func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	var b strings.Builder
 	b.WriteString(describeGrowth(view))
@@ -82,6 +88,7 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	}
 	b.WriteString(describeArchive(view, now))
 	for database, limit := range view.Settings.Limits {
+		// Skip a database's own limit if the limit shared by all databases overrides it.
 		if limit.MaxBytes == 0 || int(view.Settings.Limits.Governing(uint8(database))) != database {
 			continue
 		}
@@ -104,7 +111,9 @@ func describeOperation(view *adminapi.ClusterView, now time.Time) string {
 	return b.String()
 }
 
-// describeGrowth says where the data is while a cluster has gained a node, but too few to replicate it.
+// describeGrowth returns a warning for a cluster that was created with one node and has gained another, but still has
+// fewer than its target replication factor, PendingReplicas. Replication starts only with that many nodes, so the user
+// may wrongly believe that the data is redundant. Otherwise it returns "".
 func describeGrowth(view *adminapi.ClusterView) string {
 	if view.PendingReplicas == 0 || len(view.Nodes) == 1 {
 		return ""
@@ -122,6 +131,8 @@ func describeGrowth(view *adminapi.ClusterView) string {
 	return text + fmt.Sprintf("losing any of %s loses data.\n", problems.List(holders))
 }
 
+// describeArchive returns the status line of the point-in-time recovery archive, or "" if there is none: its lag and
+// its last verification. If the view has no measured lag, the line shows the bound that the archive's setting implies.
 func describeArchive(view *adminapi.ClusterView, now time.Time) string {
 	location, err := archive.ParseLocation(view.Settings.Archive)
 	if err != nil { // there is no archive

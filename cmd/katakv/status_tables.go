@@ -8,6 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/api/adminapi"
 )
 
+// nodeTable formats the node table of 'katakv status'. The STATE column adds the first that applies of unreachable,
+// lagging and reindexing, and then any warnings about the node's disk or network.
 func nodeTable(view *adminapi.ClusterView) string {
 	rows := [][]string{{"NODE", "STATE", "ZONE", "REPLICAS", "LEADERS", "PEER", "CLUSTER", "PLAIN", "HTTP", "VERSION"}}
 	for i := range view.Nodes {
@@ -38,6 +40,8 @@ func nodeTable(view *adminapi.ClusterView) string {
 	return strings.Join(aligned(rows, 0), "\n") + "\n"
 }
 
+// shardTable formats the shard table of 'katakv status'. The meta shard has no slots, and is labelled "(cluster map)".
+// A shard without a usage measurement shows "-".
 func shardTable(view *adminapi.ClusterView) string {
 	rows := [][]string{{"SHARD", "SLOTS", "SIZE", "READS/S", "WRITES/S", "LEADER", "REPLICAS"}}
 	for i := range view.Shards {
@@ -57,6 +61,8 @@ func shardTable(view *adminapi.ClusterView) string {
 	return strings.Join(aligned(rows, 0), "\n") + "\n"
 }
 
+// describeReplicas lists the nodes of a shard's replicas for 'katakv status', and marks replicas that are leaving,
+// learners, or quarantined by an audit. Undecided means that an audit found no majority of equal checksums.
 func describeReplicas(s *adminapi.ShardRow) string {
 	replicas := make([]string, len(s.Replicas))
 	for i, r := range s.Replicas {

@@ -41,7 +41,7 @@ func windowSize(stream any) unix.Winsize {
 	return unix.Winsize{}
 }
 
-// barWidth is the width of a progress bar in characters. With the figures behind the bar a line still fits 80 columns.
+// barWidth is the width of a progress bar in characters. With the numbers after the bar a line still fits 80 columns.
 const barWidth = 30
 
 // bar returns a progress bar. done is a fraction from 0 to 1.

@@ -50,6 +50,8 @@ On a terminal the display is refreshed until you press Ctrl-C. Otherwise top pri
 	return cmd
 }
 
+// run runs 'katakv top'. On a terminal it refreshes the report until ctx ends. With --once it prints one report as
+// text. With --json, or if the output is not a terminal, it prints one as JSON.
 func (o *topOptions) run(ctx context.Context, out io.Writer) error {
 	switch {
 	case o.limit < 1 || o.limit > activity.MaxRows:
@@ -81,6 +83,7 @@ func (o *topOptions) fetch(ctx context.Context) (*activity.Summary, error) {
 func (o *topOptions) watch(ctx context.Context, out io.Writer, summary *activity.Summary) error {
 	const clearScreen, home, clearLine, clearBelow = "\x1b[2J", "\x1b[H", "\x1b[K\n", "\x1b[J"
 	var failure error
+	// Only the first frame clears the screen. Later frames overwrite it line by line, which avoids flicker.
 	for start := clearScreen + home; ctx.Err() == nil; start = home {
 		width := terminalWidth(out) - 1 // writing the last column would wrap
 		lines := topScreen(summary, width, terminalHeight(out)-1)

@@ -32,7 +32,9 @@ func topScreen(s *activity.Summary, width, height int) []string {
 	}
 }
 
-// topLines returns the report with at most the given rows in each list. A width of zero is unlimited.
+// topLines renders the report of 'katakv top': a line with the throughput, then each list with at most the given number
+// of rows. Lines are clipped to width, unless that is zero. A list that the user may not see, or that is empty, takes
+// one line.
 func topLines(s *activity.Summary, rows, width int) []string {
 	lines := []string{fmt.Sprintf("%s ops/s over the last %.0fs", rateText(s.OpsPerSecond), s.WindowSeconds)}
 	if len(s.MissingNodes) > 0 {
@@ -65,6 +67,8 @@ func hotKeysTable(s *activity.Summary) topTable {
 	return topTable{list: "hot_keys", rows: rows}
 }
 
+// bigKeysTable builds the list of the largest keys for 'katakv top'. They come from a background scan: a negative age
+// means that no scan has finished yet, and the title shows the age of a result that is older than the other lists.
 func bigKeysTable(s *activity.Summary) topTable {
 	t := topTable{list: "big_keys", rows: [][]string{{"BIG KEYS", "DB", "SHARD", "TYPE", "SIZE"}}}
 	for _, k := range s.BigKeys {
@@ -100,6 +104,7 @@ func slowTable(s *activity.Summary) topTable {
 	return topTable{list: "slow_commands", rows: rows}
 }
 
+// scriptsTable builds the list of scripts whose keys span several shards, for 'katakv top'.
 func scriptsTable(s *activity.Summary) topTable {
 	rows := [][]string{{"CROSS-SHARD SCRIPTS", "CALLS/S", "KEYS"}}
 	for _, script := range s.CrossShardScripts {

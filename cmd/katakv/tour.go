@@ -42,6 +42,8 @@ Press Enter to continue, type a step's number or name to jump to it, or q to qui
 	return cmd
 }
 
+// run runs 'katakv tour' on a temporary cluster of this executable, and deletes the cluster's data afterwards. It
+// writes the --report even if the tour fails or is interrupted.
 func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	if _, err := tour.Plan(f.options.Steps); err != nil {
 		return &usageError{err}
@@ -68,7 +70,8 @@ func (f *tourFlags) run(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// followForTour sends a command and returns its answer and its journey.
+// followForTour sends a command with the prefix KATA JOURNEY, and returns its reply and its request trace, for the tour
+// to display. An error reply of the traced command is nested in the answer, and is returned as the error.
 func followForTour(ctx context.Context, conn *client.Conn, command ...any) (client.Value, journey.Report, error) {
 	answer, err := conn.Do(ctx, append([]any{"KATA", "JOURNEY"}, command...)...)
 	if err != nil {

@@ -37,8 +37,10 @@ func (t *tracing) register(cmd *cobra.Command) {
 // wanted reports whether a flag asks for the journey.
 func (t *tracing) wanted() bool { return t.journey || t.otlp != "" }
 
-// follow sends one command and shows its journey, even if the reply is an error. With asJSON it writes no timeline:
-// addJourney adds the journey to the output.
+// follow sends one command with the prefix KATA JOURNEY, shows its request trace (journey) even if the reply is an
+// error, and returns the command's own reply. With asJSON it writes no timeline: addJourney adds the trace to the
+// output. Failures after the answer has arrived wrap errNotShown, so that the user does not repeat a write that has
+// completed.
 func (t *tracing) follow(ctx context.Context, conn *client.Conn, asJSON bool, args []any) (client.Value, error) {
 	before := clock.Wall()
 	answer, err := conn.Do(ctx, append([]any{"KATA", "JOURNEY"}, args...)...)
@@ -64,8 +66,9 @@ func (t *tracing) follow(ctx context.Context, conn *client.Conn, asJSON bool, ar
 	return reply, reply.Err()
 }
 
-// export writes the trace to a file. The clocks of client and node may differ, so the time at which the node received
-// the command is estimated: the way to the node and the way back are assumed to take equally long.
+// export writes the request trace to the --otlp file. before is when the command was sent, and elapsed is the
+// round-trip time. The trace's times are relative to the command's arrival at the node, whose clock may differ from the
+// client's. So the arrival is estimated, assuming equal network delay in both directions.
 func (t *tracing) export(command string, before time.Time, elapsed time.Duration) error {
 	trace := otlp.Trace{Name: command, Version: version}
 	_, _ = rand.Read(trace.ID[:]) // never fails
@@ -80,7 +83,8 @@ func (t *tracing) export(command string, before time.Time, elapsed time.Duration
 	return nil
 }
 
-// addJourney adds the journey to the JSON output if --journey was given.
+// addJourney adds the request trace to answer, a command's JSON output, if --journey was given. Each step becomes an
+// object whose fields are words or numbers, with names in camel case like the rest of the output.
 func (t *tracing) addJourney(answer map[string]any) map[string]any {
 	if !t.journey || t.report == nil {
 		return answer

@@ -101,6 +101,9 @@ func (f *upFlags) choosePorts(chosen bool) {
 	}
 }
 
+// run runs 'katakv up': it creates or resumes a local cluster with one process per node, waits until every shard has a
+// leader, and prints the addresses. It then reports events until ctx ends, and stops the nodes. The addresses go to
+// stdout, and all other messages to progress.
 func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	settings, err := f.settings.check()
 	if err != nil {
@@ -160,6 +163,7 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	if f.asJSON {
 		err = writeJSON(stdout, newReadyLine(c))
 	} else {
+		// A request without credentials reveals whether the suggested commands need a password.
 		_, err = adminapi.FetchCluster(adminapi.WithClientOptions(ctx, anonymous), c.Nodes[0].HTTP, watchTimeout)
 		_, locked := adminapi.Refused(err)
 		err = writeReady(stdout, c, time.Since(began), ca, locked)
@@ -176,8 +180,9 @@ func (f *upFlags) run(ctx context.Context, stdout, progress io.Writer) error {
 	return nil
 }
 
-// replaceLost declares the nodes dead whose data directories are gone. New nodes have joined in their places, and get
-// copies of their replicas.
+// replaceLost declares dead the nodes of a local cluster whose data directories are gone. New nodes have joined in
+// their places. Declaring the old ones dead starts rebuilding their replicas at once, without waiting for dead-after. A
+// failure is only reported.
 func replaceLost(ctx context.Context, progress io.Writer, c *localcluster.Cluster) {
 	for _, n := range c.Lost {
 		_, _ = fmt.Fprintf(progress, "%s is missing. "+
@@ -209,7 +214,8 @@ func declareDead(ctx context.Context, at, peer string) error {
 	return nil
 }
 
-// stoppedOr returns nil if the user has stopped the start of the cluster, and otherwise err.
+// stoppedOr filters an error from the start of the local cluster. If the user interrupted the start, as with Ctrl-C, it
+// prints a notice and returns nil. Otherwise it returns err.
 func stoppedOr(ctx context.Context, progress io.Writer, err error) error {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		_, _ = fmt.Fprintln(progress, "Stopped before the cluster was ready.")

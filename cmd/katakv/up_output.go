@@ -41,8 +41,9 @@ func newReadyLine(c *localcluster.Cluster) readyLine {
 	return line
 }
 
-// writeReady lists the nodes, and commands to try. ca is the file with the authority's certificate, and empty without
-// TLS. locked says that the cluster requires a password.
+// writeReady prints the nodes of a local cluster that has started, and example commands that fit its TLS and password
+// settings. ca is the file with the CA certificate, and empty without TLS. locked says that the cluster requires a
+// password.
 func writeReady(w io.Writer, c *localcluster.Cluster, took time.Duration, ca string, locked bool) error {
 	action := "created"
 	if c.Resumed {
@@ -70,7 +71,7 @@ func writeReady(w io.Writer, c *localcluster.Cluster, took time.Duration, ca str
 			config.EnvName(passwordVariable))
 	}
 	set := fmt.Sprintf(`%s -p %s SET user:101 '{"name":"Alice"}'`, redis, port(first.Plain))
-	width := len(set) // of the longest command with a comment behind it
+	width := len(set) // of the longest command with a comment after it
 	kill := ""
 	if len(c.Nodes) > 1 {
 		kill = fmt.Sprintf("  %-*s    # and watch the others take over\n", width, fmt.Sprintf("kill -9 %d", last.PID()))

@@ -11,8 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/base/tlsconfig"
 )
 
-// secure creates a certificate for the nodes, and returns the file with the certificate of its authority. The authority
-// is in the cluster's directory, and is created if there is none.
+// secure sets up TLS for 'katakv up --tls': it issues one certificate that all local nodes share, adds it to their
+// arguments, and returns the path of the CA certificate. The CA is kept in the cluster's directory and created only
+// once, so that clients can keep trusting it.
 func (f *upFlags) secure() (ca string, err error) {
 	path, err := filepath.Abs(filepath.Join(f.options.Dir, "tls"))
 	if err != nil {

@@ -42,6 +42,7 @@ func watch(ctx context.Context, w io.Writer, c *localcluster.Cluster, events <-c
 	}
 }
 
+// describe returns the line that 'katakv up' prints when the process of a node ends or is restarted.
 func describe(e localcluster.Event) string {
 	switch {
 	case e.Started:
@@ -55,8 +56,9 @@ func describe(e localcluster.Event) string {
 	}
 }
 
-// look describes the cluster in one line, as the first node that answers knows it. That may be a node that was started
-// again by hand.
+// look returns a one-line summary of the local cluster for 'katakv up': its state, first problem, leaders
+// per node and epoch, from the first node that answers. It also tries nodes whose process has ended,
+// since the user may have restarted them by hand.
 func look(ctx context.Context, c *localcluster.Cluster) string {
 	for _, n := range c.Nodes {
 		view, err := adminapi.FetchCluster(ctx, n.HTTP, watchTimeout)

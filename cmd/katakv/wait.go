@@ -23,9 +23,13 @@ const (
 	waitNotice = 3 * time.Second
 )
 
-// waitSettled waits until no move is under way or planned and awaited returns "", and then returns the state of the
-// cluster. awaited returns the reason to wait longer. waitSettled shows progress on a terminal, and writes it to asJSON
-// unless that is nil. If --timeout is given, it limits the whole wait.
+// waitSettled implements --wait: it polls the cluster until no replica move is running or planned and awaited returns
+// "", and returns that state. awaited returns the reason to wait longer. waitSettled shows progress on a terminal, and
+// writes it to asJSON unless that is nil.
+//
+// If --timeout is given, it limits the whole wait. Otherwise the wait is unlimited while the node answers, and failed
+// requests are tolerated for settleTimeout, since the node may be restarting. Paused moves and denied access end the
+// wait at once, because waiting cannot help.
 func waitSettled(cmd *cobra.Command,
 	node *httpFlags, asJSON io.Writer, awaited func(*adminapi.ClusterView) string,
 ) (*adminapi.ClusterView, error) {
@@ -58,6 +62,7 @@ func waitSettled(cmd *cobra.Command,
 			}
 		case refused || !limited && time.Since(answered) > settleTimeout:
 			return nil, err
+		// A timeout must not replace the last reason, which the final error reports.
 		case !errors.Is(err, context.DeadlineExceeded):
 			reason = err.Error()
 		}
@@ -69,5 +74,5 @@ func waitSettled(cmd *cobra.Command,
 	}
 }
 
-// awaitedShards returns which shards take no writes, or "" if all do.
+// awaitedShards returns which shards accept no writes, or "" if all do.
 func awaitedShards(view *adminapi.ClusterView) string { return view.Problem }
