@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/katakv/katakv/internal/base/slot"
@@ -189,12 +190,8 @@ func (c Commands) MGet(ctx context.Context, keys ...string) ([][]byte, error) {
 // MSet sets the values of several keys. Through plain ports, and without an expiry, that is atomic. Otherwise it is
 // atomic only per slot, and if some slots fail and others succeed, the error is [ErrUnknown].
 func (c Commands) MSet(ctx context.Context, values map[string][]byte) error {
-	var keys []string
-	for key := range values {
-		keys = append(keys, key)
-	}
 	// Map order is random, but a repeated call with the same request id must send the same command.
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(values))
 	if c.set.expiry != "" {
 		// MSET cannot set an expiry, so each slot gets a transaction of SET commands.
 		return c.runFragments(ctx, c.divideBySlot(keys, func(key []byte, keys [][]byte) *call {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,12 +36,7 @@ func ExactlyOnce(h History, final map[string]string) error {
 		}
 	}
 	var found Findings
-	keys := make([]string, 0, len(final))
-	for key := range final {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(final)) {
 		switch ops := writes[key]; {
 		case every(ops, func(op *Operation) bool { return op.Kind == IncrBy && op.Delta == 1 }) && len(ops) > 0:
 			checkCounter(&found, key, ops, final[key])

@@ -125,7 +125,7 @@ func (s *Service) execute(c *caller, request *search.Request, operations []comma
 		case b.Served.Node != t.Self, c.Gone(): // the first means that the leader has moved
 			replies[at] = gather.Unavailable()
 		default:
-			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Local: true, Origin: request}
+			task := gather.Task{Shard: b.Served.Shard, Latest: b.Reply.Int, Origin: request}
 			replies[at] = s.answer(&operations[at], task, c.Gone)
 		}
 	})

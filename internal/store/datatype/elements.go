@@ -41,6 +41,16 @@ func ElementsOf(m *collection.Map, names, values bool) []command.Reply {
 	return array
 }
 
+// HasElement implements HEXISTS and SISMEMBER.
+func HasElement(_ command.Tx, args [][]byte, m *collection.Map) command.Reply {
+	return command.FlagReply(m.Has(args[2]))
+}
+
+// CountElements implements HLEN and SCARD.
+func CountElements(_ command.Tx, _ [][]byte, m *collection.Map) command.Reply {
+	return command.IntReply(int64(m.Len()))
+}
+
 // DeleteElements implements HDEL and SREM: it deletes the elements that the arguments after the key name, and returns
 // how many existed. If any did, it emits the keyspace event with this class and name.
 func DeleteElements(

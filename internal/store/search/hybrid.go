@@ -89,7 +89,7 @@ func (h *hybrid) answer(d *decoder, view View) ([]byte, error) {
 		}
 		e.bytes(answer)
 	}
-	if len(e) > maxAnswerBytes && !view.Local {
+	if len(e) > maxAnswerBytes && view.Origin == nil {
 		return nil, errRemoteCandidates
 	}
 	return e, nil

@@ -156,7 +156,7 @@ func (s *search) answer(d *decoder, view View) ([]byte, error) {
 	})
 	to := sort.Search(len(hits), func(i int) bool { return i >= w.to || w.last != nil && order(&hits[i], w.last) > 0 })
 	capacity := max(w.shardBytes, (to-from)*w.documentBytes)
-	limitedByMessage := !view.Local && capacity > maxAnswerBytes
+	limitedByMessage := view.Origin == nil && capacity > maxAnswerBytes
 	if limitedByMessage {
 		capacity = maxAnswerBytes
 	}

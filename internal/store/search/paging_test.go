@@ -178,8 +178,8 @@ func TestOversizedPage(t *testing.T) {
 	if _, err := c.run("FT.AGGREGATE;i;*;LOAD;1;padding", 1); err == nil || !strings.Contains(err.Error(), "from one shard") {
 		t.Errorf("got %v", err)
 	}
-	c.views[0].Local = true
 	for line, want := range map[string]int{"FT.SEARCH;i;*": 21, "FT.AGGREGATE;i;*;LOAD;1;padding": 11} {
+		c.views[0].Origin = must(search.Parse(words(line), index, 1, always))
 		if reply, err := c.run(line, 1); len(reply.Array) != want {
 			t.Errorf("%s on a local shard: got %d elements and %v", line, len(reply.Array), err)
 		}

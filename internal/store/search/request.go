@@ -25,11 +25,10 @@ type View struct {
 	MergesPending func() bool
 	// Slots, if not nil, saves looking up the keys of other shards.
 	Slots *slot.Range
-	// Local means that the answer stays on this node, and so need not fit into a message.
-	Local bool
 	// Queries, if not nil, saves parsing a query again for each shard and round.
 	Queries *QueryCache
 	// Origin, if not nil, is the request that has made the message on this node. It saves parsing the query at all.
+	// The answer then stays on this node, and need not fit into a message.
 	Origin *Request
 }
 
@@ -173,7 +172,7 @@ func Answer(message []byte, ix *schema.Index, view View, goOn func() bool) (answ
 		}
 		return statistics.Append(nil), nil
 	}
-	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes && !view.Local {
+	if answer, err = r.task.answer(&d, view); len(answer) > katakv.MaxValueBytes && view.Origin == nil {
 		return nil, errLargeAnswer
 	}
 	return answer, err

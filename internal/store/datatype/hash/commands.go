@@ -147,13 +147,9 @@ func hashAll(tx command.Tx, key []byte, shape command.ReplyKind, fields, values 
 
 var _ = commands.Add(&command.Spec{
 	Name: "hlen", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: openHash.Then(hashLength),
+	Complexity: "O(1)", Exec: openHash.Then(datatype.CountElements),
 	Summary: "Returns how many fields a hash has",
 })
-
-func hashLength(_ command.Tx, _ [][]byte, h *collection.Map) command.Reply {
-	return command.IntReply(int64(h.Len()))
-}
 
 var _ = commands.Add(&command.Spec{
 	Name: "hstrlen", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "3.2.0",
@@ -168,13 +164,9 @@ func hashValueLength(_ command.Tx, args [][]byte, h *collection.Map) command.Rep
 
 var _ = commands.Add(&command.Spec{
 	Name: "hexists", Syntax: "key field", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "2.0.0",
-	Complexity: "O(1)", Exec: openHash.Then(hashHas),
+	Complexity: "O(1)", Exec: openHash.Then(datatype.HasElement),
 	Summary: "Returns whether a hash has a field",
 })
-
-func hashHas(_ command.Tx, args [][]byte, h *collection.Map) command.Reply {
-	return command.FlagReply(h.Has(args[2]))
-}
 
 var _ = commands.Add(&command.Spec{
 	Name: "hdel", Syntax: "key field [field ...]", Arity: -3, Flags: command.SpecWrite | command.SpecFast,

@@ -46,13 +46,9 @@ func setRemove(tx command.Tx, args [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "sismember", Syntax: "key member", Arity: 3, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: openSet.Then(setHas),
+	Complexity: "O(1)", Exec: openSet.Then(datatype.HasElement),
 	Summary: "Returns whether a set has a member",
 })
-
-func setHas(_ command.Tx, args [][]byte, s *collection.Map) command.Reply {
-	return command.FlagReply(s.Has(args[2]))
-}
 
 var _ = commands.Add(&command.Spec{
 	Name: "smismember", Syntax: "key member [member ...]", Arity: -3, Flags: command.SpecReadOnly | command.SpecFast,
@@ -80,13 +76,9 @@ func setMembers(_ command.Tx, _ [][]byte, s *collection.Map) command.Reply {
 
 var _ = commands.Add(&command.Spec{
 	Name: "scard", Syntax: "key", Arity: 2, Flags: command.SpecReadOnly | command.SpecFast, Since: "1.0.0",
-	Complexity: "O(1)", Exec: openSet.Then(setSize),
+	Complexity: "O(1)", Exec: openSet.Then(datatype.CountElements),
 	Summary: "Returns how many members a set has",
 })
-
-func setSize(_ command.Tx, _ [][]byte, s *collection.Map) command.Reply {
-	return command.IntReply(int64(s.Len()))
-}
 
 var _ = commands.Add(&command.Spec{
 	Name: "smove", Syntax: "source destination member", Arity: 4, FirstKey: 1, LastKey: 2, Step: 1,

@@ -17,8 +17,6 @@ type Task struct {
 	Shard katakv.ShardID
 	// Latest is the highest time that the shard's clock may have reached at the barrier.
 	Latest int64
-	// Local means that this is also the client's node.
-	Local bool
 	// Queries and Origin are those of [search.View].
 	Queries *search.QueryCache
 	Origin  *search.Request
@@ -47,7 +45,7 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 		o = outcome{kind: answered, a: int64(v.Slots.First), b: int64(v.Slots.Last)}
 		view := search.View{
 			Segments: v.Segments, Content: v.Content, MergesPending: v.Pending, Slots: &v.Slots,
-			Local: t.Local, Queries: t.Queries, Origin: t.Origin,
+			Queries: t.Queries, Origin: t.Origin,
 		}
 		s.Run(func() { o.answer, err = search.Answer(t.Message, ix, view, goOn) })
 		return err
