@@ -25,8 +25,9 @@ type Allowance struct {
 	EvictPercent int
 }
 
-// Allow returns the allowance of a shard whose replicas have these reserves, on nodes with shardsPerNode replicas each.
-// reserves must not be empty.
+// Allow returns how much a shard may write while the disks of its replicas are nearly full, so that deletions can
+// proceed without exhausting any disk. The smallest of the replicas' reserves is divided among the shardsPerNode
+// replicas that a node has. reserves must not be empty.
 func Allow(reserves []Reserve, shardsPerNode int) (a Allowance) {
 	var least int64
 	for i, r := range reserves {

@@ -39,7 +39,9 @@ type Usage struct {
 	Compacted bool
 }
 
-// Judge returns the status of a disk that had the status before.
+// Judge turns a measurement of the node's disk into the status that the node gossips: whether the disk is nearly full,
+// and if so, how much of the reserve is left. before is the previous status, for hysteresis: a disk becomes nearly full
+// below m.Low, and recovers only at [Marks.Resume].
 func (m Marks) Judge(before Status, u Usage) Status {
 	if free := u.FreeBytes - u.ExcessBytes; free >= m.Resume() || free >= m.Low && !before.NearlyFull {
 		return Status{}
@@ -50,7 +52,9 @@ func (m Marks) Judge(before Status, u Usage) Status {
 	}}
 }
 
-// evictPercent aims at twice the low-water mark, so that a cache does not fill the disk again at once.
+// evictPercent returns the share of the data to evict from a nearly full disk. It aims at free space of twice the
+// low-water mark, so that a cache does not fill the disk again at once. It is zero while compactions may still free
+// space.
 func (m Marks) evictPercent(u Usage) int {
 	if !u.Compacted || u.FreeBytes+u.DataBytes < m.Resume() { // other files fill the disk: eviction cannot help
 		return 0

@@ -22,8 +22,8 @@ type Blocking struct {
 	AfterLastID bool
 }
 
-// AppendTimeout appends the argument that makes the operation wait for so long, and at least for a millisecond, since
-// zero would mean without limit.
+// AppendTimeout appends a timeout as the argument of a blocking command, in that command's unit: milliseconds or
+// seconds. It is at least one millisecond, since zero would mean without limit.
 func (b *Blocking) AppendTimeout(dst []byte, timeout time.Duration) []byte {
 	ms := max(Milliseconds(timeout), 1)
 	if b.InMilliseconds {
@@ -32,7 +32,8 @@ func (b *Blocking) AppendTimeout(dst []byte, timeout time.Duration) []byte {
 	return strconv.AppendFloat(dst, float64(ms)/1000, 'f', -1, 64)
 }
 
-// ParseTimeout parses a number of seconds and rounds it up to a millisecond.
+// ParseTimeout parses the timeout of a blocking command such as BLPOP, in seconds, with Redis's errors. It rounds up to
+// a millisecond, so that a tiny timeout does not become zero, which means without limit.
 func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
 	seconds, ok := ParseLongDouble(text)
 	if !ok {
@@ -41,6 +42,7 @@ func ParseTimeout(text []byte) (time.Duration, *katakv.Error) {
 	if seconds.Sign() < 0 {
 		return 0, Invalidf("timeout is negative")
 	}
+	// This many seconds fit into a time.Duration.
 	const most = math.MaxInt64 / 1_000_000_000
 	if seconds.Cmp(big.NewFloat(most)) >= 0 {
 		return 0, Invalidf("timeout is out of range")

@@ -22,6 +22,7 @@ func ParseDouble(text []byte) (float64, bool) {
 	if err != nil || math.IsNaN(f) {
 		return 0, false
 	}
+	// Go rounds an underflow to zero without an error. Nonzero digits with a zero result reveal it.
 	mantissa, _, _ := strings.Cut(strings.ToLower(string(text)), "e")
 	tooSmall := f == 0 && strings.ContainsAny(mantissa, "123456789")
 	return f, !tooSmall
@@ -57,6 +58,7 @@ func FormatScore(score float64) []byte {
 		}
 		return strconv.AppendInt(nil, int64(score), 10)
 	}
+	// The shortest scientific form yields the digits and the exponent, by which Redis chooses the notation.
 	text := strconv.AppendFloat(nil, score, 'e', -1, 64)
 	at := bytes.IndexByte(text, 'e')
 	exponent, _ := strconv.Atoi(string(text[at+1:]))
@@ -69,5 +71,6 @@ func FormatScore(score float64) []byte {
 	if last >= 0 && size < digits+maxPlainZeros || last < 0 && (last > -maxPlainZeros || size < minPlainExponent) {
 		return strconv.AppendFloat(nil, score, 'f', -1, 64)
 	}
+	// The exponent is written again, because Go pads it to two digits and Redis does not.
 	return strconv.AppendInt(text[:at+2], int64(size), 10)
 }

@@ -12,6 +12,7 @@ import (
 // It also does what is unusual in Redis: a class without closing bracket extends to the end of the pattern, and ranges
 // compare bytes as signed numbers.
 func Matches(pattern, text []byte) bool {
+	// Of the non-empty patterns, only a single star matches the empty text.
 	if len(text) == 0 && len(pattern) > 0 {
 		return len(pattern) == 1 && pattern[0] == '*'
 	}
@@ -59,7 +60,9 @@ func matchOne(pattern []byte, c byte) (rest []byte, ok bool) {
 	return pattern[1:], pattern[0] == c
 }
 
-// matchClass does what matchOne does, for a class whose opening bracket was removed.
+// matchClass reports whether byte c is in a character class of a glob pattern, such as [a-z] or [^abc], and returns the
+// pattern after the class. p begins after the opening bracket. As in Redis, an unclosed class extends to the end of the
+// pattern, and a range may be reversed and compares signed bytes.
 func matchClass(p []byte, c byte) (rest []byte, ok bool) {
 	not := len(p) > 0 && p[0] == '^'
 	if not {
@@ -86,8 +89,10 @@ func matchClass(p []byte, c byte) (rest []byte, ok bool) {
 	return p, found != not
 }
 
-// MatchesAllWith reports whether the pattern matches every text with a prefix. It recognizes the patterns that end with
-// a wildcard star, which is neither escaped nor part of a class.
+// MatchesAllWith reports whether a glob pattern matches every text that begins with prefix, so that an ACL key pattern
+// can authorize a whole prefix. That holds if the pattern matches prefix itself and ends with a wildcard star, which
+// absorbs any suffix. The loop steps through the pattern's elements, because a last * that is escaped or part of a
+// class is no wildcard.
 func MatchesAllWith(pattern, prefix []byte) bool {
 	for rest := pattern; len(rest) > 0; {
 		if rest[0] != '*' {
@@ -99,8 +104,9 @@ func MatchesAllWith(pattern, prefix []byte) bool {
 	return false
 }
 
-// LiteralPrefix returns the prefix that all texts have that match the pattern. whole means that only the prefix itself
-// matches.
+// LiteralPrefix returns the unescaped text before the first wildcard of a glob pattern. All matches begin with it, so
+// KEYS and SCAN can limit the keys that they read. whole means that the pattern has no wildcard, and matches only the
+// prefix itself.
 func LiteralPrefix(pattern []byte) (prefix []byte, whole bool) {
 	for i := 0; i < len(pattern); i++ {
 		switch pattern[i] {

@@ -43,7 +43,8 @@ func ParseInt(text []byte) (int64, bool) {
 // Number returns a slot, shard or other number as an argument.
 func Number[N ~uint16 | ~uint64](n N) []byte { return strconv.AppendUint(nil, uint64(n), 10) }
 
-// CheckWithin returns an error unless arg is an integer from zero to limit.
+// CheckWithin returns an error unless arg is an integer from zero to limit. refusal is the message for an integer
+// outside that range, which differs between Redis's commands.
 func CheckWithin(arg []byte, limit int64, refusal string) *katakv.Error {
 	switch n, ok := ParseInt(arg); {
 	case !ok:
@@ -69,7 +70,9 @@ func CheckSlot(at int) func(args [][]byte) *katakv.Error {
 	return func(args [][]byte) *katakv.Error { return CheckWithin(args[at], katakv.SlotCount-1, "Invalid slot") }
 }
 
-// TakeNumber parses a number of elements from the start of args.
+// TakeNumber parses the count that precedes a list within the arguments of a transaction command, and returns the
+// arguments after it. ok is false unless the count is from zero to [katakv.MaxCommandArgs]. The caller must check that
+// so many arguments follow.
 func TakeNumber(args [][]byte) (n int, rest [][]byte, ok bool) {
 	if len(args) == 0 {
 		return 0, nil, false

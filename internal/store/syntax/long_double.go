@@ -42,7 +42,9 @@ func ParseLongDouble(text []byte) (x *big.Float, ok bool) {
 	return x, ok
 }
 
-// parseDigits parses a number without sign. The exponent after mark is to base 10, in a hexadecimal number to base 2.
+// parseDigits parses an unsigned decimal or hexadecimal number with the precision of C's long double, so that results
+// equal Redis's. It returns false for invalid syntax, and for a number outside the range of a long double. mark is the
+// letter that begins the exponent: e for a power of 10, or p for a power of 2 in a hexadecimal number.
 func parseDigits(text []byte, base int, mark byte) (*big.Float, bool) {
 	exponent := 0
 	if at := bytes.IndexAny(text, string([]byte{mark, mark - 'a' + 'A'})); at >= 0 {
@@ -54,6 +56,8 @@ func parseDigits(text []byte, base int, mark byte) (*big.Float, bool) {
 	}
 	whole, fraction, _ := bytes.Cut(text, []byte("."))
 	digits := string(whole) + string(fraction)
+	// All digits are read as one exact integer, and the exponent makes up for the point, so the result is rounded only
+	// once. SetString would accept a second sign.
 	m, ok := new(big.Int).SetString(digits, base)
 	if !ok || digits[0] == '-' || digits[0] == '+' {
 		return nil, false
@@ -67,6 +71,7 @@ func parseDigits(text []byte, base int, mark byte) (*big.Float, bool) {
 	} else {
 		exponent -= len(fraction)
 	}
+	// This check precedes the scaling, which would otherwise compute a huge power of ten.
 	if exponent < -maxTextExponent || exponent > maxTextExponent {
 		return nil, false
 	}
@@ -80,7 +85,8 @@ func parseDigits(text []byte, base int, mark byte) (*big.Float, bool) {
 	return x, minLongDoubleExponent <= e && e <= MaxLongDoubleExponent
 }
 
-// timesTen sets x to m * 10^exponent, rounded once.
+// timesTen sets x to m * 10^exponent. The power is an exact integer, so the result is rounded only once, as C's strtold
+// does. It may overwrite m.
 func timesTen(x *big.Float, m *big.Int, exponent int) {
 	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(exponent, -exponent))), nil)
 	if exponent >= 0 {
@@ -90,7 +96,8 @@ func timesTen(x *big.Float, m *big.Int, exponent int) {
 	x.Quo(new(big.Float).SetInt(m), new(big.Float).SetInt(power)) // both are exact
 }
 
-// parseExponent parses an exponent. Very large ones are reduced to a value that is still out of range.
+// parseExponent parses the signed decimal exponent of a floating-point number. It saturates at a value that is still
+// out of range, so that a long run of digits cannot overflow an int.
 func parseExponent(text []byte) (n int, ok bool) {
 	negative := len(text) > 0 && text[0] == '-'
 	if negative || len(text) > 0 && text[0] == '+' {
@@ -117,7 +124,8 @@ func AddLongDoubles(x, y *big.Float) (sum *big.Float, ok bool) {
 	return sum, sum.MantExp(nil) <= MaxLongDoubleExponent
 }
 
-// FormatLongDouble formats a number with as many decimal places as necessary, at most 17.
+// FormatLongDouble formats the result of INCRBYFLOAT as Redis does: without an exponent, with at most 17 decimal
+// places, and without trailing zeros or a negative zero.
 func FormatLongDouble(x *big.Float) []byte {
 	text := bytes.TrimSuffix(bytes.TrimRight(x.Append(nil, 'f', 17), "0"), []byte("."))
 	if string(text) == "-0" {

@@ -13,14 +13,14 @@ type XRead struct {
 	Group, Consumer []byte // nil for XREAD
 	NoAck           bool
 	Count           int64 // 0 means all
-	// Claims is set by CLAIM: entries that were pending for minIdle milliseconds come before new ones.
+	// Claims is set by CLAIM: entries that were pending for MinIdle milliseconds come before new ones.
 	Claims  bool
 	MinIdle int64
 	// BlockAt is the position of the milliseconds after BLOCK; 0 if the command does not wait. block is their number; 0
 	// means without limit.
 	BlockAt int
 	block   int64
-	// KeysAt is the position of the first key, and keys is how many there are. As many ids follow.
+	// KeysAt is the position of the first key, and Keys is how many there are. As many ids follow.
 	KeysAt, Keys int
 }
 
@@ -30,7 +30,8 @@ var (
 	errMissingGroup    = Invalidf("Missing GROUP option for XREADGROUP")
 )
 
-// ParseXRead parses XREAD or XREADGROUP.
+// ParseXRead parses the options of XREAD or XREADGROUP, with Redis's errors, and locates the keys. Parsing ends at
+// STREAMS: the first half of the remaining arguments are keys, and the second half are their ids.
 func ParseXRead(args [][]byte) (o XRead, err *katakv.Error) {
 	inGroup := !EqualFold(args[0], "xread")
 	for at := 1; at < len(args) && o.KeysAt == 0 && err == nil; at++ {
@@ -90,6 +91,8 @@ func parseMilliseconds(arg []byte) (int64, *katakv.Error) {
 	return n, nil
 }
 
+// parseClaim parses the value of XREADGROUP's option CLAIM: the milliseconds for which a pending entry must have been
+// idle to be claimed. inGroup is false for XREAD, which rejects the option.
 func (o *XRead) parseClaim(minIdle []byte, inGroup bool) *katakv.Error {
 	switch o.MinIdle, o.Claims = ParseInt(minIdle); {
 	case !inGroup:
@@ -110,14 +113,15 @@ func errUnbalanced(inGroup bool) *katakv.Error {
 	return Invalidf("Unbalanced '%s' list of streams: for each stream key %s must be specified.", name, ids)
 }
 
-// IDs returns the arguments behind the keys.
+// IDs returns the stream ids, which follow the keys in args.
 func (o *XRead) IDs(args [][]byte) [][]byte { return args[o.KeysAt+o.Keys:] }
 
 // IsLastID reports whether an id is $, which stands for the last id of the stream when the command begins.
 func IsLastID(id []byte) bool { return string(id) == "$" }
 
-// Blocking returns how the command waits, or false if it does not. XREADGROUP does not if it asks for pending entries:
-// then it always has an answer.
+// Blocking returns the timeout and other blocking parameters of an XREAD or XREADGROUP, or false if the command never
+// blocks. It does not block without BLOCK. Nor does an XREADGROUP with any id other than ">": that reads the consumer's
+// pending entries, and always has an answer.
 func (o *XRead) Blocking(args [][]byte) (Blocking, bool) {
 	asksPending := func(id []byte) bool { return string(id) != ">" }
 	if o.BlockAt == 0 || o.Group != nil && slices.ContainsFunc(o.IDs(args), asksPending) {

@@ -32,14 +32,18 @@ type Scheduler interface {
 	GoOn() bool
 }
 
-// Answer returns the reply to a task. ix is the definition that the task names, or nil if the cluster has none.
+// Answer runs one search on a shard's leader: it brings the shard's index up to date, searches it, and returns an
+// encoded [outcome] for the client's node. If the shard cannot answer yet, the outcome says why, so that the client's
+// node can retry. ix is the definition that the task names, or nil if the cluster has none.
 func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) command.Reply {
 	if ix == nil {
 		return outcome{kind: undefined}.reply()
 	}
 	var o outcome
 	err := indexes.Read(t.Shard, ix, s.GoOn, func(v *indexer.View, goOn func() bool) (err error) {
-		// A document expires only by a time in the log, or else the next leader could return it again.
+		// A document may have expired by the leader's clock but not yet by the time in the log. Omitting it would be
+		// unsafe, because the next leader could return it again. So the client's node must first make the shard log its
+		// time, and then repeat the search with Clocked set.
 		if v.NextExpiry != 0 && v.NextExpiry <= t.Latest && !t.Clocked {
 			o = outcome{kind: clockBehind, a: v.NextExpiry, b: t.Latest}
 			return nil
@@ -63,7 +67,8 @@ func Answer(t *Task, ix *schema.Index, indexes *indexer.Indexer, s Scheduler) co
 	}
 	switch refusal, ok := errors.AsType[*katakv.Error](err); {
 	case !s.GoOn():
-		return Unavailable() // the client's node knows whether time is left, as it is when this node stops
+		// The task has timed out, or this node is stopping. Only the client's node knows whether time is left to retry.
+		return Unavailable()
 	case ok && refusal.Code == katakv.CodeTryAgain:
 		return outcome{kind: unavailable, answer: []byte(refusal.Message)}.reply()
 	case ok:

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// shardsAtOnce is how many shards one step asks.
+	// shardsAtOnce is the most shards to which one call of Next sends reads.
 	shardsAtOnce = 64
 	// maxRoundBytes bounds the answers of one round, which the client's node holds in memory.
 	maxRoundBytes = 2 * search.MaxReplyBytes
@@ -50,7 +50,9 @@ func (b *Building) Unwrap() error {
 		"the index is still being built (%d%% done): retry once FT.INFO shows indexing 0", int(b.Progress*100))
 }
 
-// Gather is one request under way. Set the exported fields, then alternate Next and Receive.
+// Gather is the state of one scatter-gather search on the client's node. Set the exported fields, then alternate Next
+// and Receive. A round sends one message of the request to all shards. A step is one pair of Next and Receive; a round
+// takes several steps if reads must be retried, or if there are many shards.
 type Gather struct {
 	Index   *schema.Index
 	Request Request
@@ -63,13 +65,14 @@ type Gather struct {
 	bytes                int // of the answers in done
 	retries              int
 	building             bool   // a shard of the last step is building the index
-	obstacle             []byte // why one of them was unavailable
+	obstacle             []byte // why a shard of the last step was unavailable
 }
 
 // fragment is one shard's share of a request: a range of slots. It is sent to the shard that owns the first of them.
 type fragment struct {
 	slot.Range
-	// behind, if not nil, has the times that the shard must log before it is asked again. Then clocked is set.
+	// behind, if not nil, has the times that the shard must log, through a barrier, before the search is sent again.
+	// clocked is set once that barrier has succeeded.
 	behind  []int64
 	clocked bool
 	unbuilt float64 // the share of the index that the shard has yet to build
@@ -78,7 +81,8 @@ type fragment struct {
 
 func isBehind(p fragment) bool { return p.behind != nil }
 
-// Ranges divides the slots of a database by shard.
+// Ranges returns the slots of a database, as one range for each shard that a search must query. Only database 0 is
+// sharded; every other database lies in a single slot.
 func Ranges(m *placement.Map, database uint8) (ranges []slot.Range) {
 	if database != 0 {
 		return []slot.Range{slotsOf(database)}
@@ -99,8 +103,10 @@ func slotsOf(database uint8) slot.Range {
 	return slot.All
 }
 
-// Next returns the strong reads to execute together, or none if the request is complete. elapsed is the time since the
-// request began. m may be outdated. The reads are either all searches or all barriers.
+// Next returns the next batch of strong reads, one for each slot range that has no answer yet, or none if the request
+// is complete. It fails once the request has timed out. elapsed is the time since the request began. m may be outdated.
+// The reads are either all searches or all barriers. A barrier makes a shard log its current time, so that expired
+// documents stay expired after a failover.
 func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operation, error) {
 	if len(g.missing) == 0 && !g.beginRound(m) {
 		return nil, nil
@@ -113,9 +119,11 @@ func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operat
 	case elapsed >= g.Timeout:
 		return nil, search.ErrTimeout
 	}
+	// Barriers go first, in a batch of their own, because a search cannot be batched with other commands.
 	barriers := slices.ContainsFunc(g.missing, isBehind)
 	operations := make([]command.Operation, 0, min(len(g.missing), shardsAtOnce))
 	g.asked = slices.Grow(g.asked[:0], cap(operations))
+	// Each fragment that gets a read moves from missing to asked, in the order in which Receive gets the replies.
 	g.missing = slices.DeleteFunc(g.missing, func(p fragment) bool {
 		switch {
 		case len(operations) == shardsAtOnce || isBehind(p) != barriers:
@@ -133,6 +141,8 @@ func (g *Gather) Next(m *placement.Map, elapsed time.Duration) ([]command.Operat
 	return operations, nil
 }
 
+// beginRound fetches the request's next message, and marks the slots of every shard as unanswered. It returns false if
+// the request has no further round.
 func (g *Gather) beginRound(m *placement.Map) (more bool) {
 	if g.message, more = g.Request.Next(); !more {
 		return false
@@ -145,17 +155,20 @@ func (g *Gather) beginRound(m *placement.Map) (more bool) {
 	return true
 }
 
+// progress returns the error for a search that has waited too long for an index build. The progress is the average over
+// the shards, weighted by their numbers of slots. Shards that have answered count as fully built.
 func (g *Gather) progress() *Building {
 	unbuilt := 0.0
 	for _, p := range g.missing {
 		unbuilt += p.unbuilt * float64(p.Len())
 	}
-	const most = 0.99 // clients take 1 for the end
+	const most = 0.99 // clients treat 1 as a finished build
 	return &Building{min(1-unbuilt/float64(slotsOf(uint8(g.Index.Database)).Len()), most)}
 }
 
-// Receive takes the replies to the reads of Next, and returns how long to wait before the next call of that. An error
-// ends the request. It is a [katakv.Error], such as [definitions.ErrChanged], or one of the request.
+// Receive processes the replies to the reads that Next returned, and returns the backoff before the next call of Next.
+// Once every slot has an answer, it passes the answers to the request. An error ends the request. It is a
+// [katakv.Error], such as [definitions.ErrChanged], or an error of [Request.Receive].
 func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err error) {
 	g.building, g.obstacle = false, nil
 	for i, p := range g.asked {
@@ -163,6 +176,7 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 		if err != nil {
 			return 0, err
 		}
+		// The backoff grows once per step, however many shards need a retry.
 		if wait && pause == 0 {
 			pause = pauses.Delay(g.retries)
 			g.retries++
@@ -174,10 +188,12 @@ func (g *Gather) Receive(replies []command.Reply) (pause time.Duration, err erro
 	return 0, g.endRound()
 }
 
-// take handles the reply for a fragment, and reports whether its shard needs time.
+// take handles one shard's reply for a slot range. It stores a usable answer in g.done, and returns the slots that
+// still lack one to g.missing, to be sent again. It reports whether that retry needs a backoff.
 func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
+	// This is the reply to a barrier, so the search itself is sent next.
 	if isBehind(p) {
-		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // that one means a split
+		if reply.Err != nil && reply.Err.Code != katakv.CodeNotLeader { // CodeNotLeader means a split
 			return false, reply.Err
 		}
 		g.missing = append(g.missing, fragment{Range: p.Range, clocked: reply.Err == nil})
@@ -196,12 +212,13 @@ func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
 		g.obstacle = o.answer
 	case o.kind == building:
 		p.unbuilt, g.building = 1-float64(o.a)/progressUnits, true
-	// An answer for further slots is useless, because another shard answers for those too. It comes from a shard
-	// that has yet to apply a split.
+	// An answer that extends beyond the requested slots is discarded, because another shard answers for those too. It
+	// comes from a shard that has yet to apply a split.
 	case o.kind == answered && covered.Valid() && covered.First == p.First && covered.Last <= p.Last:
 		if g.bytes += len(o.answer); g.bytes > maxRoundBytes {
 			return false, errLargeRound
 		}
+		// If the shard has split since the cluster map was read, its answer covers only the first of the slots.
 		if g.done = append(g.done, fragment{Range: covered, answer: o.answer}); covered.Last < p.Last {
 			g.missing = append(g.missing, fragment{Range: slot.Range{First: covered.Last + 1, Last: p.Last}})
 		}
@@ -211,6 +228,8 @@ func (g *Gather) take(p fragment, reply *command.Reply) (wait bool, err error) {
 	return !isBehind(p), nil
 }
 
+// endRound passes the answers of a complete round to the request. They are sorted by slot, so that the result does not
+// depend on which shards needed retries.
 func (g *Gather) endRound() error {
 	slices.SortFunc(g.done, func(a, b fragment) int { return int(a.First) - int(b.First) })
 	answers := make([][]byte, len(g.done))

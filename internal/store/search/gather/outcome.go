@@ -34,6 +34,7 @@ func (o outcome) reply() command.Reply {
 	}}
 }
 
+// outcomeOf decodes a shard's reply to a search, as [outcome.reply] has encoded it.
 func outcomeOf(r *command.Reply) (outcome, error) {
 	if r.Err != nil {
 		return outcome{}, r.Err

@@ -45,9 +45,9 @@ func (h *Heap[K, V]) Pop() Item[K, V] {
 // ReplaceLeast removes the least item and adds another one.
 func (h Heap[K, V]) ReplaceLeast(item Item[K, V], ranking Ranking[V]) { h.sink(0, item, ranking) }
 
-// Keep adds an item to a heap that keeps the greatest ones, up to a positive limit. At the limit it replaces the least
-// item, so the caller must first compare the two. Below the limit the items are not in heap order yet, which saves all
-// comparisons if the limit is never reached.
+// Keep adds an item to a top-k heap, which retains the limit greatest items. limit must be positive. A full heap
+// replaces its least item unconditionally, so the caller must first check that the new item is greater. Below the limit
+// the items are not in heap order yet, which saves all comparisons if the limit is never reached.
 func (h *Heap[K, V]) Keep(item Item[K, V], limit int, ranking Ranking[V]) {
 	if len(*h) == limit {
 		h.sink(0, item, ranking)
@@ -56,7 +56,8 @@ func (h *Heap[K, V]) Keep(item Item[K, V], limit int, ranking Ranking[V]) {
 	}
 }
 
-// sink stores an item at position i or below. Keys have their own loop: a call in it would slow it down even if it
+// sink is the sift-down operation: it stores item at position i or below, and moves lesser children up to restore the
+// heap order. The loop is duplicated for speed: a call of ranking in the loop for keys would slow it down even if it
 // were never made.
 func (h Heap[K, V]) sink(i int, item Item[K, V], ranking Ranking[V]) {
 	if ranking == nil {

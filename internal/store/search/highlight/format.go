@@ -17,8 +17,8 @@ type Format struct {
 // Tags surround each matching word.
 type Tags struct{ Open, Close string }
 
-// Summary replaces a text by some fragments with matches. Each has about so many other words, and ends with the
-// separator.
+// Summary replaces a text by at most Fragments excerpts that contain matches. Each has about Words words besides its
+// matches, and ends with Separator.
 type Summary struct {
 	Fragments, Words int
 	Separator        string
@@ -36,19 +36,22 @@ const maxDistance = 8
 var errTooLarge = katakv.Errorf(katakv.CodeTooLarge,
 	"HIGHLIGHT and SUMMARIZE yield more than %d MiB for one field: use shorter tags", katakv.MaxValueBytes>>20)
 
-// fragment is a range of words.
+// fragment is an excerpt for SUMMARIZE: the words of a text from first to last, inclusive.
 type fragment struct {
 	first, last int
 	matches     int
 	distinct    int // matching words, ignoring case
 }
 
+// write renders a field's value for HIGHLIGHT and SUMMARIZE, given the offsets of its words and which of them match.
+// Without a summary, it returns the whole text with tags around the matches. With one, it returns the best excerpts,
+// each followed by the separator.
 func (f Format) write(value []byte, words []word) ([]byte, error) {
 	if f.Summary == nil {
 		return f.appendTagged(nil, value, 0, len(value), words)
 	}
 	fragments := findFragments(value, words)
-	if len(fragments) == 0 { // the beginning stands for the text
+	if len(fragments) == 0 { // without a match, the summary is the beginning of the text
 		if count := f.Summary.Fragments * f.Summary.Words; count < len(words) {
 			value = value[:words[count].start]
 		}
@@ -66,7 +69,8 @@ func (f Format) write(value []byte, words []word) ([]byte, error) {
 	return out, nil
 }
 
-// appendTagged appends a part of a text, which contains the words.
+// appendTagged appends value[from:to] to dst, with HIGHLIGHT's tags, if any, around each matching word. words are the
+// words in that range. The size is checked after each match, because long tags can multiply it.
 func (f Format) appendTagged(dst, value []byte, from, to int, words []word) ([]byte, error) {
 	for _, w := range words {
 		if !w.matches || f.Tags == nil {
@@ -81,7 +85,8 @@ func (f Format) appendTagged(dst, value []byte, from, to int, words []word) ([]b
 	return append(dst, value[from:to]...), nil
 }
 
-// findFragments groups the matches that are near each other.
+// findFragments groups matching words that are at most maxDistance apart into candidate excerpts for SUMMARIZE. It
+// counts the distinct matching words of each, by which the excerpts are ranked.
 func findFragments(value []byte, words []word) (all []fragment) {
 	lastSeen := make(map[string]int) // the number of fragments when a word last occurred
 	for i, w := range words {
@@ -92,6 +97,7 @@ func findFragments(value []byte, words []word) (all []fragment) {
 			all = append(all, fragment{first: i})
 		}
 		f, lower := &all[len(all)-1], string(bytes.ToLower(value[w.start:w.end]))
+		// A word is new to this fragment if it was last seen in an earlier one, so the map never needs clearing.
 		if f.last, f.matches = i, f.matches+1; lastSeen[lower] < len(all) {
 			f.distinct, lastSeen[lower] = f.distinct+1, len(all)
 		}
@@ -99,8 +105,9 @@ func findFragments(value []byte, words []word) (all []fragment) {
 	return all
 }
 
-// choose returns the fragments with the most distinct matches, in their order and with their context. They do not
-// overlap.
+// choose selects the excerpts of a summary: the fragments with the most distinct matches, in text order. It widens each
+// on both sides to about s.Words non-matching words, but never so far that two overlap. words is the number of words in
+// the text.
 func (s *Summary) choose(fragments []fragment, words int) []fragment {
 	slices.SortStableFunc(fragments, func(a, b fragment) int { return cmp.Compare(b.distinct, a.distinct) })
 	fragments = fragments[:min(len(fragments), s.Fragments)]

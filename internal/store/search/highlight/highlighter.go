@@ -46,7 +46,8 @@ func New(ix *schema.Index, root query.Node, goOn func() bool) *Highlighter {
 	return h
 }
 
-// add collects the text clauses that are not negated.
+// add walks a query tree, and collects the terms, globs and fuzzy terms whose matches are to be highlighted. It skips
+// negated clauses, and conditions such as exact tags and ranges that match no words.
 func (h *Highlighter) add(nodes ...query.Node) {
 	for _, node := range nodes {
 		switch n := node.(type) {
@@ -70,7 +71,9 @@ func (h *Highlighter) add(nodes ...query.Node) {
 	}
 }
 
-// Format returns the value of a TEXT field in a format. language is that of the document.
+// Format applies HIGHLIGHT and SUMMARIZE to the value of a TEXT field. The index stores no byte offsets, so Format
+// splits the value into words again and tests each against the query. language is that of the document, and selects the
+// stemmer. It returns [ErrStopped] if the search is canceled.
 func (h *Highlighter) Format(field int, language text.Language, value []byte, f Format) ([]byte, error) {
 	h.tokenizer.Language = language
 	var words []word
@@ -89,7 +92,9 @@ func (h *Highlighter) Format(field int, language text.Language, value []byte, f 
 	return f.write(value, words)
 }
 
-// matches reports whether a clause matches one of the terms under which a normalized word is indexed.
+// matches reports whether the query matches a lower-case word of a field, so that the word should be highlighted. It
+// derives the same terms as indexing does: the word itself, its stem and its phonetic code. It adds its comparisons to
+// h.work, which determines when cancellation is checked.
 func (h *Highlighter) matches(field int, word []byte) bool {
 	f := &h.index.Fields[field]
 	h.tokens = h.tokenizer.AppendWord(h.tokens[:0], word, !f.NoStem, f.Phonetic != "")
@@ -104,6 +109,7 @@ func (h *Highlighter) matches(field int, word []byte) bool {
 		return false
 	}
 	h.work += len(h.patterns)
+	// As in a search, globs and fuzzy terms apply only to the word itself, which is the first token.
 	term := []byte(h.tokens[0].Term)
 	return slices.ContainsFunc(h.patterns, func(p pattern) bool { return inField(p.fields) && p.matches(term) })
 }

@@ -15,7 +15,9 @@ const backlogSteps = 2
 // Filter implements [dirtykeys.Observer].
 func (x *Indexer) Filter() *dirtykeys.Filter { return x.filter.Load() }
 
-// Recorded implements [dirtykeys.Observer].
+// Recorded implements [dirtykeys.Observer]: a core calls it after each engine commit of a replica. It marks the search
+// indexes that the commit affects as stale, and adds the estimated indexing work to their backlog, which drives write
+// backpressure. It returns the Raft index up to which the replica's dirty-key log may be trimmed.
 func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -33,6 +35,7 @@ func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(report.Keys)) {
 		if p := r.partitions[id]; p != nil {
+			// A small write can change a large document, so the measured cost of recent keys is a lower bound.
 			perKey := max(keyWork+report.Bytes/report.Records, int(p.workPerKey.Load()))
 			x.markDirtyLocked(p, applied, report.Keys[id]*perKey)
 		}
@@ -44,14 +47,14 @@ func (x *Indexer) Recorded(report *dirtykeys.Report) (obsolete katakv.Index) {
 	return r.durable
 }
 
-// markDirtyLocked records that the commit at an index has changed keys of a partition, and schedules an update. work is
-// the estimated cost of indexing them.
+// markDirtyLocked records that the commit at a Raft index has changed keys of a partition (one search index in one
+// replica), and schedules a background update. work is the estimated cost of indexing those keys.
 func (x *Indexer) markDirtyLocked(p *partition, at katakv.Index, work int) {
 	if at <= p.state.position.Index { // a query has read it already, or the log is being replayed
 		return
 	}
-	// The partition was clean up to the previous commit. That mark stays while it is stale: it must never pass a commit
-	// whose dirty keys are unread.
+	// If the partition was up to date, no commit before this one concerned it. cleanThrough then stays fixed while the
+	// partition is stale: it must never pass a commit whose dirty keys are unread.
 	if p.changedAt = x.cfg.Now(); !p.staleLocked() {
 		p.cleanThrough, p.updateAt = p.replica.reported, p.changedAt+updateDelay
 	}
@@ -61,6 +64,7 @@ func (x *Indexer) markDirtyLocked(p *partition, at katakv.Index, work int) {
 	if p.lanes[Update].failures == 0 && !p.state.awaitsTransfer() {
 		x.addBacklogLocked(p, work)
 	}
+	// An update that is already queued may be waiting for updateAt, so the workers are woken if it has become urgent.
 	if !p.lanes[Update].queued || !wasUrgent && x.urgentLocked(p) {
 		x.enqueueLocked(p, Update)
 	}
@@ -69,8 +73,9 @@ func (x *Indexer) markDirtyLocked(p *partition, at katakv.Index, work int) {
 // staleLocked reports whether the partition needs an update.
 func (p *partition) staleLocked() bool { return !p.tracked || p.lastDirty > p.state.position.Index }
 
-// currentLocked returns the state, advanced over the commits that did not concern it. So writes cost nothing for the
-// indexes that they do not touch, and those indexes do not keep the dirty-key log from being trimmed.
+// currentLocked returns a copy of the state of one search index in one replica, with its position in the dirty-key log
+// advanced past the commits that changed none of its keys. So writes cost nothing for the indexes that they do not
+// touch, and those indexes do not keep the dirty-key log from being trimmed.
 func (p *partition) currentLocked() state {
 	if !p.staleLocked() {
 		p.cleanThrough = p.replica.reported
@@ -89,7 +94,9 @@ func (x *Indexer) urgentLocked(p *partition) bool {
 
 func (x *Indexer) overLimit(r *replica) bool { return r.backlog >= backlogSteps*x.stepWork }
 
-// addBacklogLocked changes the backlog, and reports whether that has ended the backpressure.
+// addBacklogLocked adds work, which may be negative, to the estimated unindexed work of a partition and of its replica.
+// It maintains the count of replicas over the limit, which [Indexer.Backlogged] reads without the lock. It reports
+// whether the replica has fallen below the limit, so that delayed writes can resume.
 func (x *Indexer) addBacklogLocked(p *partition, work int) (resumed bool) {
 	work = max(work, -p.backlog)
 	before := x.overLimit(p.replica)
@@ -105,7 +112,8 @@ func (x *Indexer) addBacklogLocked(p *partition, work int) (resumed bool) {
 	return false
 }
 
-// Backlogged reports whether a shard's leader should delay new writes. It should not while indexing fails, because that
+// Backlogged reports whether a shard has so many unindexed changes that its leader should delay new writes. That bounds
+// the indexing that a search must do before it starts. There is no backpressure while checkpoints fail, because it
 // would also block the deletions that free a full disk.
 func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 	if x.backlogged.Load() == 0 {
@@ -117,19 +125,24 @@ func (x *Indexer) Backlogged(shard katakv.ShardID) bool {
 	return r != nil && x.overLimit(r) && !x.disk.failed
 }
 
-// advanced publishes the result of an update's step, which has done some of the backlog.
+// advanced publishes the state s that one indexing step has produced, and schedules a checkpoint for it. It subtracts
+// the finished work, done, from the partition's backlog, and resumes the shard's writes if that ends the backpressure.
+// complete means that s has caught up with the update's engine snapshot.
 func (x *Indexer) advanced(p *partition, s *state, done int, complete bool) {
 	x.mu.Lock()
 	if p.staleLocked() || sizeOf(s.segments) != sizeOf(p.state.segments) {
 		x.checkpointWithinLocked(checkpointDelay)
 	}
+	// A backfill step counts as a change, so that merges do not treat the partition as idle.
 	if p.state.building() {
 		p.changedAt = x.cfg.Now()
 	}
 	if complete {
 		p.tracked, p.updateAt, p.lanes[Update].failures = true, x.cfg.Now()+updateDelay, 0
 	}
-	// The snapshot may include commits that were reported after it was taken. Writes must not wait for a transfer.
+	// The whole backlog is cleared in two cases. The partition is up to date: done may be too low, because the snapshot
+	// can include commits that were reported after it was taken. Or it awaits a copy from another replica, for which
+	// writes must not wait.
 	if x.publishLocked(p, s); !p.staleLocked() || s.awaitsTransfer() {
 		done = p.backlog
 	}

@@ -81,7 +81,8 @@ func addPins(segments []segmentRef, n int) {
 	}
 }
 
-// createFile returns a new, pinned file.
+// createFile writes a new segment file through write, maps it and registers it. The file is returned pinned, because no
+// state refers to it yet and a checkpoint would otherwise delete it. The caller must unpin it.
 func (x *Indexer) createFile(write func(io.Writer) error) (_ *file, err error) {
 	x.mu.Lock()
 	x.disk.lastFile++
@@ -103,11 +104,14 @@ func (x *Indexer) checkpointWithinLocked(delay time.Duration) {
 	}
 }
 
+// nextCheckpointLocked returns the job that writes the search indexes to disk if it is due, or else the time at which
+// to check again. Only one checkpoint runs at a time.
 func (x *Indexer) nextCheckpointLocked(now time.Duration) (Job, time.Duration) {
 	d := &x.disk
 	switch at := max(d.dueAt, d.earliest); {
 	case d.running:
 		return nil, Never
+	// A checkpoint starts early once segments in memory fill half of their limit, unless the last one has failed.
 	case now < at && (x.heapBytes < x.heapLimit/2 || d.failed):
 		return nil, at
 	}
@@ -115,7 +119,8 @@ func (x *Indexer) nextCheckpointLocked(now time.Duration) (Job, time.Duration) {
 	return func(func() bool) { x.checkpoint() }, now
 }
 
-// Flush writes a last checkpoint if one is due. All jobs must have ended.
+// Flush writes a last checkpoint at shutdown if one is scheduled, so that the next start need not index the same
+// changes again. All jobs must have ended.
 func (x *Indexer) Flush() {
 	x.mu.Lock()
 	due := x.disk.dueAt != Never
@@ -131,7 +136,9 @@ type saved struct {
 	state state
 }
 
-// checkpoint writes at most one segment file and the manifest, however many partitions have changed.
+// checkpoint makes the current state of all search indexes on the node durable, and deletes files that are no longer
+// used. It writes at most one segment file and the manifest, however many partitions have changed, so the number of
+// syncs stays constant.
 func (x *Indexer) checkpoint() {
 	var all []saved
 	var pinned []segmentRef
@@ -169,7 +176,9 @@ func (x *Indexer) checkpoint() {
 	succeeded = err == nil
 }
 
-// pack moves segments to a new file: those in memory, and those in files that are mostly unused.
+// pack writes the one segment file of a checkpoint. It contains the segments that are only in memory, and those in
+// files that are more than half unused, so that those files can be deleted. pack then points both the checkpoint's
+// states (all) and the live partitions at the new copies. segments lists all segments of those states.
 func (x *Indexer) pack(all []saved, segments []segmentRef) error {
 	used := make(map[*file]int)
 	for _, c := range segments {
@@ -186,6 +195,7 @@ func (x *Indexer) pack(all []saved, segments []segmentRef) error {
 				if !moves(c) {
 					continue
 				}
+				// The padding rounds the size up to a multiple of alignment.
 				padding := -c.bytes & (alignment - 1)
 				s.state.segments[i].offset, offset = offset, offset+c.bytes+padding
 				if err := x.guard(s.partition, func() error { return c.copyTo(w, padding) }); err != nil {
@@ -217,7 +227,9 @@ func (c *segmentRef) copyTo(w io.Writer, padding int) error {
 	return err
 }
 
-// adopt makes a partition use the new copy of a segment, if it still has the segment.
+// adopt opens the copy of a segment that a checkpoint has written to a new file, and switches the partition's live
+// state to it. That releases the old copy in memory or in a sparse file. The state stays unchanged if it no longer has
+// the segment, for example after a merge.
 func (x *Indexer) adopt(p *partition, moved *segmentRef) error {
 	if err := moved.open(p.index, x.cfg.Files); err != nil {
 		return err
@@ -233,9 +245,9 @@ func (x *Indexer) adopt(p *partition, moved *segmentRef) error {
 	return nil
 }
 
-// endCheckpoint allows the dirty keys that the new manifest covers to be trimmed, and returns the files to delete.
-// After a failure those include files of the old manifest: dropping an index must free a full disk, and a missing file
-// only causes a rebuild.
+// endCheckpoint finishes a checkpoint of the states in all: it allows the dirty keys that the new manifest covers to be
+// trimmed, schedules the next checkpoint, and returns the segment files to delete. After a failure those include files
+// of the old manifest: dropping an index must free a full disk, and a missing file only causes a rebuild.
 func (x *Indexer) endCheckpoint(all []saved, succeeded bool) (unused []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -148,13 +148,16 @@ func Open(cfg Config) (*Indexer, error) {
 	return x, nil
 }
 
-// Define sets which indexes exist. Until its first call they are those in the manifest.
+// Define sets which search indexes exist, from the cluster's catalog. In every replica on this node, it drops the
+// partitions of removed indexes and creates empty ones for new indexes, which a backfill then fills. It also replaces
+// the filter that selects the keys to record as dirty. Until its first call, the indexes are those in the manifest.
 func (x *Indexer) Define(all []*schema.Index) {
 	x.mu.Lock()
 	old := x.definitions
 	x.mu.Unlock()
 	next := make([]*definition, len(all))
 	for i, ix := range all {
+		// An ID never changes its definition. Reusing the old object lets pointer equality detect an unchanged list.
 		if next[i] = find(old, ix.ID); next[i] == nil {
 			next[i] = newDefinition(ix)
 		}
@@ -204,7 +207,9 @@ func (x *Indexer) ReplicasChanged() {
 	x.cfg.Wake(Update)
 }
 
-// listReplicas creates and drops partitions to match the replicas in the engine, if those have changed.
+// listReplicas reconciles the indexer with the replicas in the engine, if [Indexer.ReplicasChanged] was called since
+// the last time. It drops the partitions (one per index and replica) of replicas that are gone, and creates those of
+// new replicas. A shard that a split has created inherits its parent's segments.
 func (x *Indexer) listReplicas() error {
 	if x.listed.Load() == x.changes.Load() {
 		return nil
@@ -263,8 +268,10 @@ func (r *replica) belongsTo(m inventory.ShardMeta) bool {
 	return !m.Empty() && m.Slots.Contains(r.first)
 }
 
-// inherit returns the first state for a new replica. A state with more slots than the replica is that of an ancestor
-// before the split. Whether the replica's dirty-key log continues from there is checked when it is read.
+// inherit returns the initial state of index d for the new replica m. If a split has created m, that is the state of
+// its parent, so that nothing needs to be indexed again. Otherwise it is an empty state that must be rebuilt. A parent
+// is recognized by a state whose slots strictly contain those of m. Whether the replica's dirty-key log continues from
+// that state is checked when the log is read.
 func inherit(others []*replica, d *definition, m *inventory.ShardMeta) state {
 	best := state{rebuild: true}
 	// Segments are immutable, so parent and child can share them; each deletes the other's documents in
@@ -298,7 +305,9 @@ func (x *Indexer) dropLocked(p *partition) {
 	x.checkpointWithinLocked(0)
 }
 
-// publishLocked replaces the state of a partition, and schedules the work that follows.
+// publishLocked makes s the current state of a partition (one search index in one replica), without segments whose
+// entries are all deleted. It updates the count of rebuilding partitions and the heap use, and schedules the background
+// jobs that the new state may need: a transfer or an update, a checkpoint, and merges.
 func (x *Indexer) publishLocked(p *partition, s *state) {
 	if p.dropped.Load() {
 		return
@@ -318,6 +327,8 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	} else if p.staleLocked() {
 		x.enqueueLocked(p, Update)
 	}
+	// A finished backfill is saved at once, so that a restart does not repeat it. Otherwise, unchanged segments need no
+	// accounting and no merge.
 	if old.building() && !s.building() {
 		x.checkpointWithinLocked(0)
 	} else if slices.EqualFunc(old.segments, s.segments, func(a, b segmentRef) bool { return a.Live == b.Live }) {
@@ -330,7 +341,8 @@ func (x *Indexer) publishLocked(p *partition, s *state) {
 	x.enqueueLocked(p, LongMerge)
 }
 
-// edit publishes a modified copy of a partition's state.
+// edit applies modify to a copy of a partition's state, and publishes the result. It holds the state lock, so that a
+// concurrent update cannot overwrite the change. The list of segments is cloned because running queries share it.
 func (x *Indexer) edit(p *partition, modify func(*state)) {
 	p.stateLock.Acquire(func() bool { return true })
 	defer p.stateLock.Release()
@@ -361,7 +373,8 @@ func (x *Indexer) replicasLocked() []*replica {
 	return slices.SortedFunc(maps.Values(x.replicas), func(a, b *replica) int { return cmp.Compare(a.shard, b.shard) })
 }
 
-// partitionsLocked yields all partitions, by shard and index ID.
+// partitionsLocked yields all partitions (one per search index and replica), ordered by shard and index ID. The fixed
+// order keeps manifests and simulations deterministic.
 func (x *Indexer) partitionsLocked() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, r := range x.replicasLocked() {
@@ -375,7 +388,7 @@ func (x *Indexer) partitionsLocked() iter.Seq[*partition] {
 }
 
 // Reindexing returns the shards, ascending, in which this node cannot serve an index yet that other replicas probably
-// can.
+// can. The node gossips the list, so that leadership moves to a replica that can answer searches.
 func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -392,9 +405,10 @@ func (x *Indexer) Reindexing() (shards []katakv.ShardID) {
 // reach the leader of their shard. All shards then count as [Indexer.Reindexing], so that other nodes lead them.
 func (x *Indexer) SetOutdated(outdated bool) { x.outdated.Store(outdated) }
 
-// ExpectSnapshot must be called when a snapshot at an index begins to arrive. The shard counts as [Indexer.Reindexing]
-// until its indexes have reached that index, by a transfer, a backfill or the log. The gap in the dirty-key log is
-// found too late for that: by then the leader sees the replica as caught up, and may have handed over the shard.
+// ExpectSnapshot must be called when a Raft snapshot at a log index begins to arrive. The shard counts as
+// [Indexer.Reindexing] until its search indexes have reached that log index, by a transfer, a backfill or the dirty-key
+// log. Waiting until an update finds the gap in that log would be too late: by then the leader sees the replica as
+// caught up, and may have transferred leadership to it.
 func (x *Indexer) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -403,6 +417,8 @@ func (x *Indexer) ExpectSnapshot(shard katakv.ShardID, index katakv.Index) {
 	}
 }
 
+// behindSnapshotLocked reports whether any search index of the replica has yet to reach the Raft snapshot that
+// [Indexer.ExpectSnapshot] announced. Once all have, it clears the expectation.
 func (r *replica) behindSnapshotLocked() bool {
 	if r.expected == 0 {
 		return false

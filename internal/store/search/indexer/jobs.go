@@ -45,7 +45,8 @@ type laneState struct {
 	merging         []segmentRef // the inputs of a running merge
 }
 
-// end records the result of a job.
+// end resets a partition's scheduling state after a background job, and counts consecutive failures. retryAt applies
+// only after a failure. An unavailable replica is retried sooner than other failures, with exponential backoff.
 func (l *laneState) end(now time.Duration, failed, unavailable bool) {
 	const maxDoublings = 8
 	next := laneState{queued: l.queued, retryAt: now + retryDelay}
@@ -58,8 +59,8 @@ func (l *laneState) end(now time.Duration, failed, unavailable bool) {
 	*l = next
 }
 
-// Next returns a job of a lane. If there is none, it returns the time at which to ask again, unless Config.Wake is
-// called before. Partitions take turns.
+// Next returns the next due background job of a kind (lane), for a worker to run. If there is none, it returns the time
+// at which to call Next again, unless Config.Wake is called before. Partitions are served round-robin.
 func (x *Indexer) Next(lane Lane) (job Job, at time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -73,6 +74,7 @@ func (x *Indexer) Next(lane Lane) (job Job, at time.Duration) {
 				x.cfg.Warn(err)
 			}
 		}, now
+	// Updates and short merges create segments in memory, so they pause at the heap limit.
 	case lane <= ShortMerge && x.heapBytes >= x.heapLimit:
 		return nil, Never // the checkpoint wakes these lanes
 	}
@@ -84,6 +86,7 @@ func (x *Indexer) Next(lane Lane) (job Job, at time.Duration) {
 		p := (*queue)[0]
 		(*queue)[0], *queue = nil, (*queue)[1:]
 		work, due := x.planLocked(p, lane, now)
+		// A partition stays in the queue only if it has work at a later time. A job that ends enqueues it again.
 		if p.lanes[lane].queued = work == nil && due != Never; p.lanes[lane].queued {
 			*queue, at = append(*queue, p), min(at, due)
 		}
@@ -101,7 +104,8 @@ func (x *Indexer) MaxWorkers() int { return x.cfg.MemoryBytes / stepShare / x.st
 // task is the part of a job that differs between lanes.
 type task func(goOn func() bool) error
 
-// planLocked returns what a partition has to do now in a lane, or else when it may have.
+// planLocked decides what background work of a kind (lane) a partition needs. It returns a task to run now, or nil and
+// the time at which one may be due. An update task indexes one bounded batch of changed or existing keys.
 func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, time.Duration) {
 	switch l := &p.lanes[lane]; {
 	case p.dropped.Load() || l.running || lane == Update && (!p.staleLocked() || p.state.awaitsTransfer()):
@@ -112,6 +116,7 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 		return x.planTransferLocked(p, now)
 	case lane != Update:
 		return x.planMergeLocked(p, lane, now)
+	// Dirty keys accumulate until updateAt, so that a trickle of writes does not create many tiny segments.
 	case p.tracked && now < p.updateAt && !x.urgentLocked(p):
 		return nil, p.updateAt
 	}
@@ -126,25 +131,32 @@ func (x *Indexer) planLocked(p *partition, lane Lane, now time.Duration) (task, 
 		if err == nil {
 			err = u.step()
 		}
+		// A damaged file takes precedence over err, which it may have caused.
 		return cmp.Or(x.verifyModified(u.opened, goOn), err)
 	}, now
 }
 
+// run executes one background task for a partition, and logs unexpected errors. Afterwards it records the result for
+// the retry backoff, and enqueues the partition again, because more work may remain.
 func (x *Indexer) run(p *partition, lane Lane, work task, goOn func() bool) {
 	failed, unavailable := true, false // also after a panic
 	defer func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		p.lanes[lane].end(x.cfg.Now(), failed, unavailable)
+		// While updates fail, nothing reduces the backlog, so it must not keep delaying writes.
 		if failed && lane == Update {
 			x.addBacklogLocked(p, -p.backlog)
 		}
+		// The long merge is planned again, because this job may have released its inputs or memory for it.
 		if x.enqueueLocked(p, lane); lane == ShortMerge || !p.lanes[LongMerge].queued {
 			x.enqueueLocked(p, LongMerge)
 		}
 	}()
 	goOn = x.polling(goOn)
 	err := x.guard(p, func() error { return work(goOn) })
+	// These errors need no backoff: a damaged partition has been reset, a stopped job was canceled, and a full heap
+	// pauses the lane until a checkpoint.
 	failed = err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrStopped) &&
 		!errors.Is(err, errNoMemory)
 	if unavailable = errors.Is(err, errUnavailable); failed && !unavailable {

@@ -30,6 +30,9 @@ const manifestVersion, manifestRevision = 1, 1
 
 var errManifest = errors.New("the manifest is damaged or has an unknown version")
 
+// encodeManifest encodes the manifest of a checkpoint: the index definitions, and the state of each index in each
+// replica. The definitions are included because log replay after a restart must record dirty keys before the cluster's
+// catalog is reachable.
 func encodeManifest(definitions []*definition, all []saved) []byte {
 	b := layout.AppendUvarints(nil, manifestVersion, uint64(len(definitions)))
 	for _, d := range definitions {
@@ -47,6 +50,8 @@ func encodeManifest(definitions []*definition, all []saved) []byte {
 	return withChecksum(layout.AppendUvarints(b, manifestRevision))
 }
 
+// appendState encodes the state of one index in one replica, for the manifest or for the header of a transfer to
+// another node. It writes the location and the deletion bitmap of each segment, but not the segment's data.
 func appendState(b []byte, s *state) []byte {
 	b = layout.AppendUvarints(b, uint64(s.slots.First), uint64(s.slots.Last))
 	b = layout.AppendUvarints(b, uint64(s.position.Index), uint64(s.horizon))
@@ -79,7 +84,8 @@ func checked(data []byte) (body []byte, ok bool) {
 	return data[:end], true
 }
 
-// load restores the partitions. Their segments are verified on first use, so that the node starts quickly.
+// load restores the search indexes at startup from the manifest and the mapped segment files. A damaged manifest is not
+// fatal: all indexes are then rebuilt. Segments are verified on first use, so that the node starts quickly.
 func (x *Indexer) load() error {
 	manifest, files, err := x.cfg.Files.Load()
 	if err != nil {
@@ -88,8 +94,10 @@ func (x *Indexer) load() error {
 	for number, data := range files {
 		x.disk.files[number], x.disk.lastFile = &file{number: number, data: data}, max(x.disk.lastFile, number)
 	}
+	// dueAt is zero, so a checkpoint runs at once and deletes the files that a crash has left behind. A node without
+	// any index data needs none.
 	if manifest == nil && len(files) == 0 {
-		x.disk.dueAt = Never // otherwise a checkpoint deletes what a crash has left behind
+		x.disk.dueAt = Never
 	}
 	if manifest == nil {
 		return nil
@@ -108,6 +116,8 @@ type manifestDecoder struct{ codec.Decoder }
 
 func (d *manifestDecoder) count() uint64 { return d.Uvarint(uint64(len(d.Data))) }
 
+// decodeManifest verifies the manifest at startup, and restores from it the index definitions and the state of each
+// index in each replica. After an error, the caller must discard what was restored so far.
 func (x *Indexer) decodeManifest(data []byte) error {
 	data, ok := checked(data)
 	if !ok || data[0] != manifestVersion {
@@ -137,7 +147,9 @@ func (x *Indexer) decodeManifest(data []byte) error {
 		}
 		x.addLocked(x.replicas[shard], index, s)
 	}
-	if len(d.Data) == 0 { // no revision
+	// A manifest without a trailing revision was written by the release of feature level 12. That release indexed some
+	// definitions differently, so those indexes are rebuilt.
+	if len(d.Data) == 0 {
 		for p := range x.partitionsLocked() {
 			if p.index.ChangedSinceLevel12() {
 				x.publishLocked(p, &state{rebuild: true})
@@ -153,6 +165,8 @@ func (x *Indexer) loadedFile(number uint64) *file {
 	return cmp.Or(x.disk.files[number], &file{number: number})
 }
 
+// decodeState decodes the state of one index in one replica, as [appendState] has written it into the manifest or into
+// the header of a transfer. fileOf resolves file numbers. The segments are not opened yet.
 func (x *Indexer) decodeState(d *manifestDecoder, fileOf func(number uint64) *file) state {
 	s := state{rebuild: true, catchingUp: true} // the other replicas have probably finished a backfill meanwhile
 	s.slots.First, s.slots.Last = katakv.Slot(d.Uint64()), katakv.Slot(d.Uint64())

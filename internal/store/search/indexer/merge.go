@@ -22,7 +22,10 @@ type merge struct {
 	graph  bool
 }
 
-// pickMergeLocked chooses among the segments that are not being merged.
+// pickMergeLocked is the merge policy: it selects the segments of a partition to merge next, or none. A short merge
+// combines small segments of similar size. A long merge, in order of priority, builds or extends a vector graph,
+// combines larger segments, or rewrites a segment with many deleted entries. idle means that writes have paused, which
+// lowers the thresholds. plain segments are those without a vector graph.
 func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
 	var plain, graphs []segmentRef
 	for _, c := range p.state.segments {
@@ -63,11 +66,15 @@ func (x *Indexer) pickMergeLocked(p *partition, lane Lane, idle bool) merge {
 // mergeLimit is the heap for all long merges together.
 func (x *Indexer) mergeLimit() int { return x.cfg.MemoryBytes / 2 }
 
+// planMergeLocked returns a task that merges some segments of a partition, or nil and the time at which to check again.
+// It pins the inputs, and for a long merge reserves heap from the limit that all long merges share. The task releases
+// both, and schedules a checkpoint: an immediate one if the result was written to a file.
 func (x *Indexer) planMergeLocked(p *partition, lane Lane, now time.Duration) (task, time.Duration) {
 	idleAt := p.changedAt + idleDelay
 	m := x.pickMergeLocked(p, lane, now >= idleAt && !p.staleLocked())
 	reserved := 0
 	if lane == LongMerge {
+		// The thresholds are lower once the partition is idle, so a merge may become due then.
 		if m.inputs == nil && now < idleAt {
 			return nil, idleAt
 		}
@@ -76,6 +83,7 @@ func (x *Indexer) planMergeLocked(p *partition, lane Lane, now time.Duration) (t
 	switch {
 	case m.inputs == nil:
 		return nil, Never
+	// A merge that would run alone is always admitted, so that one above the limit cannot starve.
 	case reserved > 0 && x.mergeBytes > 0 && x.mergeBytes+reserved > x.mergeLimit():
 		return nil, now + retryDelay // or when another merge ends
 	}
@@ -133,7 +141,8 @@ func (x *Indexer) merge(p *partition, m merge, inMemory bool, goOn func() bool) 
 	return err
 }
 
-// build writes a segment to memory, and makes c refer to it.
+// build creates a segment on the heap from the bytes that write produces, verifies it, and makes c refer to it. Small
+// merges and transfers use it to avoid a file and a sync of their own.
 func (c *segmentRef) build(ix *definition, expectedBytes int, write func(io.Writer) error) error {
 	buffer := bytes.NewBuffer(make([]byte, 0, expectedBytes))
 	if err := write(buffer); err != nil {
@@ -146,14 +155,16 @@ func (c *segmentRef) build(ix *definition, expectedBytes int, write func(io.Writ
 	return err
 }
 
-// replace puts the result of a merge in place of its inputs, and carries over the deletions made during the merge. An
-// input that has left the state was deleted entirely.
+// replace substitutes the output segment of a merge for its inputs, and applies to it the deletions that were made
+// while the merge ran. moved[i][entry] is the number in out of an entry of input i. An input that is no longer in the
+// state was deleted entirely.
 func (s *state) replace(inputs []segmentRef, moved [][]uint32, out segmentRef) {
 	deleted := roaring.New()
 	for i, input := range inputs {
 		at := indexOf(s.segments, input.id)
 		if at < 0 {
-			// Its keys were deleted, or have newer entries elsewhere. Leaving the copies live would break invariant 1.
+			// The input's keys were deleted, or have newer entries elsewhere. A key may have only one live entry
+			// (invariant 1), so the merged copies are deleted.
 			deleted.AddMany(moved[i])
 			continue
 		}

@@ -31,7 +31,8 @@ const (
 // limits bound the result of a merge.
 type limits struct{ bytes, entries int }
 
-// fitting returns the longest prefix of segments that may be merged.
+// fitting returns the longest prefix of segments that one merge can take: its live entries and their estimated bytes
+// stay within the limits, and it has at most maxMergeWidth segments.
 func (l limits) fitting(segments []segmentRef) []segmentRef {
 	for i := range segments {
 		c := &segments[i]
@@ -45,8 +46,10 @@ func (l limits) fitting(segments []segmentRef) []segmentRef {
 
 func bySize(a, b segmentRef) int { return cmp.Compare(a.live(), b.live()) }
 
-// pickTier returns segments whose merge is several times larger than each, so that a document is copied a logarithmic
-// number of times. Like all pick functions, it takes segments sorted by size.
+// pickTier implements size-tiered merging. It returns the longest run of the smallest segments whose merge is several
+// times larger than each input, so that a document is copied a logarithmic number of times. If writes have paused
+// (idle), it accepts much less growth, to leave queries few segments. Like all pick functions, it takes segments sorted
+// by size.
 func (l limits) pickTier(segments []segmentRef, idle bool) (picked []segmentRef) {
 	smaller, fitting := 0, l.fitting(segments)
 	for i := range fitting {
@@ -59,7 +62,8 @@ func (l limits) pickTier(segments []segmentRef, idle bool) (picked []segmentRef)
 	return picked
 }
 
-// pickSparse returns a segment with many deleted entries.
+// pickSparse returns the first segment in which at least one entry in deletedShare is deleted, or nil. Merging that
+// segment alone reclaims the space.
 func pickSparse(segments []segmentRef) []segmentRef {
 	for i := range segments {
 		if c := &segments[i]; (c.entries-c.live())*deletedShare >= c.entries {
@@ -69,9 +73,12 @@ func pickSparse(segments []segmentRef) []segmentRef {
 	return nil
 }
 
-// pickGraph returns the smallest graph segment with the plain segments to add to it, or the segments for a new graph if
-// it is full. Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
+// pickGraph selects the inputs of a merge that produces an HNSW vector graph, or returns nil. graphs are the segments
+// that have a graph, and plain those that queries must scan; both are sorted by size. Usually it returns the smallest
+// graph segment with the plain segments to insert into it. If that graph is full or there is none, it returns plain
+// segments for a new graph.
 func (l limits) pickGraph(plain, graphs []segmentRef, idle bool) []segmentRef {
+	// Merging two graphs rebuilds one, so that is only for those that splits or deletions have made small.
 	half := limits{l.bytes / 2, l.entries / 2}
 	if small := half.fitting(graphs); len(small) > 1 {
 		return small
@@ -80,6 +87,7 @@ func (l limits) pickGraph(plain, graphs []segmentRef, idle bool) []segmentRef {
 		return nil
 	}
 	if len(graphs) > 0 {
+		// Extending a graph copies it, so it waits for a number of new documents in proportion to its size.
 		wanted := max(vector.MinGraphRows, graphs[0].live()/busyGraphShare)
 		if idle {
 			wanted = max(minIdleGraphEntries, graphs[0].live()/idleGraphShare)
@@ -95,6 +103,7 @@ func (l limits) pickGraph(plain, graphs []segmentRef, idle bool) []segmentRef {
 	if picked := l.fitting(plain); sizeOf(picked).entries >= vector.MinGraphRows {
 		return picked
 	}
+	// The smaller segments are too few for a graph, but the largest one may be enough on its own.
 	if largest := l.fitting(plain[len(plain)-1:]); sizeOf(largest).entries >= vector.MinGraphRows {
 		return largest
 	}

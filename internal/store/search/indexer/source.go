@@ -40,10 +40,12 @@ type value struct {
 	err     error
 }
 
-// open decodes a record, and reports whether it is an unexpired value of the index's type. Unfinished collections count
-// as expired. A damaged record has no known type, and so is no document.
+// open decodes an engine record into v, and reports whether it can be a document of the search index: an unexpired
+// value of the index's type, hash or JSON. Unfinished collections count as expired. A damaged record has no known type,
+// and so is no document.
 func (v *value) open(s *source, key, data []byte) bool {
 	record, err := layout.DecodeRecord(data)
+	// After a clock correction, the stored expiry times may not have been shifted yet.
 	s.meta.Step.Rebase(&record)
 	*v = value{source: s, key: key, record: record}
 	kind := layout.KindHash
@@ -53,6 +55,8 @@ func (v *value) open(s *source, key, data []byte) bool {
 	return err == nil && record.Kind == kind && !record.ExpiredAt(max(s.meta.Time, layout.Unfinished))
 }
 
+// contentOf loads the whole hash or JSON document with a key name, so that a query can return its fields. It reads the
+// engine snapshot that the query's view of the index matches, so a missing key is an error.
 func (s *source) contentOf(name []byte) (schema.Content, error) {
 	key := s.index.recordKey(name)
 	data, err := s.snapshot.Get(key)
@@ -70,13 +74,15 @@ func (s *source) contentOf(name []byte) (schema.Content, error) {
 	return c, v.err
 }
 
-// content returns the whole value. It appends the fields of a hash to pairs.
+// content reads the whole hash or JSON document into memory. It appends the names and values of a hash's fields to
+// pairs, and records their earliest expiry time in v.nextFieldExpiry. A hash above maxHashBytes sets v.invalid.
 func (v *value) content(pairs [][]byte) schema.Content {
 	if v.index.On == schema.JSON {
 		return schema.Content{JSON: document.Text(v)}
 	}
 	size := 0
 	collection.OpenMap(v).AllWithExpiry(func(name, value []byte, expireAt int64) bool {
+		// The bytes of subkeys are valid only during the engine's scan.
 		if v.record.MayHaveSubkeys() {
 			name, value = bytes.Clone(name), bytes.Clone(value)
 		}
@@ -90,8 +96,9 @@ func (v *value) content(pairs [][]byte) schema.Content {
 	return schema.Content{Pairs: pairs}
 }
 
-// indexedContent is like content, but may leave out what the index does not use. So a write to a large value does not
-// cost a read of all of it. A JSON document is then read when the content is used, which may set err or invalid.
+// indexedContent returns the content of a hash or JSON document for indexing. Of a large value it reads only the fields
+// that the index uses, so that a write to it does not cost a read of all of it. A large JSON document is read lazily,
+// when the content is used, which may set v.err or v.invalid. exists is false if all fields of a hash have expired.
 func (v *value) indexedContent(pairs [][]byte) (c schema.Content, exists bool) {
 	const manyFields, largeJSONBytes = 128, 32 << 10
 	switch ix := v.index; {
@@ -104,7 +111,9 @@ func (v *value) indexedContent(pairs [][]byte) (c schema.Content, exists bool) {
 	return c, len(c.Pairs)+len(c.JSON) > 0 // all fields may have expired
 }
 
-// usedFields reads the fields of a hash that the index uses.
+// usedFields looks up only those fields of a large hash that the search index uses, and appends their names and values
+// to pairs. exists reports whether the hash has any unexpired field. It sets v.nextFieldExpiry to the time at which the
+// key must be indexed again.
 func (v *value) usedFields(pairs [][]byte) (c schema.Content, exists bool) {
 	m, expires := collection.OpenMap(v), layout.NextFieldExpiry(&v.record) != 0
 	for _, name := range v.index.hashFields {
@@ -117,7 +126,9 @@ func (v *value) usedFields(pairs [][]byte) (c schema.Content, exists bool) {
 			v.nextFieldExpiry = earliest(v.nextFieldExpiry, at)
 		}
 	}
-	if exists = len(pairs) > 0 || !expires; !exists { // it is a document at least until any one field expires
+	// A hash without indexed fields is still a document, unless all its fields have expired. One live field proves that
+	// it exists, at least until that field expires.
+	if exists = len(pairs) > 0 || !expires; !exists {
 		m.AllWithExpiry(func(_, _ []byte, expireAt int64) bool {
 			exists, v.nextFieldExpiry = true, expireAt
 			return false
@@ -151,7 +162,8 @@ func (v *value) subkeySpan() engine.Span {
 	return v.record.ValueID(layout.DatabaseOf(v.key), layout.SlotOf(v.key)).Span()
 }
 
-// Subkey implements [collection.Store].
+// Subkey implements [collection.Store]: it reads one subkey of the value from the engine snapshot. The interface has no
+// error result, so engine errors are collected in v.err. The bytes count toward the indexing work.
 func (v *value) Subkey(name []byte) ([]byte, bool) {
 	data, err := v.snapshot.Get(append(v.subkeySpan().Start, name...))
 	if !errors.Is(err, engine.ErrNotFound) {
@@ -161,7 +173,8 @@ func (v *value) Subkey(name []byte) ([]byte, bool) {
 	return data, err == nil
 }
 
-// Ascend implements [collection.Store].
+// Ascend implements [collection.Store]: it visits the value's subkeys with names in [from, to) in the engine snapshot.
+// A nil to means no upper bound. Engine errors are collected in v.err.
 func (v *value) Ascend(from, to []byte, visit func(name, value []byte) bool) {
 	span := v.subkeySpan()
 	prefix := span.Start

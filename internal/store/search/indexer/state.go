@@ -36,6 +36,9 @@ type definition struct {
 	graphRowBytes int
 }
 
+// newDefinition precomputes what the indexer needs for an index: the compiled FILTER, the hash fields to read, the key
+// prefixes to scan, and the memory per document for building vector graphs. An invalid FILTER is recorded in the
+// result, and fails each update.
 func newDefinition(ix *schema.Index) *definition {
 	d := &definition{Index: ix}
 	d.analyzers.New = func() any { return schema.NewAnalyzer(ix) }
@@ -48,6 +51,7 @@ func newDefinition(ix *schema.Index) *definition {
 	for _, path := range slices.Compact(paths) {
 		d.hashFields = append(d.hashFields, []byte(path))
 	}
+	// A prefix that extends another one selects no further keys. In sorted order it follows the shorter one.
 	for _, prefix := range slices.Sorted(slices.Values(ix.Prefixes)) {
 		if n := len(d.prefixes); n == 0 || !strings.HasPrefix(prefix, d.prefixes[n-1]) {
 			d.prefixes = append(d.prefixes, prefix)
@@ -102,7 +106,9 @@ func (s *state) behindPeers() bool { return s.rebuild && s.building() || s.catch
 func (s *state) started() bool  { return s.horizon != 0 }
 func (s *state) building() bool { return !s.started() || len(s.cursor) > 0 }
 
-// progress estimates the completed fraction of the backfill, from the slot or the key checksum in the cursor.
+// progress estimates the completed fraction of the backfill, from the engine key at which its scan continues. The keys
+// of database 0 are ordered by slot. Other databases have one slot, in which keys are ordered by a 32-bit checksum.
+// Both are uniformly distributed.
 func (s *state) progress(ix *definition) float64 {
 	switch {
 	case !s.building():
@@ -143,11 +149,13 @@ func (c *segmentRef) set(s *segment.Segment) {
 	c.Segment, c.bytes, c.entries, c.nextExpiry = s, s.Size(), s.Len(), s.NextExpiry(0)
 }
 
-// open verifies the segment in its file, and makes it readable.
+// open verifies the checksum of a segment in its mapped file, and makes the segment readable. Every failure is reported
+// as [segment.ErrDamaged], which makes the indexer copy or rebuild the index.
 func (c *segmentRef) open(ix *definition, files Files) error {
 	if c.offset+c.bytes > len(c.file.data) {
 		return fmt.Errorf("file %d is missing or truncated: %w", c.file.number, segment.ErrDamaged)
 	}
+	// The file's modification stamp is read before the verification, so that a write during it is noticed later.
 	c.stamp = new(atomic.Int64)
 	c.stamp.Store(files.Stamp(c.file.number))
 	s, err := segment.OpenMapped(ix.Index, c.file.data[c.offset:c.offset+c.bytes], files.Epoch(), files.Poll)
@@ -163,7 +171,8 @@ func (c *segmentRef) open(ix *definition, files Files) error {
 
 func (c *segmentRef) live() int { return c.entries - c.Deletions() }
 
-// delete marks entries, which may be nil, in a copy of the bitmap: earlier states share the old one.
+// delete marks entries of the segment as deleted. entries may be nil. The existing bitmap is never modified, because
+// earlier states, which queries may still be reading, share it.
 func (c *segmentRef) delete(entries *roaring.Bitmap) {
 	switch {
 	case entries == nil || entries.IsEmpty():
@@ -183,6 +192,8 @@ type size struct {
 // segmentOverhead is the approximate heap use of an open segment.
 const segmentOverhead = 2 << 10
 
+// sizeOf sums the live entries and the bytes of some segments. heapBytes counts the segments that have no file yet, and
+// unverifiedBytes those that have not been opened since the restart.
 func sizeOf(segments []segmentRef) (sum size) {
 	for i := range segments {
 		c := &segments[i]

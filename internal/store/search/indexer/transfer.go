@@ -74,7 +74,9 @@ func decodeTransferRequest(data []byte) (r transferRequest, ok bool) {
 // awaitsTransfer reports whether the backfill is suspended in favor of a transfer.
 func (s *state) awaitsTransfer() bool { return s.building() && s.stepped && !s.transferFailed }
 
-// planTransferLocked returns a round of requests to the sources of a partition.
+// planTransferLocked returns a task that tries to copy a search index from each other replica of the shard in turn, or
+// nil if the partition does not await a copy. If no replica can provide one, the task either fails, to be retried, or
+// sets transferFailed, so that this replica builds the index from its own keys.
 func (x *Indexer) planTransferLocked(p *partition, now time.Duration) (task, time.Duration) {
 	if !p.state.awaitsTransfer() {
 		return nil, Never
@@ -109,7 +111,9 @@ func (x *Indexer) planTransferLocked(p *partition, now time.Duration) (task, tim
 	}, now
 }
 
-// copyFrom replaces the state of a partition by that of another node.
+// copyFrom downloads a search index from another node's replica of the same shard, and installs it as the partition's
+// state, which avoids a backfill. The request names this replica's applied index. The source sends a state that is at
+// least that recent, so the local dirty-key log can continue from it.
 func (x *Indexer) copyFrom(node katakv.NodeID, p *partition, goOn func() bool) error {
 	meta, err := layout.ReadMeta(x.cfg.Engine, p.replica.shard)
 	if err != nil {
@@ -138,6 +142,8 @@ func (x *Indexer) copyFrom(node katakv.NodeID, p *partition, goOn func() bool) e
 	return nil
 }
 
+// readHeader reads and verifies the header of an index transfer from another node. It returns the state being copied,
+// which lists the segments that follow in the stream.
 func (x *Indexer) readHeader(stream *download) (state, error) {
 	var length [headerLengthBytes]byte
 	if _, err := io.ReadFull(stream, length[:]); err != nil {
@@ -154,14 +160,16 @@ func (x *Indexer) readHeader(stream *download) (state, error) {
 	switch {
 	case !ok || d.Failed || s.building():
 		return state{}, errors.New("its header is damaged")
-	case shard != stream.request.shard || index != stream.request.index: // requested before a restart
+	// The response may belong to a request that was sent before a restart.
+	case shard != stream.request.shard || index != stream.request.index:
 		return state{}, errUnavailable
 	}
 	return s, nil
 }
 
-// readSegments receives, stores and verifies the segments that the header has listed. It pins their files, also if it
-// fails later.
+// readSegments receives, stores and verifies the segments of an index that is being copied from another node. The
+// header has listed them in segments. The files that it creates are pinned, and the caller must unpin them even after
+// an error.
 func (x *Indexer) readSegments(stream io.Reader, ix *definition, segments []segmentRef) (err error) {
 	heap := x.stepWork // small segments stay in memory until a checkpoint, which syncs many at once
 	if x.heapExhausted() {
@@ -192,7 +200,8 @@ type download struct {
 	unread  []byte
 }
 
-// Read implements [io.Reader]. The header says where the stream ends.
+// Read implements [io.Reader] for an index that is being copied from another node, and fetches the next chunk when the
+// last one is consumed. It never returns io.EOF: the header says where the stream ends.
 func (d *download) Read(p []byte) (int, error) {
 	if len(d.unread) == 0 {
 		if err := d.fetch(); err != nil {
@@ -204,6 +213,8 @@ func (d *download) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// fetch requests the next chunk of an index transfer from the source node, and stores it in d.unread. It retries if no
+// response arrives in time. The first response assigns the transfer ID, which all later ones must repeat.
 func (d *download) fetch() error {
 	attempts := chunkAttempts
 	if d.request.transfer == 0 { // a source that does not even begin is probably down

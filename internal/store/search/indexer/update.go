@@ -74,6 +74,7 @@ func (x *Indexer) newUpdate(p *partition, goOn func() bool) *update {
 	return &update{source: source{index: p.index}, x: x, p: p, goOn: goOn}
 }
 
+// close releases the update's engine snapshot, its pooled analyzer and its pins on segment files.
 func (u *update) close() {
 	if u.snapshot != nil {
 		_ = u.snapshot.Close() // reads have reported their own errors
@@ -84,7 +85,10 @@ func (u *update) close() {
 	u.x.unpin(u.pinned)
 }
 
-// begin takes the state and then the snapshot, which therefore is not older, except during log replay.
+// begin prepares an update of one search index in one replica. It pins the current state, takes an engine snapshot, and
+// opens the segments that are unverified since the restart. It starts a backfill if the index is new, and drops the
+// documents that a split has moved away. The state is read before the snapshot, so the snapshot is not older than the
+// state, except during log replay.
 func (u *update) begin() (err error) {
 	x, p := u.x, u.p
 	x.cfg.Files.RenewEpoch()
@@ -132,17 +136,19 @@ func (u *update) takeSnapshot() (err error) {
 	return nil
 }
 
-// restart discards the state, and begins a backfill.
+// restart discards the index state of the update, and begins a backfill: a scan that indexes all existing keys. rebuild
+// means that other replicas probably have the index, so a copy is tried first.
 func (u *update) restart(rebuild bool) {
 	u.batch, u.p.readAt = batch{}, nil
-	// With the cursor at the start, invariant 2 holds for any position, so earlier dirty keys are not needed.
+	// The scan will read every key, so dirty keys from before the snapshot are not needed (invariant 2).
 	u.state = state{
 		slots: *u.meta.Slots, position: dirtykeys.Position{Index: u.meta.Applied}, horizon: u.meta.Applied,
 		cursor: u.span.Start, rebuild: rebuild,
 	}
 }
 
-// narrow drops the documents of the slots that a split has taken away.
+// narrow adapts an index's state after a shard split: it deletes the documents of the slots that now belong to the
+// other shard, and adjusts the cursor of a running backfill.
 func (u *update) narrow() error {
 	// A child can inherit only a state that still covers its slots. If the narrowed state were published first, the
 	// child would have to rebuild the index.
@@ -170,7 +176,9 @@ func (u *update) narrow() error {
 	return nil
 }
 
-// step indexes one batch, and publishes the new state.
+// step indexes one bounded batch from the update's engine snapshot: first changed (dirty) keys, then expired ones, then
+// existing keys if a backfill is running. It publishes the result as a new state, with at most one new segment. If the
+// batch fills up, u.complete stays false, and another step must follow.
 func (u *update) step() error {
 	s := &u.state
 	if s.awaitsTransfer() { // since this update began to wait for the state lock
@@ -181,7 +189,7 @@ func (u *update) step() error {
 	u.batch, s.segments, s.horizon = batch{}, slices.Clone(s.segments), u.meta.Applied
 	position, err := dirtykeys.Read(u.snapshot, u.p.replica.shard, &u.meta, u.index.ID, s.position, u.applyDirtyKey)
 	u.mustFit = false
-	// After a gap, any key may have changed unnoticed, so invariant 2 is lost for all of them.
+	// After a gap in the dirty-key log, any key may have changed unnoticed, so the index must be rebuilt.
 	if s.position, u.err = position, errors.Join(u.err, err); errors.Is(u.err, dirtykeys.ErrGap) {
 		u.restart(true)
 	}
@@ -192,7 +200,7 @@ func (u *update) step() error {
 	u.measureKeys()
 	u.expire()
 	if s.building() && s.rebuild && !s.stepped {
-		s.stepped = true // the transfer comes first
+		s.stepped = true // a rebuild first tries to copy the index from another replica
 	} else if s.building() && u.err == nil {
 		u.work, u.keys, u.polled = u.work/2, u.keys/2, 0 // so that dirty keys cannot starve the backfill
 		wasFull := u.full
@@ -233,7 +241,9 @@ func (u *update) measureKeys() {
 	}
 }
 
-// rememberLarge updates partition.readAt after a successful step.
+// rememberLarge records, after a successful step, the applied index at which its large documents were read. Later steps
+// then skip older dirty-key records of those keys, instead of analyzing the documents again. The map is dropped once
+// indexing has caught up (the batch did not fill), or when it grows too large.
 func (u *update) rememberLarge() {
 	if !u.full || len(u.p.readAt) > maxRemembered {
 		u.p.readAt = nil
@@ -247,7 +257,10 @@ func (u *update) rememberLarge() {
 	}
 }
 
-// spend charges work to the batch, and reports whether the caller may do it. The first request always fits.
+// spend charges work to the current indexing batch, and reports whether the caller may do that work. The batch is full
+// once it reaches its limit of work or memory, or after cancellation or an error. The limit is checked before the
+// charge, so the first request always fits, and each step makes progress. While u.mustFit is set, for the keys that
+// follow a flush, only an error refuses work.
 func (u *update) spend(work int) bool {
 	if u.work >= u.polled+pollWork {
 		u.polled = u.work
@@ -269,6 +282,7 @@ func (u *update) applyDirtyKey(key, end []byte, block katakv.Index) bool {
 		u.flushBlock = block
 		return u.applyFlush(key, end)
 	}
+	// A batch must not end between a flush and the later keys of the same block. See the field flushBlock for why.
 	u.mustFit = block == u.flushBlock
 	// The dirty-key log is shared by all indexes, and after a split has keys of the other shard. A key at or after the
 	// cursor is left to the backfill, which does not look for an old entry: a second one would break invariant 1.
@@ -284,11 +298,14 @@ func (u *update) applyDirtyKey(key, end []byte, block katakv.Index) bool {
 	return true
 }
 
-// applyFlush deletes the entries in a flushed range of engine keys. Any key that exists there now was written after the
-// flush, and so follows in the dirty-key log.
+// applyFlush deletes the index entries of all keys in a range of engine keys that a flush, such as FLUSHDB, has
+// deleted. Any key that exists there now was written after the flush, and so follows in the dirty-key log. It always
+// returns true, to continue reading that log.
 func (u *update) applyFlush(start, end []byte) bool {
 	switch {
+	// The range misses the index.
 	case bytes.Compare(end, u.span.Start) <= 0 || bytes.Compare(start, u.span.End) >= 0:
+	// The range covers the whole index.
 	case bytes.Compare(start, u.span.Start) <= 0 && bytes.Compare(end, u.span.End) >= 0:
 		u.state.segments, u.state.cursor, u.replaced = nil, nil, nil // the batch was read from the snapshot, and stays
 	default: // a standby flushes the slots of the primary's shards, which may differ from its own
@@ -307,7 +324,8 @@ func (u *update) applyFlush(start, end []byte) bool {
 	return true
 }
 
-// reindex replaces the entry of a record by its value in the snapshot. It returns false if the batch is full.
+// reindex indexes a changed key again from the engine snapshot, once per batch. It deletes the key's old entry, unless
+// the indexed values are unchanged. It returns false, without handling the key, if the batch is full.
 func (u *update) reindex(key []byte) bool {
 	if u.seen[string(key)] {
 		return true
@@ -344,6 +362,8 @@ type location struct {
 	entry   uint32
 }
 
+// find returns the segment and the entry number of a key's live entry. Older versions of the key may remain in other
+// segments as deleted entries, but at most one is live.
 func (u *update) find(name []byte) location {
 	segments := u.state.segments
 	for i := len(segments) - 1; i >= 0; i-- {
@@ -354,6 +374,8 @@ func (u *update) find(name []byte) location {
 	return location{}
 }
 
+// remove records a key's old entry, if it has one, for deletion. The deletion takes effect at the end of the step,
+// together with the segment that has the replacement.
 func (u *update) remove(old location) {
 	if !old.found {
 		return
@@ -367,7 +389,10 @@ func (u *update) remove(old location) {
 	u.replaced[old.segment].Add(old.entry)
 }
 
-// add adds a record to the batch if it is a document. It returns true instead if the old entry can stay.
+// add indexes an engine record into the batch's new segment, if it is a document that the index's FILTER accepts. A
+// value that cannot be read or analyzed is added as a failure, which FT.INFO reports. If the key's old entry has the
+// same fingerprint of indexed values and a usable expiry time, add skips the analysis and returns true. Otherwise the
+// caller must delete the old entry.
 func (u *update) add(key, data []byte, old location) (kept bool) {
 	v, name := &u.value, layout.ClientKey(key)
 	if !v.open(&u.source, key, data) {
@@ -379,6 +404,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	if u.analyzer == nil {
 		u.analyzer = u.index.analyzers.Get().(*schema.Analyzer)
 	}
+	// An unreadable value counts as accepted, so that it is recorded as a failure.
 	accepted := v.invalid != nil || exists && u.index.filter.Accepts(name, content)
 	fingerprint, expireAt := uint64(0), earliest(v.record.ExpireAt, v.nextFieldExpiry)
 	if accepted && v.invalid == nil {
@@ -394,6 +420,7 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	if v.invalid != nil { // the filter or the fingerprint may have found the damage
 		accepted, fingerprint = true, 0
 	}
+	// Nothing is added for an unchanged or rejected document, unless the expiry of a field may reverse the rejection.
 	if kept = u.keep(old, fingerprint, expireAt); kept || !accepted && v.nextFieldExpiry == 0 {
 		u.work += size / readShare
 		return kept
@@ -417,8 +444,9 @@ func (u *update) add(key, data []byte, old location) (kept bool) {
 	return false
 }
 
-// keep reports whether an entry is still right for the current value. It may expire too early, since its key is read
-// again at that time, but not too late.
+// keep reports whether a key's existing index entry can stay after a write, because the fingerprint of its indexed
+// values is unchanged. The entry may expire earlier than the key, but not later. If it expires at another time than the
+// key, keep sets the segment's recheck flag, so that the key is read again at that time.
 func (u *update) keep(old location, fingerprint uint64, expireAt int64) bool {
 	if !old.found || fingerprint == 0 {
 		return false
@@ -432,6 +460,8 @@ func (u *update) keep(old location, fingerprint uint64, expireAt int64) bool {
 	return true
 }
 
+// analyze extracts the indexed values of a document, and adds them to the batch's new segment. A document that does not
+// fit the schema is added as a failure, which FT.INFO reports and no query matches.
 func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64, expireAt int64) {
 	doc, err := u.analyzer.Analyze(name, content)
 	if err != nil {
@@ -442,8 +472,8 @@ func (u *update) analyze(name []byte, content schema.Content, fingerprint uint64
 	u.builder.Add(doc)
 }
 
-// expire handles the keys and hash fields that have expired by the shard's time. They do not become dirty until the
-// leader deletes them.
+// expire deletes the index entries that have expired by the shard's time. Expired keys and hash fields do not become
+// dirty until the leader deletes them, and searches must not return them meanwhile.
 func (u *update) expire() {
 	for i := range u.state.segments {
 		c := &u.state.segments[i]
@@ -451,6 +481,8 @@ func (u *update) expire() {
 			continue
 		}
 		expired := c.ExpiredBy(u.meta.Time)
+		// The key may outlive its entry, if only a hash field has expired or the TTL was extended, so it is indexed
+		// again. If the batch fills, nextExpiry stays unchanged and the next step continues.
 		if c.recheck && expired != nil {
 			for entry := range roaring.Values(expired) {
 				if !c.IsDeleted(entry) && !u.reindex(u.index.recordKey(c.Key(entry))) {
@@ -463,12 +495,13 @@ func (u *update) expire() {
 	}
 }
 
-// backfill indexes the records from the cursor on, until the batch is full.
+// backfill continues the initial scan of a new or rebuilt index: it indexes existing keys, starting at the state's
+// cursor, until the batch is full. It leaves the cursor at the next key, or nil if the scan is complete.
 func (u *update) backfill() {
 	s := &u.state
 	rest := engine.Span{Start: s.cursor, End: u.span.End}
-	// Each step may scan a newer snapshot than the last. That is safe because a key that changes behind the cursor
-	// becomes dirty, and one ahead of it has no entry yet.
+	// Each step may scan a newer snapshot than the last. That is safe because a changed key before the cursor becomes
+	// dirty, and one at or after the cursor has no entry yet.
 	s.cursor, s.stepped = nil, true
 	err := u.scan(rest, func(key, data []byte) bool {
 		if !u.spend(skipWork) {
@@ -485,7 +518,8 @@ func (u *update) backfill() {
 	u.err = errors.Join(u.err, err)
 }
 
-// scan visits the records in a span, except some of those without a prefix of the index.
+// scan visits the records in a span of the engine snapshot. In database 0 it seeks past keys that lack the index's
+// prefixes. That is only an optimization: visit must still check each key.
 func (u *update) scan(span engine.Span, visit func(key, data []byte) bool) error {
 	var skip engine.Skip
 	if u.index.Database == 0 { // other databases are ordered by checksum
@@ -494,7 +528,9 @@ func (u *update) scan(span engine.Span, visit func(key, data []byte) bool) error
 	return engine.ScanSkipping(u.snapshot, span, visit, skip)
 }
 
-// nextCandidate is an [engine.Skip] to the next prefix of the index. Records are sorted by name within each slot.
+// nextCandidate is an [engine.Skip] for scans of database 0, whose records are sorted by slot and then by name. It
+// returns nil if key has one of the index's prefixes. Otherwise it returns the engine key to seek to: the next prefix
+// in the same slot, or the first prefix in the next slot.
 func (d *definition) nextCandidate(key []byte) []byte {
 	name, at := layout.ClientKey(key), layout.SlotOf(key)
 	if d.Covers(name) {

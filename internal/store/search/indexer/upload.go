@@ -28,11 +28,13 @@ type upload struct {
 	expiresAt time.Duration
 }
 
-// Serve answers a request of [Peers.Ask]. It may block on the disk, and gives up soon after goOn has returned false.
+// Serve answers a request ([Peers.Ask]) of another node that is copying a search index from this one. It returns a
+// status and the next chunk of the index. Transfer ID zero begins a new transfer. Serve may block on the disk, and
+// gives up soon after goOn has returned false.
 func (x *Indexer) Serve(request []byte, goOn func() bool) (response []byte) {
 	r, ok := decodeTransferRequest(request)
 	if ok && r.transfer == 0 {
-		var err error // any other one leaves the ID zero, which no upload has
+		var err error // other errors leave the ID zero, which no upload has
 		if r.transfer, err = x.beginUpload(&r, goOn); errors.As(err, new(*BuildingError)) {
 			return []byte{statusBuilding}
 		}
@@ -53,7 +55,9 @@ func (x *Indexer) Serve(request []byte, goOn func() bool) (response []byte) {
 
 func (x *Indexer) chunkBytes() uint64 { return uint64(min(x.stepWork, maxChunkBytes)) }
 
-// beginUpload pins a state that is at least as recent as the target, and returns the ID of the transfer.
+// beginUpload starts sending a search index to another node (the target), and returns the ID of the transfer. It brings
+// the index up to date, encodes the header, and pins the segments, so that their files outlive merges until the
+// transfer ends or times out.
 func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, err error) {
 	err = x.read(r.shard, r.index, goOn, func(latest *update) error {
 		header := withChecksum(appendState(layout.AppendUvarints(nil, uint64(r.shard), r.index), &latest.state))
@@ -76,7 +80,9 @@ func (x *Indexer) beginUpload(r *transferRequest, goOn func() bool) (id uint64, 
 	return id, err
 }
 
-// continueUpload returns the upload of a request, or nil. The caller must unpin its segments.
+// continueUpload looks up the outgoing index transfer that a chunk request names, and extends its timeout. It returns
+// nil if there is none, or if the request does not match it. The last chunk ends the transfer. The segments are
+// returned pinned, and the caller must unpin them.
 func (x *Indexer) continueUpload(r *transferRequest) *upload {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -93,7 +99,8 @@ func (x *Indexer) continueUpload(r *transferRequest) *upload {
 	return u
 }
 
-// appendChunk appends up to size bytes of the stream.
+// appendChunk appends up to size bytes of an index transfer's stream, starting at offset. The stream is the header
+// followed by all segments. It is never assembled in memory: add consumes offset and size across its parts.
 func (u *upload) appendChunk(dst []byte, offset, size uint64) []byte {
 	add := func(data []byte) {
 		skipped := min(offset, uint64(len(data)))
@@ -107,7 +114,8 @@ func (u *upload) appendChunk(dst []byte, offset, size uint64) []byte {
 	return dst
 }
 
-// expireUploadsLocked ends the transfers that their targets have abandoned, and returns when the next one may end.
+// expireUploadsLocked ends the outgoing index transfers whose receivers have stopped requesting chunks, and unpins
+// their segments, so that the files can be deleted. It returns the time of the next timeout.
 func (x *Indexer) expireUploadsLocked(now time.Duration) (next time.Duration) {
 	next = Never
 	for _, id := range slices.Sorted(maps.Keys(x.uploads)) {

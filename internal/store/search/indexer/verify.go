@@ -32,8 +32,8 @@ func (x *Indexer) Verify(shard katakv.ShardID, goOn func(bytes int) bool) (damag
 	return damaged
 }
 
-// verify pins one segment at a time, so that a slow pass does not keep merged ones on the disk. It skips those that are
-// merged meanwhile, because a merge verifies its inputs.
+// verify checks the checksums of all open segments of a partition. It pins one segment at a time, so that a slow pass
+// does not keep merged ones on the disk. It skips those that are merged meanwhile, because a merge verifies its inputs.
 func (x *Indexer) verify(p *partition, goOn func(bytes int) bool) error {
 	for _, c := range x.stateOf(p).segments {
 		if err := x.verifySegment(p, c.id, goOn); err != nil {
@@ -43,6 +43,8 @@ func (x *Indexer) verify(p *partition, goOn func(bytes int) bool) error {
 	return nil
 }
 
+// verifySegment checks that one segment of a partition still has its file and matches its checksum. It does nothing if
+// the segment has left the partition, or has not been opened since the restart.
 func (x *Indexer) verifySegment(p *partition, id uint64, goOn func(bytes int) bool) error {
 	x.mu.Lock()
 	pinned := pin(slices.DeleteFunc(slices.Clone(p.state.segments), func(c segmentRef) bool { return c.id != id }))
@@ -51,6 +53,7 @@ func (x *Indexer) verifySegment(p *partition, id uint64, goOn func(bytes int) bo
 	if len(pinned) == 0 || pinned[0].Segment == nil { // the first use verifies it
 		return nil
 	}
+	// A deleted file stays readable through its mapping, but a restart would not find it.
 	if f := pinned[0].file; f != nil && !x.cfg.Files.Exists(f.number) {
 		return fmt.Errorf("file %d has been deleted: %w", f.number, segment.ErrDamaged)
 	}
@@ -60,8 +63,9 @@ func (x *Indexer) verifySegment(p *partition, id uint64, goOn func(bytes int) bo
 	})
 }
 
-// verifyModified verifies those of some open, pinned segments whose files have been modified. Call it after reading
-// them: a write to a file changes its mapping at once, also in blocks that count as verified.
+// verifyModified checks the checksums of those segments whose files have been modified since their last verification.
+// The segments must be open and pinned. Call it after reading them, before the results are used: a write to a file
+// changes its mapping at once, also in blocks that count as verified.
 func (x *Indexer) verifyModified(segments []segmentRef, goOn func() bool) error {
 	for i := range segments {
 		c := &segments[i]
@@ -78,17 +82,20 @@ func (x *Indexer) verifyModified(segments []segmentRef, goOn func() bool) error 
 	return nil
 }
 
-// guard runs f, which reads segments of p. A file that is damaged while it is mapped can make f fail or panic. Then
-// guard discards the partition, and returns [segment.ErrDamaged]. Other panics continue.
+// guard runs f, which reads segments of p, and recovers from damage to their mapped files. Such damage can make f fail
+// or panic. Then guard resets the partition, so that it is copied or rebuilt, and returns [segment.ErrDamaged]. Other
+// panics continue.
 func (x *Indexer) guard(p *partition, f func() error) (err error) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
 		case block.Mismatch:
 			err = fmt.Errorf("%w: %w", segment.ErrDamaged, cause)
+		// The runtime's error for a memory fault: see debug.SetPanicOnFault.
 		case interface{ Addr() uintptr }:
 			err = fmt.Errorf("%w: its file is truncated or unreadable", segment.ErrDamaged)
 		default:
+			// Damaged bytes can cause any panic, such as an index out of range. With correct checksums, it is a bug.
 			if x.intact(p) {
 				panic(cause)
 			}

@@ -61,7 +61,8 @@ func (x *Indexer) Read(
 	return x.read(shard, ix.ID, goOn, func(u *update) error { return use(u.view(), u.goOn) })
 }
 
-// read calls use with a complete update of a partition.
+// read brings one search index of a shard up to date with a new engine snapshot, and calls use with the completed
+// update, for a query or an outgoing transfer. It turns damaged files and a full heap into errors that ask for a retry.
 func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use func(*update) error) error {
 	if err := x.listReplicas(); err != nil {
 		return err
@@ -81,6 +82,7 @@ func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use fu
 		default:
 			err = use(u)
 		}
+		// Files are checked after use, because a modification during the read invalidates its results.
 		return cmp.Or(x.verifyModified(u.opened, u.goOn), err)
 	})
 	if errors.Is(err, segment.ErrDamaged) {
@@ -92,8 +94,9 @@ func (x *Indexer) read(shard katakv.ShardID, id uint64, goOn func() bool, use fu
 	return err
 }
 
-// runForQuery brings the partition up to date. It also takes the first step of a backfill, which completes a small,
-// new index.
+// runForQuery indexes all pending changes on a query's own goroutine, so that the query sees every applied write. It
+// also takes the first step of a backfill, which completes a small, new index. Longer backfills, and the verification
+// of large files after a restart, are left to background jobs: then it returns an error that asks for a retry.
 func (u *update) runForQuery() error {
 	switch s := u.x.stateOf(u.p); {
 	case s.building() && s.stepped:
@@ -118,6 +121,7 @@ func (u *update) runForQuery() error {
 	return err
 }
 
+// view returns the segments of a complete update for a query to search, with the earliest expiry time among them.
 func (u *update) view() *View {
 	v := &View{Slots: u.state.slots, update: u}
 	v.Segments = make([]segment.Live, len(u.state.segments))

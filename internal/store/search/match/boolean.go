@@ -27,6 +27,8 @@ func newConjunction(s *search, children []clause, phrase *query.Phrase) *conjunc
 func (c *conjunction) cost() int           { return c.byCost[0].cost() }
 func (c *conjunction) has(doc uint32) bool { return c.byCost[0].has(doc) && c.confirms(doc) }
 
+// seek returns the first document at or after target that matches all children of an AND or a phrase, or segment.None.
+// Only the child with the fewest matches produces candidates, and the others just test them.
 func (c *conjunction) seek(target uint32) uint32 {
 	for c.search.err == nil {
 		doc := c.byCost[0].seek(target)
@@ -38,7 +40,8 @@ func (c *conjunction) seek(target uint32) uint32 {
 	return segment.None
 }
 
-// confirms reports whether a match of the cheapest child is a match of the conjunction.
+// confirms reports whether a candidate from the most selective child also matches all other children, and for a phrase,
+// whether the words are close enough. It tests the children in order of selectivity, to fail early.
 func (c *conjunction) confirms(doc uint32) bool {
 	c.search.spend(len(c.byCost))
 	for _, child := range c.byCost[1:] {
@@ -82,7 +85,10 @@ type head = heap.Item[uint32, uint32]
 
 func (c *union) cost() int { return c.total }
 
+// has reports whether any child of an OR matches a document, and records the matching children in c.current. It does
+// not stop at the first match, because scores and positions need all of them.
 func (c *union) has(doc uint32) bool {
+	// With many children, the heap avoids testing each. If all of them are already past doc, none matches.
 	if len(c.children) > narrowUnion {
 		return (c.heads == nil || c.heads[0].Key <= doc) && c.seek(doc) == doc
 	}
@@ -95,6 +101,9 @@ func (c *union) has(doc uint32) bool {
 	return len(c.current) > 0
 }
 
+// seek returns the first document at or after target that any child of an OR matches, or segment.None. It records the
+// children that match it in c.current, for scoring. c.heads has the current document of each child. A few children are
+// scanned linearly, and many are kept in a heap.
 func (c *union) seek(target uint32) uint32 {
 	if c.heads == nil {
 		c.heads = make([]head, len(c.children))
@@ -125,6 +134,9 @@ func (c *union) seek(target uint32) uint32 {
 	return least
 }
 
+// seekWide is [union.seek] for an OR with many children, whose current documents are in a min-heap. It advances the
+// child at the top until the lowest document is at least target. It returns segment.None at the end, or if the search
+// is canceled.
 func (c *union) seekWide(target uint32) uint32 {
 	top := &c.heads[0]
 	for top.Key < target {
@@ -135,12 +147,14 @@ func (c *union) seekWide(target uint32) uint32 {
 	}
 	if top.Key != segment.None {
 		c.collect(0)
+		// Scores are added in the order of the query, so that rounding is the same in every segment.
 		slices.Sort(c.current)
 	}
 	return top.Key
 }
 
-// collect finds the children on the current document, from position i of the heap down.
+// collect appends to c.current the children that are on the lowest document, searching the heap from position i down. A
+// subtree whose root is on a later document cannot contain any.
 func (c *union) collect(i int) {
 	if i < len(c.heads) && c.heads[i].Key == c.heads[0].Key {
 		c.current = append(c.current, int(c.heads[i].Value))
@@ -149,6 +163,8 @@ func (c *union) collect(i int) {
 	}
 }
 
+// score returns the sum of the scores of the OR's children that match the current document. The DISMAX scorer takes
+// their maximum instead. So does the expansion of a pattern or fuzzy term, which counts as one word of the query.
 func (c *union) score(s *scoring) (result float64) {
 	for _, i := range c.current {
 		if score := c.children[i].score(s); c.expansion || s.scorer == DisMax {

@@ -33,7 +33,7 @@ type everything struct {
 	documents int
 }
 
-// The extra step lets any other clause lead a conjunction.
+// cost exceeds the number of documents, so that a conjunction takes its candidates from a more selective clause.
 func (c *everything) cost() int                { return c.documents + 1 }
 func (c *everything) has(uint32) bool          { return true }
 func (c *everything) score(s *scoring) float64 { return s.term(1, 1) }
@@ -58,6 +58,8 @@ func (c *term) has(doc uint32) bool             { return c.postings.Advance(doc)
 func (c *term) score(s *scoring) float64        { return s.term(c.idf, c.postings.Frequency()) }
 func (c *term) positions(dst []uint32) []uint32 { return c.postings.AppendPositions(dst, c.fields) }
 
+// seek returns the first document at or after target that has the term in one of the requested fields, or segment.None.
+// All TEXT fields share one posting list per term, so documents that have it only in other fields are skipped.
 func (c *term) seek(target uint32) uint32 {
 	doc := c.postings.Advance(target)
 	for c.fields != nil && doc != segment.None && !c.inFields() && c.search.spend(1) {
@@ -66,6 +68,8 @@ func (c *term) seek(target uint32) uint32 {
 	return doc
 }
 
+// inFields reports whether the current document has the term in one of the requested fields. Only the term's positions
+// record their fields, so it decodes those.
 func (c *term) inFields() bool {
 	if c.fields == nil {
 		return true
@@ -94,8 +98,10 @@ func newSet(documents *roaring.Bitmap) set {
 func (c *set) cost() int           { return c.len }
 func (c *set) has(doc uint32) bool { return c.doc <= doc && c.seek(doc) == doc }
 
+// seek returns the first document in the bitmap that is at least target, or segment.None. It never moves back.
 func (c *set) seek(target uint32) uint32 {
 	if c.doc < target {
+		// The iterator is already past c.doc, so the common step to the next document needs no search.
 		if c.doc+1 < target {
 			c.rest.AdvanceIfNeeded(target)
 		}
@@ -129,6 +135,9 @@ func (c *codeRange) cost() (pairs int) {
 	return pairs
 }
 
+// seek returns the first document at or after target whose number or point is in the range, or segment.None. The
+// field's lists are sorted by value, not by document, so the first call collects all matches in a bitmap. A clause that
+// only tests candidates never pays for that.
 func (c *codeRange) seek(target uint32) uint32 {
 	if c.selected == nil {
 		if !c.search.spend(c.cost()) {
@@ -149,6 +158,8 @@ type negation struct {
 func (c *negation) has(doc uint32) bool    { return !c.child.has(doc) }
 func (c *negation) score(*scoring) float64 { return 0 }
 
+// seek returns the first document at or after target that the negated clause does not match. It tests every document in
+// turn, and returns segment.None at the end or if the search is canceled.
 func (c *negation) seek(target uint32) uint32 {
 	for doc := target; doc < uint32(c.documents) && c.search.spend(1); doc++ {
 		if c.has(doc) {

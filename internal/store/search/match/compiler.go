@@ -26,6 +26,9 @@ type compiler struct {
 
 type termPlace struct{ field, position int }
 
+// compile turns a node of a parsed query into a clause: a cursor over the matching documents of one segment. It returns
+// nil if nothing in the segment can match, or if the search has failed. If c.gathered is set, the same traversal only
+// counts the documents of each term for the scoring statistics, and its result is unused.
 func (c *compiler) compile(node query.Node) clause {
 	if !c.spend(1) {
 		return nil
@@ -88,7 +91,7 @@ func orEmpty(c clause) clause {
 	return c
 }
 
-// compileAll leaves out the nodes that match nothing.
+// compileAll compiles query nodes for one segment, and omits those that match nothing there.
 func (c *compiler) compileAll(nodes []query.Node) (clauses []clause) {
 	for i, node := range nodes {
 		if compiled := c.compile(node); compiled != nil {
@@ -98,6 +101,8 @@ func (c *compiler) compileAll(nodes []query.Node) (clauses []clause) {
 	return clauses
 }
 
+// conjunction compiles an AND, or a phrase if that is not nil. It returns nil if any child matches nothing in the
+// segment.
 func (c *compiler) conjunction(nodes []query.Node, phrase *query.Phrase) clause {
 	children := c.compileAll(nodes)
 	if len(children) == 0 || len(children) < len(nodes) {
@@ -106,11 +111,14 @@ func (c *compiler) conjunction(nodes []query.Node, phrase *query.Phrase) clause 
 	return newConjunction(c.search, children, phrase)
 }
 
+// union returns the clause for an OR of compiled children, or nil if there are none. expansion means that they are the
+// terms that one pattern or fuzzy term matches.
 func (c *compiler) union(children []clause, expansion bool) clause {
 	if len(children) == 0 {
 		return nil
 	}
-	// Only a term may replace its union: distancePenalty must see the same top level in every segment.
+	// A single child replaces the union only if it is a term. Which children exist differs between segments, and
+	// distancePenalty must see the same top-level clauses in all of them, or scores would depend on the segment.
 	if _, isTerm := children[0].(*term); isTerm && len(children) == 1 {
 		return children[0]
 	}
@@ -130,6 +138,9 @@ type scope struct {
 
 func (c *compiler) tagScope(field int) scope { return scope{c.live.Tags(field), field, nil} }
 
+// scope returns the dictionary in which to look up a term for some fields, and the fields to which its matches must be
+// restricted. fields is either one TAG field, which has its own dictionary, or TEXT fields, which all share one.
+// Without fields, nothing matches.
 func (c *compiler) scope(fields []int) scope {
 	defined, searchable := c.live.Index().Fields, 0
 	if len(fields) == 0 {
@@ -143,6 +154,7 @@ func (c *compiler) scope(fields []int) scope {
 			searchable++
 		}
 	}
+	// A search in all TEXT fields needs no restriction, which saves decoding the positions of each match.
 	if len(fields) == searchable && !slices.ContainsFunc(fields, func(i int) bool { return defined[i].NoIndex }) {
 		fields = nil
 	}
@@ -156,6 +168,8 @@ func (c *compiler) lookUp(in scope, text string) clause {
 	return nil
 }
 
+// term returns the clause for the term at a position of a dictionary. While scoring statistics are gathered, it instead
+// adds the term's number of live documents to them, once per segment, and returns nil.
 func (c *compiler) term(in scope, position int) clause {
 	postings, text := in.dictionary.Postings(position), in.dictionary.Term(position)
 	if c.gathered == nil {
@@ -168,6 +182,7 @@ func (c *compiler) term(in scope, position int) clause {
 	return nil
 }
 
+// numbers compiles a range of a NUMERIC field. Segments store numbers as integer codes of the same order.
 func (c *compiler) numbers(n *query.Range) clause {
 	low, high := segment.NumberCode(n.Min), segment.NumberCode(n.Max)
 	return &codeRange{
@@ -177,6 +192,8 @@ func (c *compiler) numbers(n *query.Range) clause {
 	}
 }
 
+// circle compiles a radius query on a GEO field. The geohash cells around the center yield the candidates, and the
+// exact distance decides which of them match.
 func (c *compiler) circle(n *query.Circle) clause {
 	return &codeRange{
 		search: c.search, segment: c.live.Segment, field: n.Field,

@@ -20,6 +20,8 @@ type cursor struct {
 	failed   segment.Postings
 }
 
+// open compiles the query for one segment, and returns a cursor over its matches that skips deleted documents. If the
+// command has INKEYS, the matches are restricted to those keys. Scores still come from the query alone.
 func (s *search) open(live segment.Live) cursor {
 	compiler := compiler{search: s, live: live}
 	root := compiler.compile(s.query.Root)
@@ -40,7 +42,8 @@ func (s *search) open(live segment.Live) cursor {
 	return cursor{s, live.Segment, root, matches, compiler.yielding, newSet(live.Deleted), live.Failed()}
 }
 
-// seek returns the first match that is at least target, or segment.None.
+// seek returns the segment's first match at or after target that is neither deleted nor a key that failed to index. It
+// returns segment.None at the end, or if the search is canceled.
 func (c *cursor) seek(target uint32) uint32 {
 	for c.matches != nil {
 		doc := c.matches.seek(target)
@@ -63,7 +66,8 @@ func (c *cursor) score(doc uint32) float64 {
 	return c.search.score(c.root, c.segment.Record(doc))
 }
 
-// row fills the search's reused row. For KNN, the caller has set the last distance.
+// row returns the result row for a matching document: its key, score, vector distances and sort key. The row is
+// overwritten by the next call. For KNN, the caller has already stored the distance as the last of row.Distances.
 func (c *cursor) row(doc uint32, score float64) *Row {
 	s, row := c.search, &c.search.current
 	row.segment, row.doc, row.Key, row.Score = c.segment, doc, c.segment.Key(doc), score
@@ -71,6 +75,8 @@ func (c *cursor) row(doc uint32, score float64) *Row {
 	if s.query.KNN != nil {
 		ranges = ranges[:len(ranges)-1]
 	}
+	// The distance of a VECTOR_RANGE clause is NaN unless the clause exists in this segment and has the document in
+	// range. The previous row's values must not remain.
 	for i := range ranges {
 		ranges[i] = math.NaN()
 	}

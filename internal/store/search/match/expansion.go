@@ -13,7 +13,9 @@ import (
 	"github.com/katakv/katakv/internal/store/search/text"
 )
 
-// expand returns the union of the terms at some positions of a dictionary.
+// expand compiles a pattern or fuzzy term into the union of the dictionary terms that it matches, given by their
+// positions. It skips stems and phonetic codes, which share the dictionary but are not words of a document. It fails
+// the search beyond [MaxExpansions] terms, which bounds memory.
 func (c *compiler) expand(in scope, positions iter.Seq[int]) clause {
 	var children []clause
 	for position := range positions {
@@ -31,7 +33,9 @@ func (c *compiler) expand(in scope, positions iter.Seq[int]) clause {
 	return c.union(children, true)
 }
 
-// globTerms yields the positions of the terms that fit a pattern.
+// globTerms yields the positions of the dictionary's terms that match a wildcard pattern. Two cheap filters precede the
+// full match: the pattern's literal prefix limits the range of sorted terms, and a substring search for its longest
+// literal skips most terms within that range.
 func (s *search) globTerms(d *segment.Dictionary, glob query.Glob) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		prefix, literal := glob.Prefix(), longestLiteral(glob)
@@ -46,7 +50,8 @@ func (s *search) globTerms(d *segment.Dictionary, glob query.Glob) iter.Seq[int]
 	}
 }
 
-// longestLiteral returns a text that all matches of a pattern contain.
+// longestLiteral returns the longest run of a pattern without wildcards or backslashes. Every matching term contains
+// it, so a substring search for it can filter the dictionary.
 func longestLiteral(glob query.Glob) (longest []byte) {
 	for part := range bytes.FieldsFuncSeq([]byte(glob), func(r rune) bool { return strings.ContainsRune(`*?\`, r) }) {
 		if len(part) > len(longest) {
@@ -56,7 +61,8 @@ func longestLiteral(glob query.Glob) (longest []byte) {
 	return longest
 }
 
-// skipPrefix returns the first position from i on whose term lacks a prefix. It is fast if that position is near.
+// skipPrefix returns the first position at or after i in a sorted dictionary whose term lacks a prefix. It uses an
+// exponential search, so it is fast if that position is near.
 func skipPrefix(d *segment.Dictionary, i int, prefix []byte) int {
 	beyond := func(offset int) bool { return i+offset >= d.Len() || !bytes.HasPrefix(d.Term(i+offset), prefix) }
 	step := 1
@@ -78,7 +84,8 @@ func (s *search) similarTerms(d *segment.Dictionary, word string, distance int) 
 			if similar && !yield(i) {
 				return
 			}
-			// A truncated character is a byte prefix of other characters.
+			// A prefix that ends in a truncated UTF-8 character is not skipped: other terms complete those bytes to
+			// different characters, and may match.
 			if hopeless > 0 && utf8.Valid(term[:hopeless]) {
 				i = skipPrefix(d, i+1, term[:hopeless]) - 1
 			}
@@ -103,6 +110,8 @@ type editMatrix struct {
 	cells           []int
 }
 
+// newEditMatrix returns a banded Levenshtein matrix for comparing terms with a fuzzy word. It fills row 0, in which the
+// distance from the empty string to j characters is j. Cells outside the word hold distance+1, which means too far.
 func newEditMatrix(word string, distance int) *editMatrix {
 	m := &editMatrix{word: []rune(word), distance: distance, width: 2*distance + 1}
 	m.cells = slices.Repeat([]int{distance + 1}, m.width)
@@ -112,8 +121,9 @@ func newEditMatrix(word string, distance int) *editMatrix {
 	return m
 }
 
-// compare reports whether a term is within the distance. If hopeless is positive, no term that begins with the same
-// `hopeless` bytes is.
+// compare reports whether a term is within the Levenshtein distance of the fuzzy word. It reuses the matrix rows of the
+// prefix that the term shares with the previous one. If hopeless is positive, it is the length in bytes of a prefix of
+// term that is already too distant, so that no term with that prefix can match.
 func (m *editMatrix) compare(term []byte) (similar bool, hopeless int) {
 	row := 0
 	for end := 0; end < len(term); row++ {
@@ -123,15 +133,19 @@ func (m *editMatrix) compare(term []byte) (similar bool, hopeless int) {
 			return false, end
 		}
 	}
+	// j is the place in the last row's band of the cell that compares the whole term with the whole word.
 	j := len(m.word) - row + m.distance
 	return 0 <= j && j < m.width && m.cells[row*m.width+j] <= m.distance, 0
 }
 
-// extend replaces everything after a row with the row for one more character, and returns its smallest cell.
+// extend computes the next row of the banded Levenshtein matrix, for a term whose first row characters are followed by
+// r. It discards the later rows of the previous term. It returns the smallest cell of the new row: if that exceeds the
+// allowed distance, no longer term can match.
 func (m *editMatrix) extend(row int, r rune) int {
 	m.path, m.cells = append(m.path[:row], r), m.cells[:(row+1)*m.width]
 	above, far := m.cells[row*m.width:], m.distance+1
 	least, left := far, far
+	// The band shifts by one column in each row. So above[j] is the diagonal neighbor, and above[j+1] the upper one.
 	for j, diagonal := range above {
 		cell := far
 		if length := row + 1 + j - m.distance; 0 <= length && length <= len(m.word) {

@@ -36,8 +36,9 @@ type Row struct {
 // SortKeyOf returns the sort key of a field.
 func (r *Row) SortKeyOf(field int) schema.SortKey { return r.segment.SortKey(field, r.doc) }
 
-// Run returns the number of matches and the first hits by [Order]. For KNN it returns all K hits by [CompareNearest]
-// instead, because the caller must select the K nearest of all shards before it applies the order and the limit.
+// Run evaluates a query over the segments of one shard. It returns the number of matches, and the first o.Limit hits by
+// [Order]. For KNN it returns all K hits by [CompareNearest] instead, because the caller must select the K nearest of
+// all shards before it applies the order and the limit.
 func Run(segments []segment.Live, q *query.Query, o Options, goOn func() bool) (total int, hits []Hit, err error) {
 	s := newSearch(segments, q, o, goOn)
 	var rows []*Row
@@ -57,7 +58,9 @@ func Run(segments []segment.Live, q *query.Query, o Options, goOn func() bool) (
 	return total, hits, nil
 }
 
-// Each visits all matches until visit fails. It ignores the limit, and only KNN has an order. The row is reused.
+// Each calls visit for every match of a query in the segments of one shard, for commands such as FT.AGGREGATE that need
+// all of them. It stops at the first error of visit, or when goOn returns false. It ignores o.Limit, and only KNN
+// matches are ordered. The row is overwritten after each call.
 func Each(segments []segment.Live, q *query.Query, o Options, goOn func() bool, visit func(*Row) error) error {
 	o.Limit = 0
 	s := newSearch(segments, q, o, goOn)
@@ -98,6 +101,9 @@ type search struct {
 	lists     [][]uint32
 }
 
+// newSearch prepares the evaluation of a query over one shard's segments. Scores are computed only if the caller wants
+// them or the order depends on them. If scoring needs statistics and o has none for all shards, they are gathered from
+// these segments. An error is left in the result's err.
 func newSearch(segments []segment.Live, q *query.Query, o Options, goOn func() bool) *search {
 	s := &search{
 		query: q, options: o, goOn: goOn, sortDistance: -1,
@@ -132,6 +138,8 @@ func (s *search) spend(steps int) bool {
 	return s.credit > 0 || s.poll()
 }
 
+// poll checks for cancellation, and reports whether the search may continue. If so, it grants pollSteps more steps of
+// work until the next check. After an error it grants none, so every later call of spend fails too.
 func (s *search) poll() bool {
 	if s.err == nil && !s.goOn() {
 		s.err = ErrStopped
@@ -149,11 +157,13 @@ func (s *search) fail(err error) {
 	}
 }
 
-// rank counts the matches and returns the first rows.
+// rank evaluates a query without KNN over all segments. It returns the total number of matches, and the best
+// Options.Limit rows in result order.
 func (s *search) rank(segments []segment.Live) (total int, rows []*Row) {
 	best := ranking{limit: s.options.Limit, compare: Order(s.query, s.options)}
 	_, all := s.query.Root.(*query.All)
 	for _, live := range segments {
+		// Counting the matches of * needs no iteration.
 		if all && best.limit == 0 && s.options.InKeys == nil {
 			total += live.Documents()
 			continue
@@ -163,6 +173,7 @@ func (s *search) rank(segments []segment.Live) (total int, rows []*Row) {
 			if total++; best.limit == 0 {
 				continue
 			}
+			// In a ranking by score, a match below the worst retained one is rejected before its row is built.
 			if score := c.score(doc); s.options.SortBy != nil || !best.excludes(score) {
 				best.offer(c.row(doc, score))
 			}

@@ -16,7 +16,9 @@ type SortBy struct {
 	Descending bool
 }
 
-// Order returns the total order of a query's hits.
+// Order returns the comparison that sorts a query's hits: by SORTBY if given, otherwise by descending score, unless
+// scores are irrelevant to a KNN query. Ties are broken by KNN distance, if any, and then by key. The order is total,
+// so results do not depend on how documents are divided among shards and segments.
 func Order(q *query.Query, o Options) func(a, b *Hit) int {
 	breakTie := func(a, b *Hit) int { return bytes.Compare(a.Key, b.Key) }
 	if q.KNN != nil {
@@ -46,6 +48,8 @@ func ranksByScore(q *query.Query, o Options) bool {
 	return o.SortBy == nil && (q.KNN == nil || !isPlainFilter(q.Root))
 }
 
+// compare orders two hits by their SORTBY keys. Hits without a value come last, also in descending order. A key is
+// either a number or a text, and its other field is zero.
 func (by *SortBy) compare(a, b *Hit) int {
 	x, y := &a.SortKey, &b.SortKey
 	switch {
@@ -87,7 +91,8 @@ func (r *ranking) excludes(score float64) bool {
 	return len(r.rows) == r.limit && score < r.hits[0].Value.Score
 }
 
-// offer keeps a copy of a row if it is among the first.
+// offer adds a copy of a row to the top-k results if there is capacity, or if it ranks before the worst retained row,
+// whose memory it then reuses. The copy includes the distances, because the caller overwrites row for the next match.
 func (r *ranking) offer(row *Row) {
 	at := len(r.rows)
 	switch {

@@ -7,7 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/store/search/query"
 )
 
-// positionLists returns the ascending positions of those clauses that have any. They are valid until a clause moves.
+// positionLists returns, for each clause, the sorted and distinct word positions at which it matches the current
+// document, for phrase matching and proximity scoring. Clauses without positions, such as tags, are omitted. The lists
+// share a buffer, and are valid until a clause moves. It returns nil if the search has failed or is canceled.
 func (s *search) positionLists(clauses []clause) [][]uint32 {
 	s.positions, s.lists = s.positions[:0], s.lists[:0]
 	for _, c := range clauses {
@@ -27,7 +29,9 @@ func (s *search) positionLists(clauses []clause) [][]uint32 {
 	return s.lists
 }
 
-// isPhrase reports whether the clauses occur close enough to each other in the current document.
+// isPhrase reports whether clauses that all match the current document also satisfy a phrase's slop (the number of
+// other words allowed between them) and order. With fewer than two clauses that have positions, nothing can be
+// violated.
 func (s *search) isPhrase(clauses []clause, phrase *query.Phrase) bool {
 	lists := s.positionLists(clauses)
 	switch {
@@ -40,7 +44,10 @@ func (s *search) isPhrase(clauses []clause, phrase *query.Phrase) bool {
 	}
 }
 
-// fitInOrder tries each start with the earliest possible position of each following word.
+// fitInOrder reports whether the words of a phrase occur in order, with at most slop other words between them in total.
+// lists has the ascending positions of each word in the document. For each position of the first word, it greedily
+// takes the earliest possible position of each following word. Later starts cannot use earlier positions, so the lists
+// are consumed as it goes.
 func (s *search) fitInOrder(lists [][]uint32, slop int) bool {
 	rest := lists[1:]
 	for _, first := range lists[0] {
@@ -61,8 +68,10 @@ func (s *search) fitInOrder(lists [][]uint32, slop int) bool {
 	return false
 }
 
-// fitInAnyOrder slides a window that has one position of each list. As in Redis, lists may share a position, but the
-// window must span more than one word.
+// fitInAnyOrder reports whether the words of a phrase occur in any order, with at most slop other words between them in
+// total. lists has the ascending positions of each word in the document. It slides a window that has one position of
+// each list, always advancing the earliest. As in Redis, lists may share a position, but the window must span more than
+// one word.
 func (s *search) fitInAnyOrder(lists [][]uint32, slop int) bool {
 	// Among lists at the same position, advancing the one with the nearest successor widens the window least.
 	rank := func(list []uint32) uint64 {
@@ -88,8 +97,9 @@ func (s *search) fitInAnyOrder(lists [][]uint32, slop int) bool {
 	return false
 }
 
-// distancePenalty returns the divisor of Redis's older scorers: the Euclidean norm, rounded down, of the distances
-// between consecutive top-level clauses that match. If that is zero, it is the number of gaps between those clauses.
+// distancePenalty returns the number by which Redis's older scorers (BM25 and TFIDF) divide a score, so that documents
+// rank lower if the query's words are far apart. It is the Euclidean norm, rounded down, of the distances between
+// consecutive top-level clauses that match. If that is zero, it is the number of gaps between those clauses.
 func (s *search) distancePenalty(root clause) float64 {
 	clauses := make([]clause, 0, narrowUnion)
 	switch c := root.(type) {
@@ -119,6 +129,8 @@ func (s *search) distancePenalty(root clause) float64 {
 	return math.Floor(math.Sqrt(squares))
 }
 
+// leastDistance returns the smallest difference between a word position in a and one in b. Both lists are ascending and
+// not empty. They are swapped as needed, so that the loop always advances the one with the lower first position.
 func leastDistance(a, b []uint32) uint32 {
 	least := uint32(math.MaxUint32)
 	for ; len(a) > 0; a = a[1:] {

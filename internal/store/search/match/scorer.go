@@ -50,6 +50,8 @@ type scoring struct {
 	damping float64 // BM25's addend to the term frequency, for the current document
 }
 
+// idf returns the inverse document frequency of a term, by which rare terms score higher. BM25STD uses the standard
+// formula; Redis's older scorers use a base-2 logarithm, rounded down. It is 1 if the query needs no statistics.
 func (s *scoring) idf(field int, term []byte) float64 {
 	if s.statistics == nil {
 		return 1
@@ -62,6 +64,8 @@ func (s *scoring) idf(field int, term []byte) float64 {
 	return math.Logb(1 + (all+1)/with)
 }
 
+// term returns one term's contribution to the score of the current document, from its inverse document frequency and
+// its frequency in the document. In the BM25 scorers, repetitions have diminishing returns.
 func (s *scoring) term(idf float64, frequency uint32) float64 {
 	f := float64(frequency)
 	if s.noFrequencies {
@@ -85,7 +89,9 @@ func (s *scoring) number() float64 {
 	return s.term(1, 1)
 }
 
-// score returns the score of the current match of a clause.
+// score returns the relevance of the document that root currently matches, by the formula of the query's scorer in
+// Redis. r has the document's length, and its own score from SCORE or SCORE_FIELD. The BM25 scorers first set
+// scoring.damping, which the term clauses below root then use.
 func (s *search) score(root clause, r segment.Record) float64 {
 	scoring, own := &s.scoring, float64(r.Score)
 	switch scoring.scorer {

@@ -27,7 +27,8 @@ type termKey struct {
 // textFields stands for all TEXT fields, which share one dictionary.
 const textFields = -1
 
-// NeedsStatistics reports whether statistics can change the result. If so, every shard needs the sum over all shards.
+// NeedsStatistics reports whether a query's scores or order depend on the document counts and lengths in [Statistics].
+// If so, they must first be summed over all shards, so that the shards' scores are comparable.
 func NeedsStatistics(ix *schema.Index, q *query.Query, o Options) bool {
 	if o.Scorer == DisMax || o.Scorer == DocScore {
 		return false
@@ -36,7 +37,8 @@ func NeedsStatistics(ix *schema.Index, q *query.Query, o Options) bool {
 	return o.WithScores || o.Limit > 0 && ranksByScore(q, o) && (ix.ScoreField != "" || !isPlainFilter(q.Root))
 }
 
-// isPlainFilter reports whether all matches of a node score by the same terms with the same frequencies.
+// isPlainFilter reports whether a query node only filters: all its matches score by the same terms with the same
+// frequencies. The order of such matches does not depend on scoring statistics, so those need not be gathered.
 func isPlainFilter(node query.Node) bool {
 	switch n := node.(type) {
 	case *query.All, *query.None, *query.Not, *query.Range, *query.Circle, *query.VectorRange, *query.Missing:
@@ -49,7 +51,9 @@ func isPlainFilter(node query.Node) bool {
 	return false
 }
 
-// Gather returns the statistics of some segments for a query.
+// Gather returns the scoring statistics of some segments for a query: the number and total length of the live
+// documents, and how many of them have each of the query's terms. It runs the query compiler in its counting mode, so
+// that patterns and fuzzy terms expand exactly as in the search.
 func Gather(segments []segment.Live, q *query.Query, goOn func() bool) (*Statistics, error) {
 	s, total, counted := &search{query: q, goOn: goOn}, &Statistics{}, map[termPlace]bool{}
 	for _, live := range segments {
@@ -64,6 +68,7 @@ func Gather(segments []segment.Live, q *query.Query, goOn func() bool) (*Statist
 	return total, nil
 }
 
+// count adds to the number of documents that have a term. Terms without live documents get no entry.
 func (s *Statistics) count(key termKey, documents uint64) {
 	if s.frequencies == nil {
 		s.frequencies = map[termKey]uint64{}
@@ -110,7 +115,8 @@ func DecodeStatistics(data []byte) (*Statistics, error) {
 	return s, nil
 }
 
-// TagValues returns the tags that live documents have in a field, in ascending order.
+// TagValues returns the distinct tags of a field in ascending order, for FT.TAGVALS. It omits tags that only deleted
+// documents have, which stay in a segment's dictionary until a merge.
 func TagValues(segments []segment.Live, field int, goOn func() bool) ([]string, error) {
 	s := &search{goOn: goOn}
 	var tags []string

@@ -19,7 +19,9 @@ type neighbor struct {
 	distance float64
 }
 
-// neighbors converts the result of a vector search to documents in ascending order.
+// neighbors converts the rows that a vector search has found in a segment to documents, in ascending document order, as
+// clauses need them. A document with several vectors appears once, with its smallest distance. err is the error of that
+// vector search, and fails the query.
 func (s *search) neighbors(vectors *segment.Vectors, rows []vector.Neighbor, err error) []neighbor {
 	if errors.Is(err, vector.ErrStopped) {
 		err = ErrStopped
@@ -53,6 +55,8 @@ type vectorRange struct {
 	found   []neighbor // by the scan, or else by the latest probe
 }
 
+// vectorRange compiles a VECTOR_RANGE clause, or returns nil if the segment has no vectors in the field. If the query
+// names the distance with YIELD_DISTANCE_AS, the clause is registered, so that result rows get that distance.
 func (c *compiler) vectorRange(n *query.VectorRange) clause {
 	r := &vectorRange{search: c.search, node: n, vectors: c.live.Vectors(n.Field), documents: c.live.Len()}
 	if r.vectors.Len() == 0 {
@@ -74,7 +78,9 @@ func (c *vectorRange) seek(target uint32) uint32 {
 	return c.from(target).doc
 }
 
-// distance returns the distance of any document, or NaN if it is out of range.
+// distance returns the distance between the query's vector and a document's nearest vector, or NaN if that exceeds the
+// radius. At first it measures only the requested document. Once such probes have cost as much as a scan of the
+// segment's vectors, it scans them all, and answers later calls from that result.
 func (c *vectorRange) distance(doc uint32) float64 {
 	if !c.scanned && c.from(doc).doc != doc {
 		var rows *roaring.Bitmap
@@ -90,7 +96,8 @@ func (c *vectorRange) distance(doc uint32) float64 {
 	return math.NaN()
 }
 
-// measure searches some rows, or all if rows is nil.
+// measure finds which of some vector rows are within the radius, and stores their documents in c.found. If rows is nil,
+// it scans all rows, and c.found is final.
 func (c *vectorRange) measure(rows *roaring.Bitmap) {
 	if c.search.spend(len(c.node.Vector) / 16) {
 		within, err := c.vectors.Column.Within(c.node.Vector, c.node.Radius, rows, c.search.goOn)
@@ -98,7 +105,8 @@ func (c *vectorRange) measure(rows *roaring.Bitmap) {
 	}
 }
 
-// from returns the first document found that is at least target.
+// from returns the first document at or after target among those found within the radius so far. Its doc is
+// segment.None if there is none.
 func (c *vectorRange) from(target uint32) neighbor {
 	i, _ := slices.BinarySearchFunc(c.found, target, func(n neighbor, doc uint32) int {
 		return cmp.Compare(n.doc, doc)
@@ -109,7 +117,9 @@ func (c *vectorRange) from(target uint32) neighbor {
 	return c.found[i]
 }
 
-// nearest returns the rows of a KNN query in the order of CompareNearest.
+// nearest evaluates a KNN query over a shard's segments, and returns the K nearest documents that pass its filter, in
+// the order of [CompareNearest]. In each segment it first evaluates the filter to a bitmap of allowed vectors, and then
+// searches only those, so that a selective filter still yields K results.
 func (s *search) nearest(segments []segment.Live) []*Row {
 	best := ranking{limit: s.query.KNN.K, compare: CompareNearest}
 	_, unfiltered := s.query.Root.(*query.All)
@@ -147,11 +157,13 @@ func (s *search) nearest(segments []segment.Live) []*Row {
 	return best.sorted()
 }
 
-// liveRows returns the rows of live documents, or nil for all.
+// liveRows returns the rows of a segment's vector column that belong to documents that are not deleted, as the filter
+// for a KNN search. It returns nil, which allows all rows, if the segment has no deletions.
 func liveRows(live segment.Live, vectors *segment.Vectors) *roaring.Bitmap {
 	if live.Deletions() == 0 {
 		return nil
 	}
+	// Row numbers equal document numbers.
 	if vectors.OnePerDocument {
 		return roaring.Flip(live.Deleted, 0, uint64(vectors.Len()))
 	}
@@ -163,13 +175,15 @@ func liveRows(live segment.Live, vectors *segment.Vectors) *roaring.Bitmap {
 	return rows
 }
 
-// nearestIn returns at least the K nearest documents of a segment, and all that tie with them.
+// nearestIn returns at least the K nearest documents of a segment among the allowed vector rows, and all that tie with
+// them, in document order. It returns fewer only if fewer are allowed, or if the search has failed.
 func (s *search) nearestIn(vectors *segment.Vectors, allowed *roaring.Bitmap) []neighbor {
 	knn, ef := s.query.KNN, s.query.KNN.EF
 	if knn.Exact {
 		ef = vectors.Len() // makes the column choose the scan
 	}
-	// Several of the nearest rows may belong to one document.
+	// Several of the nearest rows may belong to one document, so the search is repeated with a larger k until it has
+	// found K documents or run out of rows.
 	for k := min(knn.K, vectors.Len()); s.spend(k); k *= 4 {
 		rows, err := vectors.Column.Nearest(knn.Vector, k, ef, allowed, s.goOn)
 		if found := s.neighbors(vectors, rows, err); len(found) >= knn.K || len(rows) < k || k >= vectors.Len() {

@@ -30,6 +30,8 @@ type explainer struct {
 	depth int
 }
 
+// node writes a query node and its children for FT.EXPLAIN, one on each line. The unprintable markers of stems and
+// phonetic codes are shown as + and <.
 func (e *explainer) node(n Node) {
 	switch n := n.(type) {
 	case *All:
@@ -82,6 +84,8 @@ func (e *explainer) line(format string, args ...any) {
 	fmt.Fprintf(&e.out, format+"\n", args...)
 }
 
+// label returns the prefix that names a clause's fields in FT.EXPLAIN, such as `@title|body:`. A long list is
+// truncated, because it is repeated for every term.
 func (e *explainer) label(fields ...int) string {
 	names := ""
 	for _, field := range fields {

@@ -8,7 +8,8 @@ import (
 // Glob is a pattern in which * matches any text, ? matches one character, and a backslash escapes the next byte.
 type Glob string
 
-// Prefix returns the text with which all matches begin.
+// Prefix returns the unescaped text before the first wildcard. All matches begin with it, so it limits the range of a
+// sorted dictionary that must be searched.
 func (g Glob) Prefix() string {
 	var prefix strings.Builder
 	for i := 0; i < len(g) && g[i] != '*' && g[i] != '?'; i++ {
@@ -28,7 +29,8 @@ func (g Glob) literal(i int) int {
 
 // Match reports whether the whole term fits the pattern.
 func (g Glob) Match(term []byte) bool {
-	// After a mismatch, only the last star has to consume more: i and term return to afterStar and retry.
+	// After a mismatch, only the last star has to consume one more character, so no recursion is needed. afterStar is
+	// the position in the pattern after that star, and retry is the part of the term that the star has not consumed.
 	i, afterStar, retry := 0, 0, term
 	for len(term) > 0 {
 		switch {

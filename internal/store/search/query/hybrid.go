@@ -12,6 +12,7 @@ func ParseVector(ix *schema.Index, name string, argument []byte, params map[stri
 	if !found || ix.Fields[field].Type != schema.Vector {
 		return 0, nil, syntax.Invalidf("Expected a VECTOR field for VSIM, but `%s` is not one", printable(name))
 	}
+	// A literal vector is treated as a parameter with an empty name, so that both forms pass the same checks.
 	parameter := ""
 	if len(argument) > 0 && argument[0] == '$' {
 		parameter = string(argument[1:])

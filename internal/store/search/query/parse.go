@@ -38,7 +38,8 @@ type Options struct {
 	BindVector func(parameter string, spec vector.Spec)
 }
 
-// Parse parses a query for an index. Vectors in the result alias the parameters.
+// Parse parses the query string of a search command for an index. If a query fails in dialect 1 but is valid in dialect
+// 2, the error says so. Vectors in the result alias the parameters.
 func Parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	q, err := parse(source, ix, o)
 	if refusal, failed := errors.AsType[*katakv.Error](err); failed && o.Dialect < 2 {
@@ -50,6 +51,8 @@ func Parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	return q, err
 }
 
+// parse parses a whole query in one dialect: an optional filter expression, followed from dialect 2 on by an optional
+// `=>[KNN ...]` clause. A second pass expands words to their stems and phonetic codes, and applies attributes.
 func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	o.Language = cmp.Or(o.Language, ix.Language)
 	p := &parser{index: ix, options: o}
@@ -60,6 +63,7 @@ func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 	if p.peek() != atEnd {
 		root = p.expression(loosest)
 	}
+	// A query that is empty or has only stop words matches nothing. As the filter of KNN, it matches everything.
 	q := &Query{Root: &None{}}
 	if !p.legacy && p.acceptArrow(atKNN) {
 		q.Root, q.KNN = &All{}, p.knn()
@@ -68,8 +72,10 @@ func parse(source string, ix *schema.Index, o Options) (*Query, error) {
 		p.syntaxError()
 	}
 	if root != nil && p.err == nil {
+		// Phonetic matching is on, unless an attribute disables it.
 		q.Root = p.resolve(root, true)
 	}
+	// The name of the KNN distance is registered after those of ranges: it must be the last of q.Distances.
 	if q.KNN != nil {
 		p.yield(q.KNN.As)
 	}
@@ -109,7 +115,7 @@ func (p *parser) addClause() {
 	p.limit(p.clauses, MaxClauses, "clauses")
 }
 
-// power is how tightly something binds. An operand extends over all that follows with more power than its operator.
+// power is an operator's precedence. An operand extends over all that follows with more power than its operator.
 //
 // In dialect 2, | binds more loosely than AND, and - and ~ take one clause. In dialect 1, | binds more tightly than AND
 // and even than a field name, and - and ~ take most of what follows.
@@ -130,6 +136,9 @@ const (
 // nextPower returns the power with which the next clause binds to the previous one.
 func (p *parser) nextPower() power { return p.power.get(&p.scanner, p.scanPower) }
 
+// scanPower returns the precedence (binding power) with which the next token continues the current expression, without
+// consuming it. AND has no operator, so any token that begins a clause has a precedence. A token that cannot continue
+// an expression, such as a closing parenthesis, has the lowest.
 func (p *parser) scanPower() power {
 	switch p.peek() {
 	case '|':
@@ -144,6 +153,8 @@ func (p *parser) scanPower() power {
 		return intersection
 	case atWord, '*', '%', '$':
 		n := p.termLength(p.rest)
+		// In dialect 2, a number, pattern or parameter binds more tightly than a word, so it stays within a preceding
+		// `@field:` clause. The term is empty at *, % and $.
 		if strings.Trim(p.rest[:n], "-.0123456789") == "" || strings.HasPrefix(p.rest[n:], "*") || p.atWildcard() {
 			return p.inDialect(intersection, pattern)
 		}
@@ -159,6 +170,9 @@ func (p *parser) inDialect(one, two power) power {
 	return two
 }
 
+// expression parses a sequence of clauses by precedence climbing. It continues while the next token binds more tightly
+// than operator, the precedence of the enclosing operator. Clauses are joined by OR at a |, and otherwise by the
+// implicit AND.
 func (p *parser) expression(operator power) Node {
 	left := p.clause()
 	for next := p.nextPower(); next > operator; next = p.nextPower() {
@@ -171,6 +185,8 @@ func (p *parser) expression(operator power) Node {
 	return left
 }
 
+// and joins two query nodes by AND. A nil node, which had only stop words, is dropped. If left is already an And, right
+// is appended to it, so that a long chain stays flat.
 func and(left, right Node) Node {
 	if left == nil || right == nil {
 		return cmp.Or(left, right)
@@ -182,6 +198,8 @@ func and(left, right Node) Node {
 	return &And{[]Node{left, right}}
 }
 
+// or joins two query nodes by OR. A nil node, which had only stop words, is dropped. If left is already an Or, right is
+// appended to it, so that a long chain stays flat.
 func or(left, right Node) Node {
 	if left == nil || right == nil {
 		return cmp.Or(left, right)
@@ -193,7 +211,8 @@ func or(left, right Node) Node {
 	return &Or{[]Node{left, right}}
 }
 
-// clause parses an operand with its attributes.
+// clause parses an operand and the attributes that may follow it, such as `=>{$weight: 2}`. It enforces the limits on
+// the number of clauses and on nesting. Attributes are only attached here; [parser.resolve] applies them later.
 func (p *parser) clause() Node {
 	p.addClause()
 	p.depth++
@@ -209,6 +228,9 @@ func (p *parser) clause() Node {
 	return n
 }
 
+// operand parses one operand of a query: a group in parentheses, a negated (-) or optional (~) clause, a field clause,
+// tags in braces, a range in brackets, ismissing(), or text. It returns nil if the operand has only stop words. Braces
+// and brackets are valid only within a clause that names exactly one field.
 func (p *parser) operand() Node {
 	switch next := p.peek(); {
 	case p.accept('('):
@@ -256,7 +278,9 @@ func (p *parser) lookUp(name string) []byte {
 	return value
 }
 
-// wordOrParameter parses a parameter, or else a word of n bytes. As in Redis, both may contain escapes.
+// wordOrParameter consumes a $parameter and returns its value, or else consumes and returns the next n bytes. As in
+// Redis, both may contain escapes, which are removed. A parameter's value counts toward the query's size limit at each
+// use.
 func (p *parser) wordOrParameter(n int) string {
 	if !strings.HasPrefix(p.rest, "$") {
 		return p.word(n)

@@ -39,6 +39,7 @@ type bound struct {
 	exclusive bool
 }
 
+// parseBound converts the text of a numeric bound. A leading ( makes it exclusive, as in `(5`.
 func (p *parser) parseBound(word string) bound {
 	number, exclusive := strings.CutPrefix(word, "(")
 	value, ok := syntax.ParseDouble([]byte(number))
@@ -48,7 +49,8 @@ func (p *parser) parseBound(word string) bound {
 	return bound{value, exclusive}
 }
 
-// bound parses a number or a parameter, after an optional parenthesis and sign.
+// bound parses one end of a numeric range: an optional ( for exclusive, an optional sign, and a number or $parameter.
+// The parenthesis and the sign are read here so that they can also precede a parameter, as in `-$n`.
 func (p *parser) bound() bound {
 	p.skipCommas()
 	exclusive := p.cut("(")
@@ -80,7 +82,9 @@ func (p *parser) number() float64 {
 	return b.value
 }
 
-// brackets parses what follows "@field:[".
+// brackets parses the rest of a clause after `@field:[`. Unless it is a VECTOR_RANGE, the number of arguments decides
+// its type: one is a numeric equality, two are a numeric range, and four are the longitude, latitude, radius and unit
+// of a geo query.
 func (p *parser) brackets(name fieldName) Node {
 	defer p.expect(']')
 	if p.keyword("VECTOR_RANGE") {
@@ -101,7 +105,8 @@ func (p *parser) brackets(name fieldName) Node {
 	return p.circle(name, first, second, p.bound(), p.argument())
 }
 
-// comparison parses an operator and a number after a field. It returns nil if no operator follows.
+// comparison parses a numeric comparison after a field name, such as `>= 5` in `@n >= 5`, and returns it as a range. It
+// returns nil if no operator follows, and always in dialect 1, which has no comparisons.
 func (p *parser) comparison(name fieldName) Node {
 	equal := func() Node {
 		b := bound{value: p.number()}
@@ -121,8 +126,11 @@ func (p *parser) comparison(name fieldName) Node {
 	return nil
 }
 
+// between returns the query node for a range of a NUMERIC field. A Range is inclusive, so an exclusive bound is moved
+// inward to the adjacent float64.
 func (p *parser) between(name fieldName, low, high bound) Node {
 	field, ok := p.field(name, schema.Numeric)
+	// Equal bounds need their own check, because Nextafter cannot move beyond an infinity.
 	if !ok || low.value == high.value && (low.exclusive || high.exclusive) {
 		return &None{}
 	}
@@ -135,6 +143,8 @@ func (p *parser) between(name fieldName, low, high bound) Node {
 	return &Range{field, low.value, high.value}
 }
 
+// circle validates the arguments of a geo radius query, and returns its node with the radius in meters. The numbers
+// were parsed as range bounds, so an exclusive one is rejected here.
 func (p *parser) circle(name fieldName, longitude, latitude, radius bound, unit string) Node {
 	meters, known := geo.Unit(unit)
 	switch {

@@ -39,7 +39,9 @@ func (p *parser) attributes() (list []attribute) {
 	return list
 }
 
-// resolve replaces the provisional nodes, and applies SLOP and INORDER.
+// resolve is the parser's second pass over the tree. It expands plain words to their stems and phonetic codes, applies
+// attributes such as $weight, and applies SLOP and INORDER to each AND. The first pass cannot do that, because
+// attributes follow the clause that they modify. phonetic is the inherited value of the attribute $phonetic.
 func (p *parser) resolve(n Node, phonetic bool) Node {
 	switch n := n.(type) {
 	case *word:
@@ -64,7 +66,9 @@ func (p *parser) resolveAll(nodes []Node, phonetic bool) {
 	}
 }
 
-// expand returns the terms that a word matches.
+// expand returns the union of the index terms that a query word matches: the word itself and, unless the query is
+// VERBATIM, its stem and its phonetic code. Each is searched only in the fields that index it. Marker bytes distinguish
+// stems and phonetic codes from words in the dictionary.
 func (p *parser) expand(w *word, phonetic bool) Node {
 	s, term := w.scope, text.Shorten(w.term)
 	var n Node = &Term{s.fields, term}
@@ -84,7 +88,9 @@ func (p *parser) expand(w *word, phonetic bool) Node {
 	return n
 }
 
-// apply resolves a node with attributes.
+// apply resolves a query node under the attributes of its `=>{...}` list, which override the command's options. An AND
+// with a slop (a limit on the words between its terms) or a required order becomes a Phrase. A weight wraps the result
+// in a Boost. A slop of -1 means any distance.
 func (p *parser) apply(n Node, list []attribute, phonetic bool) Node {
 	weight, slop, inOrder := 1.0, -1, p.options.InOrder
 	if p.options.Slop != nil {

@@ -64,11 +64,15 @@ func printable(word string) string { return syntax.Printable([]byte(word)) }
 // peek skips white space and punctuation without a meaning, and returns what follows. It reports both quotes as '"'.
 func (s *scanner) peek() byte { return s.next.get(s, s.scan) }
 
+// scan skips white space and punctuation that has no meaning in a query, and classifies the next token without
+// consuming it. It returns the punctuation byte itself, or atWord, atAttributes, atKNN or atEnd. [scanner.peek] caches
+// the result.
 func (s *scanner) scan() byte {
 	for ; s.rest != ""; s.rest = s.rest[1:] {
 		switch b := s.rest[0]; {
 		case text.SeparatorLength(s.rules, s.rest) > 0:
-			// If no operand follows, the separators stand for one, like a stop word: "a | …" is valid in Redis.
+			// Non-ASCII separators are skipped. But if no operand follows, they act as an operand that is ignored, like
+			// a stop word: "a | …" is valid in Redis.
 			n := s.separatorsLength(s.rest)
 			if n == len(s.rest) || strings.IndexByte(text.Space+"|)%", s.rest[n]) >= 0 {
 				return atWord
@@ -87,6 +91,7 @@ func (s *scanner) scan() byte {
 			}
 			return b
 		case b == '\'' && !s.legacy:
+			// A single quote opens a string only if it is closed later, and does not follow a word, as in "don't".
 			apostrophe := s.offset() > 0 && text.IsWordByte(s.source[s.offset()-1])
 			if !apostrophe && quotedLength(s.rest) > 0 {
 				return '"'
@@ -161,7 +166,8 @@ func startsWord(s string) bool { return s != "" && text.IsWordByte(s[0]) || text
 
 func wordLength(s string) int { return lengthWhile(s, text.IsWordByte) }
 
-// lengthWhile returns the length of the prefix that consists of escapes and accepted bytes.
+// lengthWhile returns the length of the longest prefix of s that consists of accepted bytes and backslash escapes. An
+// escaped byte is included even if accepts would reject it.
 func lengthWhile(s string, accepts func(byte) bool) (n int) {
 	for ; n < len(s); n++ {
 		if text.IsEscape(s[n:]) {
@@ -177,7 +183,9 @@ func lengthUntil(s, stops string) int {
 	return lengthWhile(s, func(b byte) bool { return strings.IndexByte(stops, b) < 0 })
 }
 
-// termLength measures a word or a number. As in Redis, the sign and the fraction of a number belong to the term.
+// termLength returns the length in bytes of the search term at the start of source: a word, a number, or a run of
+// non-ASCII separators. As in Redis, the sign and the fraction of a number belong to the term, although - and .
+// otherwise separate words. Digits that letters follow directly are measured as an ordinary word.
 func (s *scanner) termLength(source string) int {
 	const digits = "0123456789"
 	if n := s.separatorsLength(source); n > 0 {

@@ -16,7 +16,8 @@ var (
 	globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`)
 )
 
-// textClause parses a clause about the TEXT fields in scope, or a lone star.
+// textClause parses a full-text operand for the TEXT fields in scope. Outside a field clause, a lone * matches all
+// documents; a * that a term follows begins a suffix pattern instead. It returns nil for a stop word.
 func (p *parser) textClause() Node {
 	s := p.scope
 	if rest, star := strings.CutPrefix(p.rest, "*"); star && s.names == nil &&
@@ -25,6 +26,7 @@ func (p *parser) textClause() Node {
 		return &All{}
 	}
 	n := p.textOperand()
+	// Only a text operand shows that the fields of the enclosing `@field:` must be TEXT. They are checked once.
 	if !s.checked {
 		s.checked = true
 		for _, name := range s.names {
@@ -37,11 +39,14 @@ func (p *parser) textClause() Node {
 	return n
 }
 
+// textOperand parses a fuzzy term (%word%), a quoted phrase, a wildcard pattern, a $parameter or a plain word. It
+// returns nil for a stop word. Words stay provisional nodes until [parser.resolve] adds their stems.
 func (p *parser) textOperand() Node {
 	next := p.peek()
 	if next == '%' {
 		return p.fuzzy()
 	}
+	// A quoted string that * follows is a prefix pattern, not a phrase.
 	if n := quotedLength(p.rest); n > 0 && !strings.HasPrefix(p.rest[n:], "*") {
 		inside, _ := p.quoted()
 		return p.phrase(inside)
@@ -55,7 +60,8 @@ func (p *parser) textOperand() Node {
 	case term == "" || p.rules.HasSeparator(term): // only a parameter can have one, and no indexed word does
 		return p.phrase(term)
 	}
-	// In dialect 1, a run of plain words is one operand.
+	// In dialect 1, a run of plain words is one operand. The loop looks ahead on a copy of the scanner, so that a
+	// pattern or stop word that ends the run stays unread.
 	var run Node = &word{p.scope, term}
 	for p.legacy && p.peek() == atWord {
 		ahead := p.scanner
@@ -88,7 +94,9 @@ func (p *parser) atWildcard() bool {
 	return !p.legacy && strings.HasPrefix(p.rest, "w") && quotedLength(p.rest[1:]) > 0
 }
 
-// globOr parses w'pattern', or a literal with an optional star at each end.
+// globOr parses a term that may be a wildcard pattern: either w'pattern', whose content may be a $parameter, or a
+// literal with an optional * at each end. The function literal parses the text between those stars. If there is a
+// wildcard, the result is a [Glob] in which the literal is escaped; otherwise it is the plain literal.
 func (p *parser) globOr(literal func() string) (result string, isGlob bool) {
 	if p.atWildcard() {
 		p.take(1)
@@ -114,6 +122,8 @@ func (p *parser) star() string {
 	return ""
 }
 
+// fuzzy parses a fuzzy term such as %word% or %%word%%. The number of percent signs on each side, at most
+// maxFuzzyDistance, is the allowed Levenshtein distance.
 func (p *parser) fuzzy() Node {
 	n := &Fuzzy{Fields: p.scope.fields}
 	for n.Distance < maxFuzzyDistance && p.accept('%') {
@@ -131,7 +141,9 @@ func (p *parser) fuzzy() Node {
 	return n
 }
 
-// phrase splits a quoted text like that of a document. Its words are not expanded.
+// phrase returns the node for an exact phrase. It splits the text into words and drops stop words, as indexing does,
+// and requires the rest to be adjacent and in order. The words are not expanded to stems or phonetic codes. The empty
+// phrase matches empty values, which only fields with INDEXEMPTY index.
 func (p *parser) phrase(inside string) Node {
 	if inside == "" {
 		if p.scope.names != nil && len(p.scope.empty) == 0 && len(p.scope.fields) > 0 {
@@ -147,7 +159,7 @@ func (p *parser) phrase(inside string) Node {
 		}
 	}
 	switch len(terms) {
-	case 0: // Dropping the clause would turn a test for equality into one that always holds.
+	case 0: // Only stop words. Dropping the clause would turn a test for equality into one that always holds.
 		return &None{}
 	case 1:
 		return terms[0]

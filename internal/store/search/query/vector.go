@@ -9,7 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/store/search/vector"
 )
 
-// knn parses what follows "=>[".
+// knn parses the rest of a nearest-neighbor clause such as `=>[KNN 10 @field $vector AS name]`, after the opening
+// bracket. Options may be inside the brackets, or follow as attributes in `=>{...}`. As in Redis, the distance is named
+// `__<field>_score` by default.
 func (p *parser) knn() *KNN {
 	if !p.keyword("KNN") {
 		p.syntaxError()
@@ -57,7 +59,9 @@ func (p *parser) vectorRange(name fieldName) Node {
 	return n
 }
 
-// vector parses the parameter that holds a vector for a field.
+// vector parses the $parameter that holds the query vector for a VECTOR field. It returns the field's number, and the
+// vector in the type that the index stores. Options.BindVector may supply the parameter first, now that the field's
+// type is known.
 func (p *parser) vector(name fieldName) (field int, blob []byte) {
 	field, _ = p.field(name, schema.Vector)
 	parameter, spec := p.parameterName(), p.index.Fields[field].Vector
@@ -67,7 +71,8 @@ func (p *parser) vector(name fieldName) (field int, blob []byte) {
 	return field, p.storedVector(p.lookUp(parameter), spec)
 }
 
-// storedVector checks the size of a query's vector, and converts it to the type that the index stores.
+// storedVector checks the size of a query's vector against the field's declared type and dimension. Vectors of narrow
+// types, such as FLOAT16 or INT8, are converted to FLOAT32, which the index stores for them.
 func (p *parser) storedVector(blob []byte, spec vector.Spec) []byte {
 	if want := spec.DeclaredBytes(); len(blob) != want {
 		p.invalid("Error parsing vector similarity query: query vector blob size (%d) does not match index's "+
@@ -78,7 +83,8 @@ func (p *parser) storedVector(blob []byte, spec vector.Spec) []byte {
 	return blob
 }
 
-// yield registers the name of a distance.
+// yield registers the name under which results carry a vector distance, from KNN's AS or from YIELD_DISTANCE_AS. The
+// name is used like a field in results, so it must differ from all fields and other distances.
 func (p *parser) yield(name string) {
 	switch _, exists := p.index.Field(name); {
 	case p.err != nil || name == "":

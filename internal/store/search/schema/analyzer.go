@@ -49,8 +49,9 @@ func (ix *Index) NewTokenizer() text.Tokenizer {
 	return text.Tokenizer{Rules: ix.TextRules, Stopwords: ix.Stopwords}
 }
 
-// Analyze returns the document of a key, which must have the index's key type. The document aliases key and c, and
-// only its strings stay valid after the next call. An error is an indexing failure: the whole key is not indexed.
+// Analyze extracts from a hash or JSON value what the index stores for each field: tokens, tags, numbers, points,
+// vectors and sort keys. The key must have the index's key type. The document aliases key and c, and only its strings
+// stay valid after the next call. An error is an indexing failure: the whole key is not indexed.
 func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 	a.reset(key)
 	var json *document.Document
@@ -71,6 +72,7 @@ func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 		} else if v.Present {
 			err = a.add(f, v, a.inHash[i])
 		}
+		// An invalid value does no harm in a field that is neither indexed nor sortable.
 		if err != nil && (!f.NoIndex || f.Sortable) {
 			return nil, fmt.Errorf("%w in field `%s`", err, f.Name)
 		}
@@ -83,6 +85,8 @@ func (a *Analyzer) Analyze(key []byte, c Content) (*Document, error) {
 	return &a.document, nil
 }
 
+// reset prepares the analyzer for the next document. It reuses the buffers of the previous one, unless that was so
+// large that keeping them would waste memory.
 func (a *Analyzer) reset(key []byte) {
 	values := a.document.Values
 	if a.size > maxRetainedBytes {
@@ -99,7 +103,8 @@ func (a *Analyzer) reset(key []byte) {
 	a.size, a.arena = 0, a.arena[:0]
 }
 
-// firstValue returns a field of a hash, or else the first match of a path in json.
+// firstValue returns the value of a LANGUAGE_FIELD or SCORE_FIELD, or nil: the field name of a hash if json is nil, or
+// else the first match of path in json.
 func (c Content) firstValue(name string, path *jsonpath.Path, json *document.Document) (found []byte) {
 	if json == nil {
 		found, _ = c.Field(name)
@@ -117,6 +122,8 @@ func (ix *Index) LanguageOf(c Content) text.Language {
 	return ix.languageOf(c, nil)
 }
 
+// languageOf returns the language in which a document is stemmed: the one in its LANGUAGE_FIELD if that is valid, or
+// else the index's default. json is nil for a hash.
 func (ix *Index) languageOf(c Content, json *document.Document) text.Language {
 	if ix.LanguageField != "" {
 		name := c.firstValue(ix.LanguageField, ix.languagePath, json)
@@ -127,7 +134,8 @@ func (ix *Index) languageOf(c Content, json *document.Document) text.Language {
 	return ix.Language
 }
 
-// applyOverrides reads LANGUAGE_FIELD and SCORE_FIELD. As in Redis, an invalid value leaves the default.
+// applyOverrides sets the current document's language and score from its LANGUAGE_FIELD and SCORE_FIELD. As in Redis,
+// an invalid value leaves the index's default.
 func (a *Analyzer) applyOverrides(c Content, json *document.Document) {
 	ix := a.index
 	a.tokenizer.Language = ix.languageOf(c, json)
@@ -139,7 +147,8 @@ func (a *Analyzer) applyOverrides(c Content, json *document.Document) {
 	}
 }
 
-// add adds one value, in the form that it has in a hash.
+// add parses one raw value of field f according to the field's type, and appends the result to v. raw has the form that
+// the value has in a hash. An error means that the value is invalid for the type. A NOINDEX field gets only a sort key.
 func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 	a.size += len(raw) + 1
 	key := SortKey{Valid: true, Text: raw}
@@ -174,6 +183,7 @@ func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 	default:
 		a.addText(f, v, raw)
 	}
+	// A JSON path can select several values, and the first one is the sort key. Vectors have none.
 	if !v.SortKey.Valid {
 		if start := len(a.arena); f.Sortable && !f.Unnormalized {
 			a.arena = a.index.TextRules.AppendSortKey(a.arena, raw)
@@ -184,6 +194,9 @@ func (a *Analyzer) add(f *Field, v *Value, raw []byte) error {
 	return nil
 }
 
+// addText tokenizes one value of a TEXT field into v.Tokens, and adds its words, times the field's weight, to the
+// document's length for scoring. Several values of one field are separated by a gap in positions, so that no phrase
+// spans them. With INDEXEMPTY, an empty value gets an empty token.
 func (a *Analyzer) addText(f *Field, v *Value, raw []byte) {
 	t := &a.tokenizer
 	if len(v.Tokens) > 0 && t.Position < math.MaxInt32 { // Gaps must not make positions overflow.
@@ -199,6 +212,9 @@ func (a *Analyzer) addText(f *Field, v *Value, raw []byte) {
 	a.document.Length = uint32(min(length, math.MaxUint32))
 }
 
+// appendTags splits the value of a TAG field at the field's separator, trims the parts, and appends them to tags.
+// Without a separator, the whole value is one tag, untrimmed. Tags are lower-cased unless the field is CASESENSITIVE,
+// and empty ones are kept only with INDEXEMPTY.
 func (f *Field) appendTags(tags []string, raw []byte, rules text.Rules) []string {
 	for more := true; more; {
 		tag := raw

@@ -46,7 +46,8 @@ func (a *arguments) accept(keyword string) bool {
 	return found
 }
 
-// next returns the value of an option.
+// next consumes and returns the next argument, as the value of an option. If there is none, it records an error that
+// names the option.
 func (a *arguments) next(option string) string {
 	if len(a.rest) == 0 {
 		a.invalid("Bad arguments for %s: Expected an argument, but none provided", option)
@@ -57,6 +58,8 @@ func (a *arguments) next(option string) string {
 	return word
 }
 
+// integer consumes the value of an option, which must be an integer from least to most. Otherwise it records an error
+// and returns zero.
 func (a *arguments) integer(option string, least, most int) int {
 	n, ok := syntax.ParseWholeNumber([]byte(a.next(option)))
 	if !ok || n < int64(least) || n > int64(most) {
@@ -99,6 +102,8 @@ type flag struct {
 	allowed bool
 }
 
+// acceptFlag consumes the next argument if it names one of the allowed flags, sets that flag, and reports whether it
+// did.
 func (a *arguments) acceptFlag(flags []flag) bool {
 	for _, f := range flags {
 		if f.allowed && a.accept(f.name) {
@@ -109,6 +114,8 @@ func (a *arguments) acceptFlag(flags []flag) bool {
 	return false
 }
 
+// flags returns the valueless options of FT.CREATE for the whole index, each with a pointer to its field. Parsing and
+// formatting share this table.
 func (ix *Index) flags() []flag {
 	return []flag{
 		{"NOFREQS", &ix.NoFrequencies, true},
@@ -119,7 +126,8 @@ func (ix *Index) flags() []flag {
 	}
 }
 
-// flags are in an order that Redis's FT.CREATE accepts.
+// flags returns the valueless options of a field, each with a pointer to its value and whether the field allows it.
+// Parsing and formatting share this table. Its order is one that Redis's FT.CREATE accepts.
 func (f *Field) flags() []flag {
 	return []flag{
 		{"CASESENSITIVE", &f.CaseSensitive, f.Type == Tag},

@@ -19,6 +19,8 @@ func (ix *Index) Args() [][]byte {
 	return args
 }
 
+// words returns the definition as canonical arguments of FT.CREATE, with the defaults spelled out. Definitions are
+// stored, sent to other nodes and compared in this form.
 func (ix *Index) words() []string {
 	w := appendList([]string{ix.Name, "ON", ix.On.String()}, "PREFIX", ix.Prefixes)
 	w = appendOptions(w, "FILTER", ix.Filter, "LANGUAGE", string(ix.Language), "LANGUAGE_FIELD", ix.LanguageField,
@@ -26,7 +28,8 @@ func (ix *Index) words() []string {
 	if ix.Stopwords != nil {
 		w = appendList(w, "STOPWORDS", ix.Stopwords)
 	}
-	if ix.TextRules > text.ASCIIRules { // earlier releases must be able to read the others
+	// The first version is implied, so that releases without TEXT_RULES can still read the definition.
+	if ix.TextRules > text.ASCIIRules {
 		w = append(w, "TEXT_RULES", strconv.Itoa(int(ix.TextRules)))
 	}
 	w = append(appendFlags(w, ix.flags()), "SCHEMA")
@@ -59,7 +62,8 @@ func appendList(words []string, name string, list []string) []string {
 	return append(append(words, name, strconv.Itoa(len(list))), list...)
 }
 
-// appendOptions appends the pairs of a name and a value whose value is not empty.
+// appendOptions appends options to a list of arguments. pairs alternates names and values. An option with an empty
+// value is omitted.
 func appendOptions(words []string, pairs ...string) []string {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] != "" {
@@ -81,7 +85,9 @@ func appendFlags(words []string, flags []flag) []string {
 // Info has the values of index_options, index_definition and attributes in FT.INFO. Clients read them by position.
 type Info struct{ Options, Definition, Attributes command.Reply }
 
-// Info describes the index.
+// Info returns the parts of the FT.INFO reply that describe the definition, in Redis's layout. As in Redis, the default
+// language, English, is omitted. Fields have two forms: RESP2 appends their flags to a flat array, and RESP3 lists them
+// under "flags" in a map.
 func (ix *Index) Info() Info {
 	definition := append(bulks("key_type", ix.On.String(), "prefixes"), array(bulks(ix.Prefixes...)))
 	language := string(ix.Language)
@@ -108,6 +114,7 @@ func (ix *Index) Info() Info {
 }
 
 // DefinitionReply returns the fields of FT.INFO that follow from the definition alone, in version 2 or 3 of RESP.
+// Scripts get this reply, because they cannot wait for the counts of all shards.
 func (ix *Index) DefinitionReply(protocol int) command.Reply {
 	info, name := ix.Info(), command.StatusReply
 	pairs := []command.Reply{
@@ -136,7 +143,8 @@ func (f *Field) infoFlags() []string {
 	return names
 }
 
-// info includes some options that Redis omits, unless they have their defaults, so that an export loses nothing.
+// info returns the names and values that describe a field in FT.INFO, without its flags. Redis omits PHONETIC,
+// ef_runtime and epsilon. They are included here if they differ from their defaults, so that an export loses nothing.
 func (f *Field) info() []command.Reply {
 	pairs := bulks("identifier", f.Path, "attribute", f.Name, "type", f.Type.String())
 	integer := func(name string, n int) []command.Reply { return pair(name, command.IntReply(int64(n))) }

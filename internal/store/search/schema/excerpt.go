@@ -15,7 +15,7 @@ import (
 // A list is a count (uvarint), and each element after its length.
 type Excerpt []byte
 
-// Append adds an index that is found by the given names.
+// Append adds the encoded definition of an index to the excerpt. names are those by which [Excerpt.Lookup] finds it.
 func (e Excerpt) Append(ix *Index, names []string) Excerpt {
 	e = binary.AppendUvarint(e, uint64(ix.Database))
 	for _, list := range [][]string{names, ix.words()} {
@@ -27,7 +27,8 @@ func (e Excerpt) Append(ix *Index, names []string) Excerpt {
 	return e
 }
 
-// Lookup returns the index with a name, or nil. It parses only that definition.
+// Lookup returns the definition of the index with a name in a database, or nil if the excerpt has none. It serves
+// FT.INFO in scripts, which cannot wait for the cluster's catalog. Only the matching definition is parsed.
 func (e Excerpt) Lookup(database uint8, name []byte) (*Index, error) {
 	d := codec.Decoder{Data: e}
 	list := func() (words [][]byte) {

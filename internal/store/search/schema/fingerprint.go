@@ -8,10 +8,12 @@ import (
 	"github.com/katakv/katakv/internal/store/datatype/json/jsonpath"
 )
 
-// Fingerprint returns a hash of everything in c that [Analyzer.Analyze] reads, at a small part of its cost. Zero means
-// that there is none.
+// Fingerprint returns a hash of everything in c that [Analyzer.Analyze] reads, at a small part of its cost. The indexer
+// compares fingerprints to skip documents whose indexed values a write has not changed. Zero means that no fingerprint
+// could be computed.
 func (a *Analyzer) Fingerprint(c Content) uint64 {
 	ix, sum := a.index, uint64(1)
+	// Each value is hashed separately and then chained, so that order and boundaries affect the result.
 	add := func(data []byte) {
 		var pair [16]byte
 		binary.LittleEndian.PutUint64(pair[:], sum)

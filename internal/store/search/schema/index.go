@@ -110,7 +110,8 @@ func (ix *Index) Extends(earlier *Index) bool {
 	return ix.Database == earlier.Database && len(words) >= len(before) && slices.Equal(words[:len(before)], before)
 }
 
-// FeatureLevel returns the level that a cluster needs to read the definition, and the option that needs it.
+// FeatureLevel returns the feature level that a cluster needs so that all its nodes can read the definition, and the
+// option that needs it, for error messages.
 func (ix *Index) FeatureLevel() (level katakv.FeatureLevel, option string) {
 	for i := range ix.Fields {
 		if narrow := ix.Fields[i].Vector.Narrow; narrow != 0 {

@@ -12,7 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/search/vector"
 )
 
-// addMatches adds what a field's path selects. A single array stands for its elements, unless it is a vector.
+// addMatches indexes the JSON values that a field's path has selected. If the only match is an array, each of its
+// elements is indexed as a value. In a VECTOR field, a flat array is one vector instead, and an array of arrays is a
+// list of vectors.
 func (a *Analyzer) addMatches(f *Field, v *Value, matches []*document.Node) (err error) {
 	v.Present = len(matches) > 0
 	for i := 0; i < len(matches) && err == nil; i++ {
@@ -30,6 +32,8 @@ func (a *Analyzer) addMatches(f *Field, v *Value, matches []*document.Node) (err
 	return err
 }
 
+// addJSON indexes one JSON value in a field, if its type suits the field's type. Null is ignored, and a boolean can be
+// the tag "true" or "false". A mismatch is an indexing failure.
 func (a *Analyzer) addJSON(f *Field, v *Value, json []byte) error {
 	switch kind := value.KindOf(json); {
 	case kind == value.Null:
@@ -45,9 +49,12 @@ func (a *Analyzer) addJSON(f *Field, v *Value, json []byte) error {
 	}
 }
 
-// addVector converts a list of numbers directly, without a node for each.
+// addVector converts the inside of a JSON array of numbers to a binary vector of the field's declared type, and indexes
+// it. It splits the text at commas, which avoids a JSON node for each number. A wrong dimension or an invalid element
+// is an indexing failure.
 func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
 	comma := []byte(",")
+	// The minimum makes the length of an empty list zero.
 	if length := min(bytes.Count(list, comma)+1, len(list)); length != f.Vector.Dim {
 		return failuref("Invalid vector length. Expected %d, got %d", f.Vector.Dim, length)
 	}
@@ -71,8 +78,9 @@ func (a *Analyzer) addVector(f *Field, v *Value, list []byte) error {
 	return a.add(f, v, slices.Clip(a.arena[start:]))
 }
 
-// quickFloat32 converts a plain decimal, as embeddings have them, to the same float32 as strconv's float64 would give.
-// It fails for other texts.
+// quickFloat32 is a fast path for parsing the components of JSON vectors. It converts a decimal without an exponent to
+// the same float32 that rounding strconv's float64 would give. It returns false for other texts, and whenever the
+// rounding could differ; the caller then uses strconv.
 func quickFloat32(text []byte) (float32, bool) {
 	text, negative := bytes.CutPrefix(text, []byte("-"))
 	digits, scale := int64(0), 0
@@ -90,8 +98,8 @@ func quickFloat32(text []byte) (float32, bool) {
 	if negative {
 		f = -f
 	}
-	// The power is exact up to 22, so f is off by at most two units in its last place. That matters only if the 29 bits
-	// that a float32 drops are about one half.
+	// The power of ten is exact up to 22, so f is off by at most two units in its last place. That can change the
+	// float32 only if the 29 bits that the conversion drops are near the midpoint between two float32 values.
 	const half = 1 << 28
 	dropped := math.Float64bits(f) % (2 * half)
 	return float32(f), scale <= 22 && (dropped < half-4 || dropped > half+4)

@@ -49,8 +49,8 @@ func (ix *Index) NewLoader(nameOrPath string, dialect int) *Loader {
 	return l
 }
 
-// Load returns the value as clients see it, which may alias c. Of a JSON document, dialects 1 and 2 show the first
-// match unless it is null, and later dialects show an array of all matches.
+// Load returns one value of a key for RETURN or LOAD, as clients see it. The result may alias c. For a JSON path,
+// dialects 1 and 2 return the first match unless it is null, and later dialects return an array of all matches.
 func (l *Loader) Load(c Content) (shown []byte, found bool, err error) {
 	if l.path == nil {
 		shown, found = c.Field(l.hashField)
@@ -68,7 +68,8 @@ func (l *Loader) Load(c Content) (shown []byte, found bool, err error) {
 	}
 }
 
-// Select returns the canonical text of each match in a JSON document, and nothing for a hash.
+// Select returns the canonical text of each value that the loader's path matches in a JSON document, and nothing for a
+// hash. It fails if the path visits too many values.
 func (l *Loader) Select(c Content) (matches [][]byte, err error) {
 	if l.path == nil || len(c.JSON) == 0 && c.Stored == nil {
 		return nil, nil
@@ -83,7 +84,8 @@ func (l *Loader) Select(c Content) (matches [][]byte, err error) {
 	return matches, nil
 }
 
-// display returns a JSON value as Redis shows it: a string without quotes, and a boolean as a number.
+// display returns a JSON value as Redis shows it in search results: a string without quotes, a boolean as 1 or 0, and a
+// whole number without ".0".
 func display(json []byte) []byte {
 	switch {
 	case value.KindOf(json) == value.String:

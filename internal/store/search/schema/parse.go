@@ -43,6 +43,9 @@ func ParseNew(args [][]byte, level katakv.FeatureLevel) (*Index, error) {
 	return Parse(args)
 }
 
+// parse parses the arguments of FT.CREATE: the name, the options up to SCHEMA, and then the fields. rules is the
+// version of the text rules to use without TEXT_RULES. Stop words and JSON paths are processed after all options,
+// because they depend on TEXT_RULES and ON, which may come later.
 func parse(args [][]byte, rules text.Rules) (*Index, error) {
 	a := &arguments{rest: args}
 	ix := &Index{Name: a.next("FT.CREATE"), Language: text.English, Score: 1, TextRules: rules}
@@ -85,6 +88,9 @@ func (ix *Index) Alter(args [][]byte) (*Index, error) {
 
 const coversAll = "an index always covers existing keys; use PREFIX or FILTER to exclude some"
 
+// parseOption consumes one option of FT.CREATE before SCHEMA, and stores it in ix. For compatibility, it accepts and
+// ignores options that have no effect on results. It rejects unsupported ones that would have, and names an
+// alternative. Errors are recorded in a.
 func (ix *Index) parseOption(a *arguments) {
 	switch {
 	case len(a.rest) == 0:
@@ -132,7 +138,8 @@ func (ix *Index) parseOption(a *arguments) {
 	}
 }
 
-// parsePath returns nil for an index of hashes.
+// parsePath compiles the JSON path of an attribute, and records an error in a if it is invalid. name is for that error.
+// It returns nil for an index of hashes, whose paths are plain field names.
 func (ix *Index) parsePath(a *arguments, path, name string) *jsonpath.Path {
 	if ix.On != JSON {
 		return nil
@@ -144,7 +151,8 @@ func (ix *Index) parsePath(a *arguments, path, name string) *jsonpath.Path {
 	return parsed
 }
 
-// parseJSONPath reads "$kind" as "$.kind". The JSON commands take it for a member named "$kind".
+// parseJSONPath compiles a JSON path of a search command. It reads "$kind" as "$.kind", whereas the JSON commands treat
+// it as a member named "$kind".
 func parseJSONPath(path string) (*jsonpath.Path, error) {
 	if lacksDot(path) {
 		path = "$." + path[1:]
@@ -156,19 +164,24 @@ func lacksDot(path string) bool {
 	return len(path) > 1 && path[0] == '$' && path[1] != '.' && path[1] != '['
 }
 
-// ChangedSinceLevel12 reports whether the release of feature level 12 may have indexed other documents or values. Its
-// FILTER failed as a whole on a missing property, and it had another meaning for paths such as "$kind".
+// ChangedSinceLevel12 reports whether the release of feature level 12 may have indexed other documents or values for
+// this definition, so that an index saved by that release must be rebuilt. In that release, a FILTER failed as a whole
+// on a missing property, and paths such as "$kind" had another meaning. The test is conservative.
 func (ix *Index) ChangedSinceLevel12() bool {
 	paths := []string{ix.LanguageField, ix.ScoreField}
 	for i := range ix.Fields {
 		paths = append(paths, ix.Fields[i].Path)
 	}
-	// Only a conjunction of comparisons is certain to be false either way. Division by zero has changed too.
+	// With a missing property, only a conjunction of comparisons is certain to be false in both releases. So a filter
+	// with OR, NOT or case() counts as changed, but != does not. Division by zero has changed too.
 	filter := strings.ToLower(strings.ReplaceAll(ix.Filter, "!=", ""))
 	return ix.On == JSON && slices.ContainsFunc(paths, lacksDot) ||
 		strings.ContainsAny(filter, "|!/") || strings.Contains(filter, "case")
 }
 
+// addFields parses all remaining arguments of FT.CREATE or FT.ALTER as fields, appends them to ix, and returns ix or
+// the first error of the whole command. It limits the number of fields, and the size of the definition in its stored
+// form, which every node holds.
 func (ix *Index) addFields(a *arguments) (*Index, error) {
 	if len(a.rest) == 0 {
 		a.invalid("Fields arguments are missing")
@@ -192,6 +205,8 @@ func (ix *Index) addFields(a *arguments) (*Index, error) {
 	return ix, nil
 }
 
+// parseField parses one field of a schema, `path [AS name] type [options]`, and applies Redis's defaults for its type.
+// Errors are recorded in a.
 func (ix *Index) parseField(a *arguments) Field {
 	f := Field{Path: a.next("SCHEMA")}
 	if f.Name = f.Path; a.accept("AS") {
@@ -206,7 +221,9 @@ func (ix *Index) parseField(a *arguments) Field {
 		a.invalid("Field `%s` does not have a type", f.Name)
 	case !a.isType(0) && !a.is(0, "GEOSHAPE"):
 		a.invalid("Invalid field type for field `%s`", f.Name)
-	case strings.EqualFold(f.Name, "AS") && slices.ContainsFunc(f.flags(), isPath): // See parseOption.
+	// A field such as `SORTABLE AS AS` could not be told from a flag of the previous field when the stored definition
+	// is parsed again: see [Field.parseOption].
+	case strings.EqualFold(f.Name, "AS") && slices.ContainsFunc(f.flags(), isPath):
 		a.invalid("`%s AS %s` is ambiguous: choose another name", f.Path, f.Name)
 	}
 	switch f.Type = choose(a, "field type", fieldTypes...); {
@@ -230,10 +247,12 @@ func (a *arguments) isType(i int) bool {
 	return slices.ContainsFunc(fieldTypes, func(t Type) bool { return a.is(i, t.String()) })
 }
 
-// parseOption reads an option, unless the next field begins. That field may be named like an option, such as "weight",
-// so the words after it decide.
+// parseOption consumes one option of a schema field, and returns false if the next field begins instead. That field may
+// be named like an option, such as "weight", so the words after it decide: a field's path is followed by AS or by a
+// type.
 func (f *Field) parseOption(a *arguments) bool {
 	switch {
+	// `path AS name type` is a new field even if its path is named like a flag.
 	case a.is(1, "AS") && !a.is(2, "AS") && a.isType(3):
 		return false
 	case a.acceptFlag(f.flags()):
@@ -257,6 +276,8 @@ func (f *Field) parseOption(a *arguments) bool {
 	return true
 }
 
+// parseVector parses the definition of a VECTOR field: the algorithm, a count of arguments, and pairs of a name and a
+// value. TYPE, DIM and DISTANCE_METRIC are required, and HNSW options get Redis's defaults. Errors are recorded in a.
 func parseVector(a *arguments) vector.Spec {
 	s := vector.Spec{Algorithm: choose(a, "vector algorithm", vector.Flat, vector.HNSW)}
 	graph := s.Algorithm == vector.HNSW
@@ -274,6 +295,7 @@ func parseVector(a *arguments) vector.Spec {
 		missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
 		switch {
 		case name == "TYPE":
+			// Narrow types, such as FLOAT16 and INT8, are stored as FLOAT32. Narrow keeps the declared type.
 			if s.Type, s.Narrow = choose(a, "vector TYPE", vectorTypes...), 0; s.Type > vector.Float64 {
 				s.Type, s.Narrow = vector.Float32, s.Type
 			}

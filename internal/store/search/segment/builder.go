@@ -43,7 +43,8 @@ func NewBuilder(ix *schema.Index) *Builder {
 // Len returns the number of documents and failures.
 func (b *Builder) Len() int { return b.summary.documents }
 
-// Bytes estimates the builder's memory.
+// Bytes estimates the heap that the builder uses, so that the indexer can end a batch before it grows too large. The
+// factors 8, 16 and 24 are the sizes of an int, a pair and a slice header.
 func (b *Builder) Bytes() (n int) {
 	for i := range b.tables {
 		n += cap(b.tables[i].data) + 8*cap(b.tables[i].starts)
@@ -60,7 +61,9 @@ func (b *Builder) Bytes() (n int) {
 	return n
 }
 
-// Add adds a document and returns its number.
+// Add adds an analyzed document to the segment being built, and returns its document number. Besides the field values,
+// it stores what the indexer needs to maintain the entry: a hash of the key for lookups, the fingerprint of the indexed
+// values, and the expiry time.
 func (b *Builder) Add(d *schema.Document) uint32 {
 	doc := uint32(b.Len())
 	record := Record{Score: d.Score, Length: d.Length, slot: slot.In(uint8(b.index.Database), d.Key)}
@@ -90,6 +93,8 @@ func (b *Builder) AddFailure(key []byte, reason string, expireAt int64) uint32 {
 	return doc
 }
 
+// addValue adds the tags, numbers, points, vectors and sort key of one field of a document to the segment being built.
+// number is the field's position in the schema. The caller adds the words of TEXT fields.
 func (b *Builder) addValue(doc uint32, number int, v *schema.Value) {
 	field := &b.index.Fields[number]
 	if field.IndexMissing && !v.Present {
@@ -114,6 +119,7 @@ func (b *Builder) addValue(doc uint32, number int, v *schema.Value) {
 		if field.Type == schema.Numeric {
 			key = le.AppendUint64(make([]byte, 0, 8), math.Float64bits(v.SortKey.Number))
 		}
+		// The leading byte distinguishes an empty text from a missing value.
 		b.tables[sortKeyTable(number)].extend(doc, 1)
 		b.tables[sortKeyTable(number)].extend(doc, key...)
 	}
@@ -141,6 +147,8 @@ func (b *Builder) Segment() (*Segment, error) {
 	return Open(b.index, out.buf)
 }
 
+// write encodes the collected documents as a segment, in the order of sections that format.go defines. The lists of
+// codes are sorted here, so that queries can find keys, expiry times and ranges by binary search.
 func (b *Builder) write(out *output) error {
 	out.sectionEnds = make([]byte, 0, 8*(1+len(b.tables)+len(b.lists)+2*len(b.dictionaries)))
 	out.entryEnds = make([]uint64, 0, max(b.Len(), len(b.dictionaries[wordDictionary].chains)))

@@ -31,8 +31,9 @@ func (d *Dictionary) Search(term string) (i int, found bool) {
 	return i, i < d.Len() && string(d.Term(i)) == term
 }
 
-// NextWith returns the first position from i up to end whose term may contain a text, or else end. It searches the
-// concatenated terms, so a match may span several.
+// NextWith returns the first position in [i, end) whose term may contain substring, or else end. It is a fast filter
+// for wildcard queries: it searches the concatenated bytes of all terms at once. A hit may span adjacent terms, so the
+// caller must check the term.
 func (d *Dictionary) NextWith(substring []byte, i, end int) int {
 	if i == end || len(substring) == 0 {
 		return i
@@ -40,6 +41,7 @@ func (d *Dictionary) NextWith(substring []byte, i, end int) int {
 	start := d.terms.offset(i)
 	searched := d.terms.data[start:d.terms.offset(end)]
 	found := bytes.Index(searched, substring)
+	// Only the bytes up to the hit have affected the result, so only their checksums are verified.
 	if found >= 0 {
 		searched = searched[:found+len(substring)]
 	}
@@ -50,6 +52,7 @@ func (d *Dictionary) NextWith(substring []byte, i, end int) int {
 	case found < len(d.Term(i)):
 		return i
 	}
+	// The hit begins in the first term that ends after its offset.
 	return i + sort.Search(end-i, func(n int) bool { return d.terms.offset(i+n+1) > start+found })
 }
 
@@ -86,7 +89,9 @@ type occurrence struct {
 	next                 uint32
 }
 
-// add records an occurrence, and returns the term's frequency in the document so far.
+// add records one occurrence of a term while a segment is built, by appending it to the term's linked list (chain) in
+// d.occurrences. Documents must arrive in ascending order. It returns the term's frequency in the document so far, to
+// which each occurrence adds its weight, saturating at the maximum.
 func (d *dictionaryBuilder) add(term string, o occurrence, weight uint32) uint32 {
 	at := uint32(len(d.occurrences))
 	number, known := d.numbers[term]
@@ -113,7 +118,9 @@ func (d *dictionaryBuilder) add(term string, o occurrence, weight uint32) uint32
 	return c.frequency
 }
 
-// addTokens records the terms of a TEXT field, and returns the highest frequency among them.
+// addTokens records the tokens of a document's TEXT field in the dictionary being built, each with the field's weight.
+// number is the field's position in the schema. It returns the highest term frequency among them, by which the TFIDF
+// scorer normalizes.
 func (d *dictionaryBuilder) addTokens(doc uint32, number int, field *schema.Field, tokens []text.Token) uint32 {
 	const stemDiscount = 5 // as in Redis, a stem has a fifth of the field's weight, but at least 1
 	wordWeight, highest := field.Frequency(), uint32(0)
@@ -133,6 +140,8 @@ func (d *dictionaryBuilder) bytes() int {
 	return d.termBytes + chainBytes*cap(d.chains) + occurrenceBytes*cap(d.occurrences)
 }
 
+// write encodes the dictionary as two tables in term order: the posting lists, then the terms. words is set for the
+// dictionary of TEXT fields, whose postings also have a frequency and positions.
 func (d *dictionaryBuilder) write(out *output, words bool) {
 	chains := slices.Clone(d.chains)
 	slices.SortFunc(chains, func(a, b chain) int { return strings.Compare(a.term, b.term) })
@@ -140,6 +149,7 @@ func (d *dictionaryBuilder) write(out *output, words bool) {
 	var steps, payload []byte
 	for _, c := range chains {
 		for at := c.first; at != None; {
+			// The consecutive occurrences in one document form one posting. The last of them has the total frequency.
 			last := occurrence{doc: d.occurrences[at].doc}
 			for steps = steps[:0]; at != None && d.occurrences[at].doc == last.doc; at = last.next {
 				steps, last = appendOccurrence(steps, d.occurrences[at], last), d.occurrences[at]
@@ -158,6 +168,8 @@ func (d *dictionaryBuilder) write(out *output, words bool) {
 	out.endTable()
 }
 
+// appendOccurrence encodes a word's position as the difference from its previous one in the document. The low bit is
+// set if the field has changed, and then the field's number follows.
 func appendOccurrence(dst []byte, o, previous occurrence) []byte {
 	step := uint64(o.position-previous.position) << 1
 	if o.field == previous.field {

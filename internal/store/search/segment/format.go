@@ -110,6 +110,8 @@ func (o *output) fail(err error) {
 	}
 }
 
+// Write implements io.Writer for the vector columns of a segment. It splits large writes, so that the buffer stays
+// small and cancellation is checked regularly.
 func (o *output) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		n := min(len(rest), flushBytes)
@@ -125,6 +127,9 @@ func (o *output) spill() {
 	}
 }
 
+// flush writes the buffered bytes of a segment to o.w, adds them to the running checksum, and checks for cancellation.
+// After an error it discards them, so that callers need to check o.err only at the end. Without a writer, the whole
+// segment stays in the buffer.
 func (o *output) flush() {
 	if o.w == nil {
 		return
@@ -149,7 +154,8 @@ func (o *output) section(data []byte) {
 	o.endSection()
 }
 
-// vectors writes the sections of a VECTOR field. A field without rows has no column.
+// vectors writes the three sections of a VECTOR field: the document number of each row, padding that aligns the column
+// to a cache line, and the column, which writeColumn produces. A field without rows has an empty column.
 func (o *output) vectors(documents []byte, writeColumn func() error) {
 	o.section(documents)
 	o.section(make([]byte, -o.offset()%vectorAlignment))
@@ -178,7 +184,9 @@ type input struct {
 // checksummed returns the part of a segment that its checksum covers.
 func checksummed(data []byte) []byte { return data[:max(len(data)-crc32.Size, 0)] }
 
-// checkFooter compares the footer of a segment with the checksum of its bytes.
+// checkFooter validates the magic, checksum and format version in a segment's footer. checksum is the one that the
+// caller has computed from the data. The version is checked last, so that a damaged version field is reported as
+// damage.
 func checkFooter(data []byte, checksum uint32) error {
 	end := len(data) - footerBytes
 	switch {
@@ -193,6 +201,8 @@ func checkFooter(data []byte, checksum uint32) error {
 	return nil
 }
 
+// newInput validates a segment's footer, and returns a reader of its sections. The footer begins with the number of
+// sections, and is preceded by their end offsets, 8 bytes each.
 func newInput(data []byte, checksum uint32, blocks *block.Checker) (*input, error) {
 	if err := checkFooter(data, checksum); err != nil {
 		return nil, err
@@ -210,6 +220,8 @@ func (in *input) check(ok bool) bool {
 	return ok
 }
 
+// section returns the next section of a segment that is being opened. If there is none, or its bounds are invalid, it
+// marks the input as malformed and returns nil.
 func (in *input) section() []byte {
 	if !in.check(len(in.ends) > 0) {
 		return nil
@@ -219,5 +231,6 @@ func (in *input) section() []byte {
 		return nil
 	}
 	in.start, in.ends = end, in.ends[8:]
-	return in.data[start:end] // a block.Checker needs the capacity
+	// The capacity is not clipped, because a block.Checker derives a slice's offset in the segment from it.
+	return in.data[start:end]
 }

@@ -22,7 +22,8 @@ func (l Live) Deletions() int {
 // Documents returns the number of live documents, without failures.
 func (l Live) Documents() int { return l.Len() - l.Deletions() - l.Count(l.Failed()) }
 
-// Length returns the total length of the live documents.
+// Length returns the total length of the live documents, in weighted words, for BM25's average document length. It
+// subtracts the deleted documents from the segment's stored total.
 func (l Live) Length() uint64 {
 	length := l.summary.length
 	if length > 0 {
@@ -35,7 +36,9 @@ func (l Live) Length() uint64 {
 	return length
 }
 
-// Count returns the number of live documents in a posting list whose cursor has not moved.
+// Count returns the number of documents in a posting list that are not deleted. The list's cursor must not have moved.
+// It walks whichever is cheaper: a short list, with a lookup of each document in the deletion bitmap, or else the
+// deleted documents, with a seek to each in the list.
 func (l Live) Count(p Postings) int {
 	const lookupCost = 32 // of one document in the bitmap, relative to a step through it
 	count := p.Len()
@@ -57,7 +60,8 @@ func (l Live) Count(p Postings) int {
 	return count
 }
 
-// deletedBatches visits the deleted documents in ascending order.
+// deletedBatches visits the deleted documents in ascending order, in batches, which is faster than iterating over the
+// bitmap one by one. The slice is reused between calls of visit.
 func (l Live) deletedBatches(visit func(docs []uint32)) {
 	const batchLen = 128
 	if deletions := l.Deletions(); deletions > 0 {
@@ -68,7 +72,8 @@ func (l Live) deletedBatches(visit func(docs []uint32)) {
 	}
 }
 
-// Failures returns the number of live keys that could not be indexed, and the last of them.
+// Failures returns, for FT.INFO, the number of live keys that could not be indexed, and the last of them with its
+// reason. Entries without a reason are placeholders for keys that the FILTER rejects, and do not count.
 func (l Live) Failures() (count int, lastKey []byte, lastReason string) {
 	var reason []byte
 	for p := l.Failed(); p.Doc() != None; p.Next() {

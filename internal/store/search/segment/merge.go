@@ -56,7 +56,8 @@ type merger struct {
 	moved   [][]uint32
 }
 
-// renumber assigns the new document numbers and writes the summary.
+// renumber is the first step of a segment merge. It numbers the live documents of all sources consecutively, and
+// records in m.moved the new number of each, or None if it is deleted. It then writes the summary section.
 func (m *merger) renumber() {
 	var total summary
 	size := 0
@@ -79,6 +80,8 @@ func (m *merger) renumber() {
 	total.write(m.out, m.sources[0].index)
 }
 
+// table merges one per-document table, such as the keys, by copying the entries of live documents in their new order.
+// If no source has data in the table, it is written as an empty section.
 func (m *merger) table(number int) {
 	if slices.ContainsFunc(m.sources, func(s Live) bool { return len(s.tables[number].data) > 0 }) {
 		for i, source := range m.sources {
@@ -92,6 +95,8 @@ func (m *merger) table(number int) {
 	m.out.endTable()
 }
 
+// list writes the k-way merge of one sorted list of (code, document) pairs from all source segments. It renumbers the
+// documents and drops deleted ones. Among equal codes the earliest source wins, which keeps the documents ascending.
 func (m *merger) list(number int) {
 	type head struct {
 		pair
@@ -132,6 +137,9 @@ type termHead struct {
 	term []byte
 }
 
+// dictionary writes the k-way merge of one term dictionary from all source segments. For each term in ascending order,
+// it concatenates the sources' posting lists, with new document numbers and without deleted documents. A term with no
+// live document is dropped. The terms follow all posting lists in the format, so kept remembers where to find them.
 func (m *merger) dictionary(number int) {
 	var heads []termHead
 	for i, source := range m.sources {
@@ -149,6 +157,7 @@ func (m *merger) dictionary(number int) {
 		least = appendLeast(least[:0], heads)
 		origin, removed := heads[least[0]].termOrigin, 0
 		for _, i := range least {
+			// Exhausted sources are deleted from heads within this loop, which shifts the later positions.
 			h := &heads[i-removed]
 			d, moved := &m.sources[h.source].dictionaries[number], m.moved[h.source]
 			for p.reset(d, int(h.position)); p.doc != None; p.Next() {
@@ -175,7 +184,8 @@ func (m *merger) dictionary(number int) {
 	m.out.endTable()
 }
 
-// appendLeast appends the positions of all heads with the smallest term to an empty slice.
+// appendLeast finds the sources of a dictionary merge whose current term is the smallest, and appends their positions
+// in heads, ascending, to the empty slice least.
 func appendLeast(least []int, heads []termHead) []int {
 	least = append(least, 0)
 	for i := 1; i < len(heads); i++ {
@@ -189,6 +199,9 @@ func appendLeast(least []int, heads []termHead) []int {
 	return least
 }
 
+// vectors merges one VECTOR field of all source segments. It lists the rows of live documents with their new document
+// numbers, and has [vector.Merge] write the column, with an HNSW graph if graph is set. Sources without vectors have no
+// column, so columns are numbered separately.
 func (m *merger) vectors(field int, spec vector.Spec, graph bool) {
 	var (
 		columns   []*vector.Column

@@ -34,10 +34,13 @@ type Postings struct {
 	words         bool
 }
 
+// reset points the cursor at the first document in the posting list of a dictionary's term. It verifies only the blocks
+// of the list's header; the rest is verified as it is read.
 func (p *Postings) reset(d *Dictionary, term int) {
 	list := d.lists.data[d.lists.offset(term):d.lists.offset(term+1)]
 	count, start := uvarint(list, 0)
 	verified := d.lists.blocks.Check(list[:start])
+	// Each block of postings except the first has a skip entry.
 	end := start + int(count-1)/blockPostings*skipBytes
 	*p = Postings{data: list[end:], skips: list[start:end], len: int(count), blocks: d.lists.blocks, words: d.words}
 	p.verified = verified - end
@@ -62,7 +65,8 @@ func (p *Postings) Len() int { return p.len }
 // Doc returns the current document, or [None] at the end.
 func (p *Postings) Doc() uint32 { return p.doc }
 
-// Next moves to the next document and returns it.
+// Next decodes the next posting, and returns its document, or [None] at the end. Checksums are verified lazily, as the
+// cursor passes the verified part, so that a search that skips most of a long list does not read it all.
 func (p *Postings) Next() uint32 {
 	if p.consumed == p.len {
 		p.doc = None
@@ -74,7 +78,7 @@ func (p *Postings) Next() uint32 {
 		size, at = uvarint(p.data, at)
 	}
 	end := at + int(size)
-	if end > p.verified { // a search that skips most of a long list must not read it all
+	if end > p.verified {
 		p.verified = p.next + p.blocks.Check(p.data[p.next:end])
 	}
 	p.payload, p.next = at, end
@@ -83,7 +87,9 @@ func (p *Postings) Next() uint32 {
 	return p.doc
 }
 
-// Advance moves to the first document that is at least target, and returns it. It never moves back.
+// Advance moves to the first document that is at least target, and returns it, or [None]. It never moves back. If the
+// next posting is not enough, an exponential search of the skip entries finds the last block that ends before target,
+// and decoding resumes after that block.
 func (p *Postings) Advance(target uint32) uint32 {
 	if p.doc >= target || p.Next() >= target {
 		return p.doc
@@ -98,7 +104,8 @@ func (p *Postings) Advance(target uint32) uint32 {
 		}
 		block += sort.Search(step-1, func(i int) bool { return !endsBefore(block + 1 + i) })
 		skip := p.skips[block*skipBytes:][:skipBytes]
-		p.blocks.Check(skip) // damage in the others can only have shortened the jump
+		// Only the skip entry that is used needs verifying: damage in the others can only have shortened the jump.
+		p.blocks.Check(skip)
 		p.doc, p.next, p.consumed = le.Uint32(skip), int(le.Uint32(skip[4:])), (block+1)*blockPostings
 	}
 	for p.doc < target {
@@ -116,13 +123,16 @@ func (p *Postings) Frequency() uint32 {
 	return frequency
 }
 
-// AppendPositions appends the term's positions in some fields of the current document. Nil stands for all fields.
+// AppendPositions appends the word positions at which the term occurs in the current document, restricted to some
+// fields. Nil stands for all fields. Tags have no positions.
 func (p *Postings) AppendPositions(positions []uint32, fields []int) []uint32 {
 	if !p.words {
 		return positions
 	}
 	var position, step, field uint32
 	wanted := fields == nil || slices.Contains(fields, 0)
+	// The payload begins with the frequency, which is skipped. Each occurrence is a position delta, whose low bit says
+	// that a new field number follows. The first field is 0 unless stated.
 	for _, at := uvarint(p.data, p.payload); at < p.next; {
 		if step, at = uvarint(p.data, at); step&1 != 0 {
 			field, at = uvarint(p.data, at)
@@ -142,7 +152,9 @@ type postingsWriter struct {
 	last        uint32
 }
 
-// add appends a posting. The payload is empty unless the term is a word.
+// add appends a posting for a document, which must be greater than the previous one, as a delta. Every blockPostings
+// postings it adds a skip entry for [Postings.Advance]. The payload, with frequency and positions, is empty unless the
+// term is a word.
 func (w *postingsWriter) add(doc uint32, payload []byte) {
 	if w.len > 0 && w.len%blockPostings == 0 {
 		w.skips = le.AppendUint32(le.AppendUint32(w.skips, w.last), uint32(len(w.data)))
@@ -154,7 +166,8 @@ func (w *postingsWriter) add(doc uint32, payload []byte) {
 	w.len, w.last = w.len+1, doc
 }
 
-// flush writes the list as an entry of a table.
+// flush writes the finished posting list as an entry of a table: its length, its skip entries and its postings. It then
+// resets the writer for the next term. Skip entries have 32-bit offsets, which limits a list's size.
 func (w *postingsWriter) flush(o *output) {
 	if uint64(len(w.data)) > math.MaxUint32 {
 		o.fail(errTooLarge)

@@ -16,7 +16,8 @@ type Record struct {
 	slot         katakv.Slot
 }
 
-// Record returns the record of a document.
+// Record returns the scoring data of a document. In a mapped file, it first verifies the checksum of the block that it
+// reads, unless that was done recently.
 func (s *Segment) Record(doc uint32) Record {
 	r := s.tables[recordTable].data[int(doc)*recordBytes:][:recordBytes]
 	if !s.blocks.Verified(r) {
@@ -47,6 +48,8 @@ type summary struct {
 	slots     slot.Range
 }
 
+// add includes a document in the segment's count, total length and range of slots. After a split, that range shows
+// whether the segment has documents of the other shard.
 func (s *summary) add(r Record) {
 	if s.documents == 0 {
 		s.slots.First = r.slot
@@ -56,6 +59,8 @@ func (s *summary) add(r Record) {
 	s.documents++
 }
 
+// write writes the first section of a segment. It includes the type of each field, so that a segment cannot be opened
+// with a definition of other types.
 func (s *summary) write(o *output, ix *schema.Index) {
 	o.buf = le.AppendUint64(o.buf, s.length)
 	o.buf = le.AppendUint16(le.AppendUint16(o.buf, uint16(s.slots.First)), uint16(s.slots.Last))
@@ -65,6 +70,8 @@ func (s *summary) write(o *output, ix *schema.Index) {
 	o.endSection()
 }
 
+// summary reads the first section of a segment: the total document length and the range of slots. It marks the input as
+// malformed if the stored field types differ from those of ix.
 func (in *input) summary(ix *schema.Index) summary {
 	data := in.section()
 	if !in.check(len(data) == summaryBytes+len(ix.Fields)) {

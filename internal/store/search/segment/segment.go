@@ -44,6 +44,9 @@ func OpenMapped(ix *schema.Index, data []byte, epoch *block.Epoch, poll func()) 
 	return open(ix, data, blocks.Checksum(), blocks)
 }
 
+// open returns a segment that reads data in place. It compares checksum, which the caller has computed, with the
+// footer, and locates the sections in the order of format.go. It returns [ErrDamaged] if their number or sizes do not
+// fit the index definition. blocks verifies later reads of a mapped file, and is nil on the heap.
 func open(ix *schema.Index, data []byte, checksum uint32, blocks *block.Checker) (*Segment, error) {
 	in, err := newInput(data, checksum, blocks)
 	if err != nil {
@@ -82,7 +85,8 @@ func open(ix *schema.Index, data []byte, checksum uint32, blocks *block.Checker)
 	return s, nil
 }
 
-// Verify checks the checksum again. It calls goOn with the size of each chunk that it has read.
+// Verify recomputes the checksum of the whole segment, to detect damage to its mapped file since it was opened. It
+// calls goOn with the size of each chunk that it has read, and returns [ErrStopped] if goOn returns false.
 func (s *Segment) Verify(goOn func(bytes int) bool) error {
 	var checksum uint32
 	for chunk := range slices.Chunk(checksummed(s.data), verifyBytes) {
@@ -108,7 +112,8 @@ func (s *Segment) Data() []byte { return s.data }
 // Key returns the key of a document.
 func (s *Segment) Key(doc uint32) []byte { return s.tables[keyTable].at(int(doc)) }
 
-// Find returns the document or failure with a key.
+// Find returns the number of the document or failure with a key, even if it is deleted. It looks up the key's hash in a
+// sorted list, and compares the keys because hashes can collide.
 func (s *Segment) Find(key []byte) (doc uint32, ok bool) {
 	hashes, hash := s.lists[hashList], xxh3.Hash(key)
 	for i := hashes.seekHash(hash); i < hashes.Len() && hashes.Code(i) == hash; i++ {
@@ -119,7 +124,8 @@ func (s *Segment) Find(key []byte) (doc uint32, ok bool) {
 	return 0, false
 }
 
-// OutsideSlots returns the documents whose keys are not in a range of slots, or nil if there are none.
+// OutsideSlots returns the documents whose keys are not in a range of slots, or nil if there are none. After a split,
+// both shards share the segment, and each deletes the other's documents.
 func (s *Segment) OutsideSlots(r slot.Range) *roaring.Bitmap {
 	if s.Len() == 0 || r.Contains(s.summary.slots.First) && r.Contains(s.summary.slots.Last) {
 		return nil
@@ -150,9 +156,11 @@ func (s *Segment) NextExpiry(after int64) int64 {
 	return 0
 }
 
-// Select returns the documents of those pairs whose codes are accepted.
+// Select returns a bitmap of the documents in some lists of (code, document) pairs whose codes are accepted. It turns a
+// range in value order, of numbers, points or expiry times, into a set in document order.
 func (s *Segment) Select(accept func(code uint64) bool, lists ...Sorted) *roaring.Bitmap {
-	// Pairs are not in document order, so inserting many into a compressed bitmap would be slow.
+	// Pairs are not in document order, so inserting many into a compressed bitmap would be slow. Unless they are few,
+	// they are collected in a plain bit array.
 	const sparseRatio = 512
 	pairs := 0
 	for _, list := range lists {
@@ -236,6 +244,9 @@ type Vectors struct {
 	blocks         *block.Checker
 }
 
+// vectors reads the three sections of a VECTOR field: the document of each row, padding, and the column. count is the
+// number of documents in the segment. It also detects whether row numbers equal document numbers, which lets queries
+// skip the mapping between them.
 func (in *input) vectors(spec vector.Spec, count int) Vectors {
 	documents, _, data := in.section(), in.section(), in.section()
 	if len(documents) == 0 {
@@ -262,12 +273,14 @@ func (v *Vectors) Doc(row uint32) uint32 {
 	return le.Uint32(doc)
 }
 
-// AddRows adds the rows of a document to a set.
+// AddRows adds the row numbers of a document's vectors to a bitmap. A document may have none or several, which are
+// adjacent.
 func (v *Vectors) AddRows(rows *roaring.Bitmap, doc uint32) {
 	row, end := doc, uint32(v.Len())
 	if !v.OnePerDocument {
 		row = uint32(sort.Search(v.Len(), func(i int) bool { return le.Uint32(v.documents[4*i:]) >= doc }))
-		// A binary search is right if the elements on both sides of its result are. The loop verifies the second.
+		// The binary search has read unverified bytes. Its result is right if the elements on both sides of it are
+		// intact. This call of Doc verifies the checksum of the first, and the loop below that of the second.
 		if row > 0 {
 			v.Doc(row - 1)
 		}

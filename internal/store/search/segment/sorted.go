@@ -85,9 +85,10 @@ func NumberCode(number float64) uint64 {
 	return math.Float64bits(number) | 1<<63
 }
 
-// Around returns ranges of a list of points that contain all those in a circle, and some others.
+// Around returns the candidates for a geo radius query: the ranges of a list of geohashes that cover a circle. They
+// also contain points outside it, so the caller must check the distances.
 func (s Sorted) Around(center schema.Point, meters float64) (ranges []Sorted) {
-	// Near a pole, a circle spans more longitudes than the cells around its center cover.
+	// Near a pole, a circle spans more longitudes than the cells around its center cover, so all points are candidates.
 	edge := geo.Position{Longitude: center.Longitude, Latitude: math.Copysign(geo.MaxLatitude, center.Latitude)}
 	if meters >= geo.Distance(geo.Position(center), edge) {
 		return []Sorted{s}

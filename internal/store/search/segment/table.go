@@ -23,6 +23,8 @@ type table struct {
 
 const tableTrailerBytes = 8
 
+// at returns entry i of the table, without copying it. Entries either have a fixed size (width is zero), or are located
+// by stored offsets. In a mapped file, it verifies the checksums of both the offsets and the entry.
 func (t *table) at(i int) []byte {
 	var entry []byte
 	if t.width == 0 {
@@ -54,6 +56,9 @@ func (t *table) storedOffset(i int) int {
 	return int(le.Uint64(t.offsets[i*t.width:]) & (1<<(8*t.width&63) - 1))
 }
 
+// table reads the next section of a segment as a table of byte strings. Its trailer has the number of entries and the
+// width of an offset in bytes, which is zero if all entries have the same size. An empty section is an empty table.
+// Inconsistent sizes mark the input as malformed.
 func (in *input) table() table {
 	data := in.section()
 	end := len(data) - tableTrailerBytes
@@ -77,6 +82,9 @@ func (o *output) entry(data []byte) {
 	o.spill()
 }
 
+// endTable finishes a table whose entries have been written: it appends their offsets and the trailer, and ends the
+// section. If all entries have the same size, the offsets are omitted and the width is zero. Otherwise each offset
+// takes the fewest bytes that hold the largest one.
 func (o *output) endTable() {
 	ends, width := o.entryEnds, 0
 	for i, end := range ends {
@@ -86,6 +94,7 @@ func (o *output) endTable() {
 		}
 	}
 	if width > 0 {
+		// The first offset is zero.
 		o.buf = append(o.buf, make([]byte, width)...)
 		for _, end := range ends {
 			o.buf = le.AppendUint64(o.buf, end)[:len(o.buf)+width]
@@ -113,6 +122,8 @@ func (t *tableBuilder) extend(doc uint32, data ...byte) {
 	t.data = push(t.data, data...)
 }
 
+// write writes a table with one entry for each of the segment's documents. Documents after the last one that was
+// extended get empty entries. A table without any data is an empty section.
 func (t *tableBuilder) write(o *output, documents int) {
 	start := 0
 	for next := 1; next <= documents && len(t.data) > 0; next++ {

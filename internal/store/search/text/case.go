@@ -13,7 +13,8 @@ func (r Rules) Lower(text string) string {
 	return string(r.AppendLower(make([]byte, 0, 64), []byte(text)))
 }
 
-// AppendLower appends the result of [Rules.Lower] to dst.
+// AppendLower appends text in lower case to dst, with a fast path for ASCII. Bytes that are not valid UTF-8 are copied
+// unchanged, so that binary tags stay distinct.
 func (r Rules) AppendLower(dst, text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		b := text[i]
@@ -31,11 +32,13 @@ func (r Rules) AppendLower(dst, text []byte) []byte {
 	return dst
 }
 
+// appendLowerRune appends the lower case of a non-ASCII character, for case-insensitive matching. The special mapping
+// of İ applies only from UnicodeRules on, because older indexes have stored terms without it.
 func (r Rules) appendLowerRune(dst []byte, c rune) []byte {
 	switch {
 	case c == 'ς': // Σ has two lower-case forms, which must match each other.
 		c = 'σ'
-	case c == 'İ' && r >= UnicodeRules: // No other lower case has two characters in all languages.
+	case c == 'İ' && r >= UnicodeRules: // The only letter whose default lower case has two characters.
 		return append(dst, "i\u0307"...)
 	}
 	return utf8.AppendRune(dst, unicode.ToLower(c))

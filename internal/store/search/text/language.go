@@ -52,7 +52,8 @@ var unsupported = []Language{
 // ErrNoSuchLanguage is the error for a language that Redis does not know either.
 var ErrNoSuchLanguage = katakv.Errorf(katakv.CodeInvalid, "No such language")
 
-// ParseLanguage returns the language with a name in any case.
+// ParseLanguage returns the stemming language with a name, ignoring case. A language that Redis has but KataKV lacks is
+// reported as unsupported, and any other name as [ErrNoSuchLanguage].
 func ParseLanguage(name string) (Language, error) {
 	l := Language(strings.ToLower(name))
 	switch {
@@ -67,7 +68,8 @@ func ParseLanguage(name string) (Language, error) {
 // maxWordBytes is longer than any natural word. Longer ones have no derived terms, which can take quadratic time.
 const maxWordBytes = 128
 
-// Stem returns the stem of a word in lower case, without a marker.
+// Stem returns the Snowball stem of a lower-case word, without [StemMarker]. Numbers, identifiers and binary data that
+// [isNatural] rejects are returned unchanged, and so is a word whose stem would be empty.
 func (l Language) Stem(word string) string {
 	if !isNatural(word) {
 		return word

@@ -28,12 +28,14 @@ var sounds = func() (rules [256][][]string) {
 	return rules
 }()
 
-// Phonetic returns a code, without a marker, that words in lower case share if they sound alike in English. It may be
-// empty. It approximates the primary code of Double Metaphone, without most exceptions for names from other languages.
+// Phonetic returns the code by which PHONETIC fields match lower-case words that sound alike in English. The code has
+// no [PhoneticMarker], and may be empty. It approximates the primary code of Double Metaphone, without most exceptions
+// for names from other languages.
 func Phonetic(word string) string {
 	if !isNatural(word) {
 		return ""
 	}
+	// The rules match # as the start or end of the word. At each letter, the first rule that fits applies.
 	word = "#" + word + "#"
 	var code []byte
 	for i := 1; i < len(word) && len(code) < maxCodeBytes; i++ {
@@ -49,6 +51,8 @@ func Phonetic(word string) string {
 	return string(code[:min(len(code), maxCodeBytes)])
 }
 
+// fits reports whether a part of a phonetic rule matches word at an offset. V stands for any vowel, E for e, i or y,
+// and anything else is literal text.
 func fits(word string, at int, context string) bool {
 	switch context {
 	case "V":

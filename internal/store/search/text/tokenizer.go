@@ -37,7 +37,9 @@ func (t *Tokenizer) Append(tokens []Token, text []byte, stems, phonetic bool) []
 	}
 }
 
-// AppendWord is like Append for one result of [Rules.NextWord].
+// AppendWord appends the tokens for one result of [Rules.NextWord]: the word itself and, if requested, its stem and its
+// phonetic code, all at the same position. A stop word yields no token and takes no position. Natural-language words
+// are cached, so that each is stemmed only once.
 func (t *Tokenizer) AppendWord(tokens []Token, word []byte, stems, phonetic bool) []Token {
 	e := t.cache[string(word)]
 	if e == nil {
@@ -63,6 +65,8 @@ func (t *Tokenizer) AppendWord(tokens []Token, word []byte, stems, phonetic bool
 	return tokens
 }
 
+// remember adds a word to the tokenizer's cache, and returns the cached entry. A full cache is simply cleared, since
+// frequent words soon return.
 func (t *Tokenizer) remember(e entry) *entry {
 	if t.cache == nil {
 		t.cache = map[string]*entry{}
@@ -73,6 +77,8 @@ func (t *Tokenizer) remember(e entry) *entry {
 	return &e
 }
 
+// stemIn returns the word's stem with its marker, or "" if the word is its own stem. The result is cached for the last
+// language, which can differ between the documents of an index.
 func (e *entry) stemIn(l Language) string {
 	if e.language != l {
 		e.language, e.stem = l, ""

@@ -49,6 +49,7 @@ func (r Rules) NextWord(buffer, text []byte) (word, rest []byte) {
 			word, text = r.AppendLower(word, text[:n]), text[n:]
 		case IsEscape(text):
 			word, text = append(word, text[1]), text[2:]
+		// A backslash that escapes nothing is dropped, and does not end the word.
 		case text[0] == '\\':
 			text = text[1:]
 		default:
@@ -58,7 +59,8 @@ func (r Rules) NextWord(buffer, text []byte) (word, rest []byte) {
 	return word, nil
 }
 
-// SkipSeparators returns text from its first word on.
+// SkipSeparators returns text without its leading white space and punctuation. An escaped character begins a word, and
+// so is not skipped.
 func (r Rules) SkipSeparators(text []byte) []byte {
 	for len(text) > 0 {
 		n := SeparatorLength(r, text)

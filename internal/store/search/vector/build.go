@@ -15,7 +15,7 @@ func (s Spec) BuildBytes(rows int) int {
 	return rows*(s.codeBytes()+8*s.M+tables) + 4*s.Bytes() + 128<<10
 }
 
-// builder builds a graph. Its methods that return a bool return false if goOn did.
+// builder builds an HNSW graph. Its methods that return a bool return false if goOn has canceled the build.
 type builder struct {
 	spec   Spec
 	vector func(row uint32) []byte
@@ -36,6 +36,9 @@ const (
 	roleDuplicate
 )
 
+// build constructs the HNSW graph over rows vectors during a segment merge. It quantizes each vector to an 8-bit code,
+// copies the surviving nodes of the old graph, inserts the other rows, and makes all rows reachable. It returns false
+// if it was canceled. The random seed depends only on the input, so that the same input gives the same graph.
 func (b *builder) build(rows int, old base) bool {
 	random := rand.New(rand.NewPCG(uint64(rows), uint64(len(old.moved))))
 	b.allocate(rows, old, random)
@@ -64,13 +67,15 @@ func (b *builder) build(rows int, old base) bool {
 	return b.connect()
 }
 
-// chooseSeeds picks the longest vectors, unless all are about as long. They can have the largest inner products with a
-// query without being near it, or near each other.
+// chooseSeeds selects extra start nodes for searches of an inner-product graph: the longest vectors, unless all are
+// about as long. They can have the largest inner products with a query without being near it, or near each other, so a
+// graph walk could miss them.
 func (b *builder) chooseSeeds() {
 	var longest nearestRows
 	shortest, count := math.Inf(1), min(2*int(math.Sqrt(float64(b.rows()))), 512)
 	for row := range b.rows() {
 		if length := b.code(row).length(); b.roles[row] == roleNode {
+			// keep retains the smallest distances, so the lengths are negated.
 			longest.keep(Neighbor{row, -length}, count)
 			shortest = min(shortest, length)
 		}
@@ -82,7 +87,8 @@ func (b *builder) chooseSeeds() {
 	}
 }
 
-// allocate assigns the levels, which determine the size of the graph.
+// allocate draws the HNSW level of each row, and allocates the graph, whose size follows from the levels. Each further
+// level has probability 1/M. Nodes inherited from the old graph keep their levels, so that their links can be copied.
 func (b *builder) allocate(rows int, old base, random *rand.Rand) {
 	levels, upperLists := make([]uint8, rows), 0
 	for row := range levels {
@@ -99,6 +105,7 @@ func (b *builder) allocate(rows int, old base, random *rand.Rand) {
 		upperLists += int(level)
 	}
 	b.graph = newGraph(&b.spec, rows, upperLists, func(n int) []byte { return make([]byte, n) })
+	// firstUpper is the prefix sum of the levels: it locates each row's link lists for the layers above 0.
 	for row := range b.rows() {
 		b.firstUpper.set(row+1, b.firstUpper.at(row)+uint32(levels[row]))
 	}
@@ -106,7 +113,8 @@ func (b *builder) allocate(rows int, old base, random *rand.Rand) {
 	b.distance = func(node uint32) float64 { return b.between(b.target, node) }
 }
 
-// between returns the distance by which rows are linked.
+// between returns the distance between two rows by which the graph chooses links. It is the squared Euclidean distance
+// of their 8-bit codes, or of the full vectors if the rows are so close that quantization errors would dominate.
 func (b *builder) between(x, y uint32) float64 {
 	cx, cy := b.code(x), b.code(y)
 	d := cx.squaredL2(cy)
@@ -122,6 +130,8 @@ func (b *builder) between(x, y uint32) float64 {
 	return d
 }
 
+// insert adds a row to the HNSW graph. In each layer from the row's level down, it searches for the nearest nodes and
+// links the row to a selection of them. If it finds an equal vector, the row joins that node as a duplicate instead.
 func (b *builder) insert(row uint32) {
 	if b.entry == none {
 		b.addNode(row)
@@ -132,13 +142,14 @@ func (b *builder) insert(row uint32) {
 	nearest := b.descend(top)
 	for layer := top; layer >= 0; layer-- {
 		nearest = b.walk(nearest, layer, max(b.spec.EFConstruction, b.m))
-		// Normalizing multiples of one vector leaves rounding differences.
+		// The tolerance is for multiples of one vector, which differ by rounding after they are normalized for Cosine.
 		if d := nearest[0].Distance; d == 0 || b.spec.Metric == Cosine && d < 1e-13 {
 			b.addDuplicate(nearest[0].Row, row)
 			return
 		}
 		b.choose(b.links(row, layer), nearest, b.m)
 	}
+	// The reverse links are added last, when the row is known not to be a duplicate.
 	for layer := range top + 1 {
 		for neighbor := range b.links(row, layer).all() {
 			b.link(neighbor, row, layer)
@@ -160,8 +171,9 @@ func (b *builder) addDuplicate(node, row uint32) {
 	b.duplicates.set(node, row)
 }
 
-// choose fills a list from sorted candidates. It skips those that are closer to a chosen one than to the list's owner,
-// so that the links point in different directions.
+// choose is HNSW's neighbor selection heuristic: it replaces a node's links by up to most of the candidates, which are
+// sorted by distance. It skips a candidate that is closer to an already chosen one than to the node, so that the links
+// point in different directions.
 func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	clear(list)
 	for _, c := range candidates {
@@ -177,6 +189,8 @@ func (b *builder) choose(list links, candidates []Neighbor, most int) {
 	}
 }
 
+// covers reports whether a node in list is closer to candidate c than the list's owner is. A direct link to c would
+// then be redundant, because searches can reach c through that node.
 func (b *builder) covers(list links, c Neighbor) bool {
 	for chosen := range list.all() {
 		if b.between(c.Row, chosen) < c.Distance {
@@ -186,7 +200,8 @@ func (b *builder) covers(list links, c Neighbor) bool {
 	return false
 }
 
-// link adds a link, and prunes the list if it overflows.
+// link adds a directed link between two nodes in a layer of the HNSW graph. If the list of from is full, its links are
+// selected again from the old ones and the new one, so any of them may be dropped.
 func (b *builder) link(from, to uint32, layer int) {
 	list := b.links(from, layer)
 	if !list.full() {
@@ -201,7 +216,10 @@ func (b *builder) link(from, to uint32, layer int) {
 	b.choose(list, b.candidates, list.slots())
 }
 
-// connect establishes the graph's invariant. Pruning can remove all links to a node, typically an outlier.
+// connect ensures that searches can find every row of a finished HNSW graph. Pruning can remove all links to a node,
+// typically an outlier. Each node that the entry point does not reach in layer 0 gets a link from a nearby reachable
+// node with a free slot. Failing that, or if the row could not be quantized, it is listed in b.loose, which every
+// search examines. connect returns false if it was canceled.
 func (b *builder) connect() bool {
 	reached := newRowSet(len(b.roles))
 	reach := func(start uint32) {

@@ -51,7 +51,9 @@ func quantizable(length float64) bool { return length > 1e-15 && length < 1e15 }
 
 func (s *Spec) length(v []byte) float64 { return math.Sqrt(s.Type.dot(v, v)) }
 
-// quantize fills a zeroed code.
+// quantize writes the 8-bit approximation of v into c, which must be zeroed. It scales the offset of v from center so
+// that the largest component is ±127. The header gets an upper bound of the error, with which searches can safely skip
+// full vectors. If v is not [quantizable], c stays zero, which marks it as invalid.
 func (s *Spec) quantize(c code, v, center []byte) {
 	t, length := s.Type, s.length(v)
 	if !quantizable(length) {
@@ -66,6 +68,7 @@ func (s *Spec) quantize(c code, v, center []byte) {
 	scale, inverse, loss := largest/127, 127/largest, 0.0
 	for i := range s.Dim {
 		x := (t.at(v, i) - t.at(center, i)) * inverse
+		// The conversion truncates toward zero, so x is made positive first. That rounds to the nearest integer.
 		rounded := int(x+128.5) - 128
 		components[i] = byte(rounded)
 		loss += (x - float64(rounded)) * (x - float64(rounded))
@@ -77,8 +80,8 @@ func (s *Spec) quantize(c code, v, center []byte) {
 	}
 }
 
-// center returns the median of each dimension in a sample. Embeddings often share a large offset, which would otherwise
-// use up the 8 bits.
+// center returns the point relative to which a column's vectors are quantized: the median of each dimension in an
+// evenly spaced sample of rows. Embeddings often share a large offset, which would otherwise use up the 8 bits.
 func (s *Spec) center(rows int, vector func(row uint32) []byte) (center []byte) {
 	const samples = 63
 	var sample [][]byte

@@ -36,13 +36,15 @@ type Column struct {
 	blocks  *block.Checker
 }
 
-// Open reads a column in place. It checks only the sizes: the caller verifies a checksum first. Later reads are
-// verified by blocks, which may be nil.
+// Open returns a column of vectors, with its graph if it has one, that reads data in place. It checks only the sizes:
+// the caller verifies a checksum first. Later reads are verified by blocks, which may be nil. [Column] lists the words
+// of the header.
 func Open(spec Spec, data []byte, blocks *block.Checker) (*Column, error) {
 	if len(data) < headerBytes {
 		return nil, fmt.Errorf("vector column of %d bytes has no header", len(data))
 	}
 	header, end := words(data), headerBytes
+	// take returns the next n bytes. It clamps them to data, so that wrong sizes fail the final check and do not panic.
 	take := func(n int) []byte {
 		end += n
 		return data[min(end-n, len(data)):min(end, len(data))]
@@ -114,6 +116,8 @@ func Merge(w io.Writer, spec Spec, columns []*Column, rows []Origin, withGraph b
 	return encode(w, spec, len(rows), vector, b.graph, goOn)
 }
 
+// encode writes a column in the format of [Column]: the header, the vector of each row, and the sections of the HNSW
+// graph g, which may be nil. It streams the vectors, and returns [ErrStopped] if goOn returns false.
 func encode(w io.Writer, spec Spec, rows int, vector func(uint32) []byte, g *graph, goOn func() bool) error {
 	header, size := make(words, headerBytes), headerBytes+rows*spec.Bytes()
 	header.set(0, uint32(rows))

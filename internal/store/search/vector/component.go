@@ -27,7 +27,8 @@ const (
 	halfLeastExponent      = -24                   // of the smallest positive number
 )
 
-// decode returns a component of a vector of any type.
+// decode returns component i of a little-endian vector of type t. Unlike [Type.at], it also handles the narrow types
+// that clients may send. A bfloat16 is the upper half of a float32.
 func (t Type) decode(vector []byte, i int) float64 {
 	switch t {
 	case Float16:
@@ -42,8 +43,9 @@ func (t Type) decode(vector []byte, i int) float64 {
 	return t.at(vector, i)
 }
 
-// Encode appends the component of any type that is nearest to a finite number. fits is false if that is infinite, or if
-// an integer type cannot hold the number exactly.
+// Encode appends a finite number to dst as a vector component of type t, rounded to the nearest value. fits is false if
+// the result is infinite, or if an integer type cannot hold the number exactly. Both are detected by decoding the
+// appended bytes.
 func (t Type) Encode(dst []byte, n float64) (_ []byte, fits bool) {
 	start := len(dst)
 	switch t {
@@ -61,6 +63,8 @@ func (t Type) Encode(dst []byte, n float64) (_ []byte, fits bool) {
 	return dst, !math.IsInf(t.decode(dst[start:], 0), 0)
 }
 
+// fromHalf decodes an IEEE 754 half-precision number (FLOAT16). Exponent zero marks a subnormal number, which has no
+// implicit leading digit.
 func fromHalf(bits uint16) (n float64) {
 	switch exponent, fraction := int(bits&halfInfinity>>halfFractionBits), float64(bits%halfOne); {
 	case bits&^halfSign > halfInfinity:
@@ -78,9 +82,12 @@ func fromHalf(bits uint16) (n float64) {
 	return n
 }
 
+// toHalf encodes a number in IEEE 754 half precision (FLOAT16), rounding to nearest even. A number that is too large
+// becomes infinite.
 func toHalf(n float64) uint16 {
-	// The size is a multiple of 2^unit. Adding that multiple, with its leading digit, to the exponent's field gives the
-	// encoding of normal and subnormal numbers alike, also if rounding carries into the exponent.
+	// The magnitude is rounded to a multiple of 2^unit, the spacing of half-precision numbers around it. Adding that
+	// multiple, with its leading digit, to the exponent's field gives the encoding of normal and subnormal numbers
+	// alike, also if rounding carries into the exponent.
 	size, unit := math.Abs(n), halfLeastExponent
 	if size > 0 {
 		unit = max(math.Ilogb(size)-halfFractionBits, halfLeastExponent)

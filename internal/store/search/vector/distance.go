@@ -34,7 +34,8 @@ func (t Type) round(x float64) float64 {
 	return x
 }
 
-// stored returns v as a column stores it: for Cosine, scaled to length 1.
+// stored returns v as a column stores it. For Cosine that is a copy scaled to length 1, so that a distance needs only
+// an inner product. A zero vector, and vectors of other metrics, are returned unchanged.
 func (s *Spec) stored(v []byte) []byte {
 	if s.Metric != Cosine {
 		return v
@@ -50,7 +51,9 @@ func (s *Spec) stored(v []byte) []byte {
 	return unit
 }
 
-// distance returns the distance between two vectors in stored form.
+// distance returns the exact distance between two vectors in stored form, as Redis defines it: the squared Euclidean
+// distance for L2, and otherwise one minus the inner product. Vectors for Cosine are already normalized. It rounds to
+// the field's precision, as Redis does, and returns +Inf for NaN, so that distances can be ordered.
 func (s *Spec) distance(a, b []byte) float64 {
 	var d float64
 	if s.Metric == L2 {

@@ -38,6 +38,7 @@ func (l links) has(row uint32) bool {
 	return false
 }
 
+// all yields the neighbors in a node's link list. They follow the count in its first word.
 func (l links) all() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for i := range l.count() {
@@ -70,7 +71,9 @@ type graph struct {
 	seeds      words  // nodes at which every search also starts
 }
 
-// newGraph gets the memory for all sections but the last two from take.
+// newGraph lays out an HNSW graph for rows vectors, with upperLists link lists above layer 0. It calls take for each
+// section in stored order, so take can either allocate memory or slice a stored column. The last two sections, loose
+// and seeds, are left to the caller.
 func newGraph(spec *Spec, rows, upperLists int, take func(bytes int) []byte) *graph {
 	return &graph{
 		m: spec.M, codeBytes: spec.codeBytes(), entry: none,
@@ -93,6 +96,9 @@ func (g *graph) level(node uint32) int {
 	return int(g.word(g.firstUpper, node+1) - g.word(g.firstUpper, node))
 }
 
+// links returns a node's list of neighbors in a layer of the HNSW graph, in place, after verifying its checksum in a
+// mapped file. Layer 0 has a list with 2m slots for every row. Higher layers have lists with m slots, only for the
+// nodes that reach them; firstUpper locates those.
 func (g *graph) links(node uint32, layer int) links {
 	lists, i, size := g.bottom, int(node), (1+2*g.m)*4
 	if layer > 0 {

@@ -12,7 +12,9 @@ type base struct {
 	heirs []uint32 // by old node: the new row of its first surviving member, or none
 }
 
-// chooseBase picks the graph with the most surviving rows. One that has lost half of its nodes is not worth repairing.
+// chooseBase selects the HNSW graph that a merge reuses, so that only the other rows need inserting: that of the input
+// column with the most surviving rows. It maps the old rows and nodes to the new rows. It returns an empty base if no
+// input has a graph, or if that graph has lost half of its nodes and is not worth repairing.
 func chooseBase(columns []*Column, rows []Origin) base {
 	survivors := make([]int, len(columns))
 	for _, origin := range rows {
@@ -37,6 +39,7 @@ func chooseBase(columns []*Column, rows []Origin) base {
 			continue
 		}
 		nodes++
+		// Equal vectors share a node, which survives as long as any of their rows does.
 		for row := range old.members(node) {
 			if old.moved[row] != none {
 				old.heirs[node] = old.moved[row]
@@ -51,7 +54,9 @@ func chooseBase(columns []*Column, rows []Origin) base {
 	return old
 }
 
-// inherit copies the surviving nodes.
+// inherit copies the surviving nodes of the graph that a merge reuses into the new graph, with their duplicates and
+// their links in all layers. A node's heir is the new row that represents it. It returns false if the build was
+// canceled.
 func (b *builder) inherit(old base) bool {
 	for node, heir := range old.heirs {
 		if node%pollRows == 0 && !b.goOn() {
@@ -73,7 +78,9 @@ func (b *builder) inherit(old base) bool {
 	return true
 }
 
-// inheritLinks copies a list. A link to a deleted node is redirected to the nearest of that node's neighbors.
+// inheritLinks copies one node's links in a layer from the old graph of a merge to the new one. old.heirs maps old
+// nodes to new rows, or to none if they are deleted. A link to a deleted node is redirected to the nearest of that
+// node's surviving neighbors, which preserves paths through it. b.visited prevents repeated links and self-links.
 func (b *builder) inheritLinks(old base, node uint32, layer int) {
 	heir := old.heirs[node]
 	list := b.links(heir, layer)

@@ -2,6 +2,8 @@
 
 package vector
 
+// dot returns the inner product of two vectors. SIMD assembly handles the whole blocks if the CPU supports it, and
+// portable code handles the remainder.
 func (t Type) dot(a, b []byte) float64 {
 	switch n := len(a) &^ (blockBytes - 1); {
 	case !hasSIMD || n == 0:
@@ -13,6 +15,8 @@ func (t Type) dot(a, b []byte) float64 {
 	}
 }
 
+// squaredL2 returns the squared Euclidean distance between two vectors. SIMD assembly handles the whole blocks if the
+// CPU supports it, and portable code handles the remainder.
 func (t Type) squaredL2(a, b []byte) float64 {
 	switch n := len(a) &^ (blockBytes - 1); {
 	case !hasSIMD || n == 0:

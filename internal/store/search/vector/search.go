@@ -73,6 +73,9 @@ type search struct {
 	stopped bool
 }
 
+// newSearch validates a query vector, and prepares a search of the column among the allowed rows. If the column has a
+// graph, and so 8-bit codes of its vectors, the query is quantized too. Without that code, the search can only scan the
+// full vectors.
 func (c *Column) newSearch(query []byte, allowed *roaring.Bitmap, goOn func() bool) (search, error) {
 	if len(query) != c.spec.Bytes() {
 		return search{}, katakv.Errorf(katakv.CodeInvalid, "query vector has %d bytes, but the field needs %d",
@@ -101,6 +104,8 @@ func (s *search) step() bool {
 	return !s.stopped
 }
 
+// scan is the exact, brute-force search: it examines every allowed row in ascending order, until the search is
+// canceled.
 func (s *search) scan() {
 	if s.allowed != nil {
 		s.allowed.Iterate(func(row uint32) bool { return int(row) < s.rows && s.examine(row) })
@@ -113,7 +118,9 @@ func (s *search) scan() {
 	}
 }
 
-// examine records a row if it is within the limit, and reports whether the search continues.
+// examine computes a row's exact distance from the query, and records the row if that is within s.limit: the radius, or
+// the k-th smallest distance so far. It avoids reading the full vector if the row's 8-bit code proves it too distant.
+// It reports whether the search continues.
 func (s *search) examine(row uint32) bool {
 	if s.code != nil && s.lowerBound(s.verifiedCode(row)) > s.limit {
 		return s.step()
@@ -122,6 +129,7 @@ func (s *search) examine(row uint32) bool {
 		if s.k > 0 {
 			s.limit = s.nearest.keep(n, s.k)
 		}
+		// The limit shrinks during a KNN search. Rows that now exceed it are dropped before the slice grows.
 		if len(s.found) == cap(s.found) {
 			s.trim()
 			s.found = slices.Grow(s.found, len(s.found)+16)
@@ -137,7 +145,9 @@ func (s *search) trim() {
 
 func (s *search) exact(row uint32) float64 { return s.spec.distance(s.query, s.vector(row)) }
 
-// lowerBound never exceeds the exact distance. It lets a scan skip most full vectors without changing its result.
+// lowerBound returns a lower bound of the exact distance between the query and the vector with the 8-bit code c. It
+// subtracts the quantization errors of both, and a margin for rounding. So a scan can skip most full vectors without
+// changing its result. -Inf means that no bound is known.
 func (s *search) lowerBound(c code) float64 {
 	const rounding = 2e-4 // relative error of a float32 kernel at MaxDim
 	if !c.valid() {
@@ -150,6 +160,7 @@ func (s *search) lowerBound(c code) float64 {
 	switch {
 	case gap < 1e-15:
 		return math.Inf(-1)
+	// For unit vectors, the cosine distance is half the squared Euclidean distance.
 	case s.spec.Metric == Cosine:
 		return gap*gap/2 - rounding
 	default:
@@ -162,7 +173,9 @@ func (s *search) dotError(c code) float64 {
 	return s.code.error()*math.Sqrt(c.square()) + s.code.length()*c.error()
 }
 
-// estimate orders nodes about as their exact distances do.
+// estimate returns a cheap substitute for a node's distance from the query, which guides the graph walk. It only needs
+// to order nodes about as their exact distances do. It uses the 8-bit codes, or the full vectors if a Euclidean
+// distance is so small that quantization errors would dominate.
 func (s *search) estimate(node uint32) float64 {
 	c := s.verifiedCode(node)
 	if s.spec.Metric == IP {
@@ -174,7 +187,9 @@ func (s *search) estimate(node uint32) float64 {
 	return s.spec.Type.squaredL2(s.query, s.vector(node))
 }
 
-// walk searches the graph. It returns false, with nothing examined, if a scan is needed or cheaper.
+// walk is the approximate KNN search: it finds ef candidates in the HNSW graph by estimated distances, and then
+// re-ranks them by exact distances, together with the loose rows, which the graph does not reach. It returns false,
+// with nothing examined, if a scan is needed or cheaper.
 func (s *search) walk(ef int) bool {
 	g, count := s.graph, s.rows
 	if s.code == nil || g.entry == none {
@@ -195,10 +210,12 @@ func (s *search) walk(ef int) bool {
 		beam:     make(nearestRows, 0, ef), frontier: make([]candidate, 0, 4*ef), result: make([]Neighbor, 0, ef),
 	}
 	nodes := w.find(ef)
+	// If the estimated inner products are too coarse to order the candidates, the walk is repeated with exact ones.
 	if len(nodes) == ef && s.spec.Metric == IP && s.blurred(nodes) {
 		w.distance = s.exact
 		nodes = w.find(ef)
 	}
+	// The walk has exceeded its budget, was canceled, or has found too few allowed nodes.
 	if len(nodes) < ef {
 		return false
 	}
@@ -230,6 +247,7 @@ func (s *search) blurred(nodes []Neighbor) bool {
 
 func (s *search) allows(row uint32) bool { return s.allowed == nil || s.allowed.Contains(row) }
 
+// accepts reports whether the query's filter allows any row of a graph node. Equal vectors share one node.
 func (s *search) accepts(node uint32) bool {
 	for row := range s.graph.members(node) {
 		if s.allows(row) {

@@ -21,7 +21,8 @@ type walker struct {
 	result   []Neighbor
 }
 
-// find returns up to ef nodes near the target, as walk does.
+// find returns up to ef nodes of layer 0 near the target, nearest first. It starts from the result of the descent
+// through the upper layers, and from the graph's seeds: long vectors that an inner-product search could otherwise miss.
 func (w *walker) find(ef int) []Neighbor {
 	starts := w.descend(0)
 	for i := range w.seeds.count() {
@@ -43,14 +44,16 @@ func (w *walker) descend(layer int) []Neighbor {
 	return starts
 }
 
-// walk returns up to ef nodes of a layer, nearest first, or none if it may not proceed. The result is valid until the
-// next call, whose starts it may be.
+// walk is HNSW's beam search in one layer. From starts, it repeatedly expands the nearest unexpanded node, until that
+// is farther from the target than the ef best so far. It returns those, nearest first, or nil if w.proceeds aborts the
+// search. The result is valid until the next call, and may be passed to that call as starts.
 func (w *walker) walk(starts []Neighbor, layer, ef int) []Neighbor {
 	w.visited.clear()
 	w.frontier, w.beam = w.frontier[:0], w.beam[:0]
 	limit := math.Inf(1)
 	offer := func(n Neighbor) {
 		w.frontier.Push(candidate{Key: n.Distance, Value: n.Row})
+		// Nodes that the filter rejects are still expanded, because paths to accepted ones lead through them.
 		if layer > 0 || w.accepts == nil || w.accepts(n.Row) {
 			limit = w.beam.keep(n, ef)
 		}
@@ -119,7 +122,9 @@ type candidate = heap.Item[float64, uint32]
 // nearestRows keeps rows by their negated distances, so that the farthest is on top.
 type nearestRows heap.Heap[float64, uint32]
 
-// keep adds n if it is among the nearest k. It returns the k-th distance, or +Inf while there are fewer.
+// keep adds n to a bounded heap if it is among the k nearest so far. It returns the k-th smallest distance, beyond
+// which later rows can be ignored, or +Inf while there are fewer than k. Keys are negated distances, so the farthest
+// row is at the top.
 func (r *nearestRows) keep(n Neighbor, k int) float64 {
 	h := (*heap.Heap[float64, uint32])(r)
 	if len(*h) < k || n.Distance < -(*h)[0].Key {
@@ -131,7 +136,9 @@ func (r *nearestRows) keep(n Neighbor, k int) float64 {
 	return -(*h)[0].Key
 }
 
-// sorted returns the rows in the memory of buffer, nearest first. It destroys the heap order.
+// sorted returns the rows in the memory of buffer, nearest first, and destroys the heap order. The heap yields the
+// farthest row first, so the result is filled from its end. Init is needed because a heap that never filled is
+// unordered.
 func (r *nearestRows) sorted(buffer []Neighbor) []Neighbor {
 	h, rows := heap.Heap[float64, uint32](*r), slices.Grow(buffer[:0], len(*r))[:len(*r)]
 	for h.Init(nil); len(h) > 0; {
