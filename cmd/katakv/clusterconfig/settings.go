@@ -244,7 +244,8 @@ var Settings = []Setting{
 	},
 }
 
-// ofDatabase divides a value that may begin with the number of a database.
+// ofDatabase splits a setting's value of the form [DATABASE:|all:]REST. Without a prefix, the database is 0. The prefix
+// "all" yields placement.AllDatabases, the reserved number of the limit that all databases share.
 func ofDatabase(value string) (database uint8, rest string, err error) {
 	number, rest, some := strings.Cut(value, ":")
 	if !some {
@@ -260,12 +261,14 @@ func ofDatabase(value string) (database uint8, rest string, err error) {
 	return uint8(n), rest, err
 }
 
-// adviceError is the error for a value that is refused: it names the setting that does what was probably meant.
+// adviceError explains why a value is rejected, or names the setting that does what was probably meant. parseSetting
+// shows it in place of the setting's general usage.
 type adviceError string
 
 func (i adviceError) Error() string { return string(i) }
 
-// secretError is the reason why a value is refused that may hold a secret. The value is not repeated.
+// secretError rejects a value that may contain a secret, such as a URL with a password. parseSetting does not repeat
+// the value in its error.
 type secretError struct{ error }
 
 // parseDays reads a duration, also one in days.
@@ -277,6 +280,8 @@ func parseDays(value string) (time.Duration, error) {
 	return time.ParseDuration(value)
 }
 
+// parseFeedStreams validates the setting feed-streams, the Redis streams that receive CDC events, and returns the
+// change of the cluster map. "none" is stored as the empty string.
 func parseFeedStreams(value string) (placement.Change, error) {
 	if value == "none" {
 		value = ""
@@ -287,6 +292,8 @@ func parseFeedStreams(value string) (placement.Change, error) {
 	return placement.Change{SetFeedStreams: &placement.SetFeedStreams{FeedStreams: value}}, nil
 }
 
+// parseArchive validates the setting archive, the location of the archive for point-in-time recovery, and returns the
+// change of the cluster map. "none" disables the archive. The URL may contain a secret, so errors are a secretError.
 func parseArchive(value string) (placement.Change, error) {
 	if value == "none" {
 		value = ""
@@ -299,7 +306,8 @@ func parseArchive(value string) (placement.Change, error) {
 	return placement.Change{SetArchive: &placement.SetArchive{Archive: value}}, nil
 }
 
-// notZero returns advice as the error if value is zero, which in the cluster map stands for the default.
+// notZero returns advice as the error if a value was parsed as zero, and otherwise err. In the cluster map, zero stands
+// for the default, so a user who sets 0 to disable a feature would get the default instead.
 func notZero[N int | int64 | time.Duration](value N, err error, advice adviceError) error {
 	if err == nil && value == 0 {
 		return advice
@@ -318,6 +326,9 @@ func Parse(args []string) (_ placement.Change, err error) {
 	return placement.Combine(steps...), nil
 }
 
+// parseSetting converts one NAME=VALUE argument of `katakv set` into a change of the cluster map. For an invalid value,
+// the error has the parser's advice if there is any, and otherwise the setting's syntax and usage. It omits a value
+// that may contain a secret.
 func parseSetting(arg string) (placement.Change, error) {
 	name, value, ok := strings.Cut(arg, "=")
 	if !ok {

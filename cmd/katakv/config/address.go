@@ -11,7 +11,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// validateAddresses checks each address, and that no two ports listen at the same one.
+// validateAddresses returns all errors in the node's listen, advertised and join addresses. It checks their syntax,
+// that no port is exposed to the network without protection, and that no two ports share an address.
 func (c *Config) validateAddresses() []error {
 	var errs []error
 	taken := map[string]string{}
@@ -29,6 +30,8 @@ func (c *Config) validateAddresses() []error {
 		{"http", c.Listen.HTTP, c.Advertise.HTTP},
 		{"sentinel", c.Sentinel.Listen, c.Sentinel.Advertise},
 	} {
+		// A port may stay closed if it is the Sentinel port, if a Unix socket replaces it, or under `katakv
+		// redis-server`.
 		optional := endpoint.name == "sentinel" || endpoint.name == "plain" && socket != "" || c.Redis != nil
 		if optional && endpoint.listen == "" {
 			continue
@@ -41,6 +44,7 @@ func (c *Config) validateAddresses() []error {
 		if err := c.checkExposure(endpoint.name, host, endpoint.listen); err != nil {
 			errs = append(errs, err)
 		}
+		// Port 0 may repeat, because the kernel chooses a free port for each listener.
 		if other, ok := taken[endpoint.listen]; ok && port != 0 {
 			errs = append(errs, fmt.Errorf("%s-listen and %s-listen are both %s: give each a port of its own",
 				other, endpoint.name, endpoint.listen))
@@ -61,8 +65,9 @@ func (c *Config) validateAddresses() []error {
 	return errs
 }
 
-// checkExposure refuses to listen beyond loopback without TLS, unless InsecureListen is set. With TLS, nodes prove by
-// certificates who they are, and clients need a password or a certificate: see [Config.Protected].
+// checkExposure returns an error if the named port would accept plaintext connections from other machines, unless
+// InsecureListen allows that. With TLS required, nodes authenticate by certificate, and clients need a password or a
+// certificate: see [Config.Protected]. A node that replaces one Redis server has exceptions for its client ports.
 func (c *Config) checkExposure(name, host, address string) error {
 	if c.InsecureListen || isLoopback(host) || c.Secured() && c.TLSMode == tlsconfig.Require {
 		return nil
@@ -86,8 +91,8 @@ func (c *Config) checkExposure(name, host, address string) error {
 			"that you trust, add --insecure-listen", address, why, danger, remedy)
 }
 
-// checkAdvertised checks an advertised address. If there is none, it checks that others can connect to the address in
-// Listen.
+// checkAdvertised checks that clients and other nodes can dial the address that a port will advertise. Without an
+// explicit one, the listen address is advertised, which therefore must not be a wildcard such as 0.0.0.0.
 func checkAdvertised(listenHost, listen, advertised string) error {
 	if advertised == "" {
 		if isUnspecified(listenHost) {
@@ -98,7 +103,8 @@ func checkAdvertised(listenHost, listen, advertised string) error {
 	return CheckDialled(advertised)
 }
 
-// CheckDialled checks an address to which somebody will connect: it needs a host and a port.
+// CheckDialled returns an error unless address can be the target of a connection. A wildcard host and port 0 are valid
+// only for listening.
 func CheckDialled(address string) error {
 	host, port, err := splitAddress(address)
 	switch {
@@ -110,7 +116,9 @@ func CheckDialled(address string) error {
 	return nil
 }
 
-// splitAddress returns the host and the port of "host:port".
+// splitAddress parses a "host:port" from the settings, with errors that tell the operator how to correct it. An IPv6
+// host must be in brackets, and is returned without them. The length is limited because the cluster map stores
+// addresses.
 func splitAddress(address string) (host string, port uint16, err error) {
 	if len(address) > placement.MaxAddressBytes {
 		return "", 0, fmt.Errorf("the address is too long (%d bytes)", len(address))

@@ -53,12 +53,12 @@ type Config struct {
 	Data string
 	// Single makes the node a replacement for one Redis server: see applyMode and FormsAlone.
 	Single bool
-	// Redis is no setting: it has the directives under `katakv redis-server`, and is otherwise nil. InRedisImage says
-	// that this command runs in the image that replaces Redis's.
+	// Redis is not a setting: it has the directives under `katakv redis-server`, and is otherwise nil. InRedisImage
+	// says that this command runs in the container image that replaces Redis's.
 	Redis        *redisconf.Config
 	InRedisImage bool
-	// PasswordFile has the default user's password on a single node. Password is no setting: it is read from that file
-	// or from PasswordVariable, and is empty unless Single is set.
+	// PasswordFile has the default user's password on a single node. Password is not a setting: it is read from that
+	// file or from PasswordVariable, and is empty unless Single is set.
 	PasswordFile, Password string
 	// Listen are the addresses at which the node accepts connections. Port 0 lets the kernel choose. Listen.Plain may
 	// also name a Unix socket; see PlainEndpoints. With Redis, an empty address leaves a port closed.
@@ -78,28 +78,29 @@ type Config struct {
 	Cores int
 	// MemoryBytes is the resident memory that the node aims to stay below; 0 until FitMemory has chosen the default.
 	MemoryBytes int64
-	// SpareBytes is no setting: it is what FitMemory has left of the default because of a small maxmemory.
+	// SpareBytes is not a setting: it is the amount by which FitMemory has lowered the default of MemoryBytes because
+	// of a small maxmemory. Search indexes and large commands may still use it.
 	SpareBytes int64
-	// MachineBytes is no setting: FitMemory sets it to the memory of the machine, or of the container if that is less.
+	// MachineBytes is not a setting: FitMemory sets it to the machine's memory, or the container's limit if that is
+	// less.
 	MachineBytes int64
 	// CopyBytesPerSecond limits what the node sends when replicas are copied.
 	CopyBytesPerSecond int64
 	// InsecureListen allows to listen beyond loopback without TLS, and to serve clients of other machines while no
 	// password is set.
 	InsecureListen bool
-	// TLS has the files with the node's certificate, its key and the certificates of the authority. All are empty
-	// without TLS.
+	// TLS has the files with the node's certificate, its key and the CA certificates. All are empty without TLS.
 	TLS tlsconfig.Files
 	// TLSMode says whether connections without TLS are accepted and made.
 	TLSMode tlsconfig.Mode
-	// TLSAuthClients requires a certificate of the authority from clients.
+	// TLSAuthClients requires clients to present a certificate signed by the CA (mutual TLS).
 	TLSAuthClients bool
 	// ResetPasswordFile has a new password for the default user; empty: the password stays.
 	ResetPasswordFile string
 	// ArchiveKeyFile has the keys that encrypt the cluster's archive; empty: it is not encrypted.
 	ArchiveKeyFile string
-	// FollowPasswordFile and FollowCA are for another cluster that the node's own one follows: the password, and its
-	// authority's certificates. Empty: none, and those of this machine.
+	// FollowPasswordFile and FollowCA have the password and the CA certificates with which a standby connects to its
+	// primary cluster. Empty: no password, and the system's CA certificates.
 	FollowPasswordFile, FollowCA string
 	// TickInterval is the unit of Raft time: an election takes ten to twenty ticks.
 	TickInterval time.Duration
@@ -135,7 +136,8 @@ func Default() Config {
 // Validate returns all errors of the configuration, one a line, or nil.
 func (c *Config) Validate() error { return errors.Join(c.findings()...) }
 
-// findings returns the errors of the configuration.
+// findings validates the node's settings. It returns all errors rather than the first, so that the operator can correct
+// them at once. An error about one setting is a settingError, to which [Values.Load] adds the source of the value.
 func (c *Config) findings() []error {
 	var errs []error
 	finding := func(name, format string, args ...any) { errs = append(errs, invalid(name, format, args...)) }
@@ -186,7 +188,8 @@ func (c *Config) findings() []error {
 	return append(errs, c.validateAddresses()...)
 }
 
-// tlsFiles returns the names of the TLS file settings that have a value, and of those that have none.
+// tlsFiles returns the names of the TLS file settings that have a value, and of those that have none. TLS needs all
+// three files, so validation rejects a mixture.
 func (c *Config) tlsFiles() (given, missing []string) {
 	for _, file := range []struct{ name, path string }{
 		{"tls-cert", c.TLS.Cert}, {"tls-key", c.TLS.Key}, {"tls-ca", c.TLS.CA},

@@ -58,8 +58,8 @@ func hasController(list, name string) bool {
 	return strings.Contains(","+list+",", ","+name+",")
 }
 
-// readLimit returns the limit in a file, or zero if there is no file or no number in it: version 2 writes "max" for no
-// limit. Version 1 writes a number that is larger than the memory of any machine.
+// readLimit returns the memory limit in a cgroup file, in bytes, or zero if the file is missing or has no number. For
+// "no limit", cgroup v2 writes "max", and v1 writes a number that is larger than the memory of any machine.
 func readLimit(root fs.FS, name string) int64 {
 	text, err := fs.ReadFile(root, name)
 	if err != nil {

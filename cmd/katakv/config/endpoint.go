@@ -27,7 +27,8 @@ type Endpoint struct {
 // Unix reports whether the endpoint is a Unix socket.
 func (e *Endpoint) Unix() bool { return e.Network == "unix" }
 
-// splitPlain returns the TCP address and the socket path in a value of plain-listen. Either may be empty.
+// splitPlain parses a value of plain-listen, which is HOST:PORT, unix://PATH, or HOST:PORT,unix://PATH. It returns the
+// TCP address and the socket path. Either may be empty.
 func splitPlain(value string) (address, path string, _ error) {
 	address, path, hasSocket := strings.Cut(value, unixScheme)
 	address, separated := strings.CutSuffix(address, ",")
@@ -37,7 +38,9 @@ func splitPlain(value string) (address, path string, _ error) {
 	return address, path, nil
 }
 
-// PlainEndpoints returns the listeners of the plain port.
+// PlainEndpoints returns the TCP addresses and the Unix socket on which the plain port must listen. They come from the
+// setting plain-listen. Under `katakv redis-server`, the directives port and unixsocket fill in what that setting
+// omits, and tls-port adds TLS endpoints.
 func (c *Config) PlainEndpoints() (endpoints []Endpoint) {
 	address, path, _ := splitPlain(c.Listen.Plain) // validateAddresses reports errors
 	if address != "" {
@@ -59,7 +62,8 @@ func (c *Config) PlainEndpoints() (endpoints []Endpoint) {
 	return endpoints
 }
 
-// boundEndpoints returns the endpoints of a port on the addresses of Redis's bind.
+// boundEndpoints returns one endpoint for port on each address of Redis's bind directive. As in Redis, port 0 means
+// disabled. tls marks the endpoints as those of tls-port.
 func (c *Config) boundEndpoints(port int, tls bool) (endpoints []Endpoint) {
 	if port == 0 {
 		return nil

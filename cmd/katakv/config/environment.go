@@ -24,8 +24,9 @@ var testVariables = []string{
 	"KATAKV_SEED", "KATAKV_SEEDS", "KATAKV_SHARED_DATA",
 }
 
-// Strays returns the variables in environ, which is in the format of os.Environ, that begin with KATAKV_ and that no
-// program reads. more are names of variables that are read although they are no settings.
+// Strays returns the variables that begin with KATAKV_ but that no program reads, so that the caller can warn of a
+// misspelled setting that would be silently ignored. environ is in the format of os.Environ. more names variables that
+// are read although they are not settings. Empty variables, and those that Kubernetes or the tests set, are skipped.
 func Strays(environ []string, more ...string) []Stray {
 	known := slices.Concat(Names(), more)
 	var strays []Stray

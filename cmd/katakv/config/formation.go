@@ -17,7 +17,8 @@ type Formation struct {
 	Settings string
 }
 
-// findings returns the errors of the settings. self is the node's advertised peer address.
+// findings validates the settings with which nodes form a cluster from a peer list, and returns all errors. self is the
+// node's advertised peer address. formsAlone says that the node creates a cluster of one, which needs no peer list.
 func (f *Formation) findings(self string, formsAlone bool) (errs []error) {
 	if f.Peers == "" {
 		if f.PasswordFile != "" {

@@ -8,7 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// list is a setting with comma-separated items. Its kind ends in ",...".
+// list returns a setting whose value is a comma-separated list, and trims white space around its items. kind must end
+// in ",...", by which flagText recognizes settings that accept a YAML sequence.
 func list(name, kind, usage string, field func(*Config) *string) setting {
 	s := text(name, kind, usage, field)
 	s.set = func(c *Config, value string) error {
@@ -27,7 +28,8 @@ func TrimList(items []string) (trimmed []string) {
 	return trimmed
 }
 
-// flagText converts the YAML value of a setting to the syntax of its flag.
+// flagText converts a setting's value in the YAML file to the text that its flag would take, so that one parser serves
+// flags, environment and file. Only list settings accept a YAML sequence, whose items are joined by commas.
 func flagText(name string, node *yaml.Node) (string, error) {
 	if node.Tag == "!!null" {
 		return "", nil

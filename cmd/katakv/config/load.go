@@ -35,8 +35,9 @@ func NewValues() *Values {
 // All returns every setting, in the order of the help.
 func (vs *Values) All() []*Value { return vs.all }
 
-// Load adds the settings of the file and the environment to those of the flags, and validates the result. file is the
-// path of the configuration file, empty for none; lookup reads the environment, as os.LookupEnv does.
+// Load completes the settings after the flags have been parsed, and returns the validated configuration. A flag
+// overrides the environment, which overrides the file. An empty variable counts as unset. file is the path of the
+// configuration file, or empty. lookup reads the environment, as os.LookupEnv does.
 func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config, error) {
 	fromFile := map[string]string{}
 	if file != "" {
@@ -65,6 +66,7 @@ func (vs *Values) Load(file string, lookup func(string) (string, bool)) (Config,
 		}
 		sources[name], origins[name] = source, from
 	}
+	// Some defaults depend on whether the node is single. They must be in place before the validation.
 	modeErr := vs.config.applyMode(origins, lookup)
 	findings := append(vs.config.findings(), modeErr)
 	for _, finding := range findings {
@@ -97,13 +99,15 @@ func (e *settingError) Error() string {
 	return fmt.Sprintf("%s (%s): %v", e.name, e.source, e.err)
 }
 
-// readFile returns the settings in the file as text, by name.
+// readFile reads the YAML configuration file, and returns each setting's value in the syntax of its flag, by name. If
+// the file is a redis.conf, the error names the command that accepts one.
 func readFile(path string) (map[string]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	defer f.Close()
+	// The extra byte distinguishes a file that exceeds the limit from one that just fits.
 	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read configuration %s: %w", path, err)
@@ -121,7 +125,8 @@ func readFile(path string) (map[string]string, error) {
 	return parsed, nil
 }
 
-// parse reads YAML with one "name: value" a line.
+// parse decodes a YAML configuration with one "name: value" per line, and returns the values in the syntax of their
+// flags. It rejects unknown names and a second YAML document, so that no setting is silently ignored.
 func parse(data []byte) (map[string]string, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	var nodes map[string]yaml.Node
@@ -146,6 +151,8 @@ func parse(data []byte) (map[string]string, error) {
 	return parsed, nil
 }
 
+// unknownSetting returns the error for an unknown name in the configuration file, with a hint if the name is a Redis
+// directive or resembles a setting.
 func unknownSetting(name string) error {
 	if redisconf.IsDirective(name) {
 		return fmt.Errorf("unknown setting %q: it is a Redis directive, which 'katakv redis-server' accepts", name)

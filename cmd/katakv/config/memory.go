@@ -37,8 +37,12 @@ func FindCapacity(root fs.FS, nodes string) Capacity {
 	return Capacity{MachineBytes: machineMemory(root), ContainerBytes: containerMemory(root), Nodes: n}
 }
 
-// FitMemory sets MachineBytes, and the memory of a node that was given none. sized says that the node's memory follows
-// the machine, which is not so for nodes of earlier releases.
+// FitMemory sets MachineBytes, and chooses MemoryBytes unless the operator has set it. The default is half of the
+// machine's memory and at most three quarters of a container's limit, divided among the nodes that share them. A small
+// maxmemory of Redis lowers it further.
+//
+// sized is false for a node that an earlier release has created, which keeps EarlierMemoryBytes in place of a share of
+// the machine.
 func (c *Config) FitMemory(capacity Capacity, sized bool) {
 	if c.MachineBytes = capacity.MachineBytes; capacity.ContainerBytes > 0 {
 		c.MachineBytes = min(cmp.Or(capacity.MachineBytes, capacity.ContainerBytes), capacity.ContainerBytes)
@@ -54,23 +58,27 @@ func (c *Config) FitMemory(capacity Capacity, sized bool) {
 	least := int64(MinMemoryBytes)
 	if limit := capacity.ContainerBytes; limit > 0 {
 		c.MemoryBytes = min(c.MemoryBytes, limit/containerDenominator*containerNumerator)
+		// The usual minimum would not fit the container, and the kernel would kill the node.
 		if limit/nodes < MinMemoryBytes+minUncountedBytes {
 			least = MinSmallMemoryBytes
 		}
 	}
 	c.MemoryBytes = max(c.MemoryBytes/nodes>>20<<20, least) // whole MiB are easier to read
 	if c.Redis != nil && c.Redis.MaxMemory.MaxBytes > 0 {
+		// Size the node for the data that maxmemory allows. The rest of the default stays available on demand.
 		data := min(c.Redis.MaxMemory.MaxBytes, c.MemoryBytes)
 		derived := min(max((data+data/2+cacheBaseBytes)>>20<<20, minCacheNodeBytes), c.MemoryBytes)
 		c.MemoryBytes, c.SpareBytes = derived, c.MemoryBytes-derived
 	}
 }
 
-// MemoryProblem returns a warning if the node may use more memory than its container has, or "".
+// MemoryProblem returns a warning if the node may use more memory than its container's limit, or "". limit is in bytes,
+// and zero if there is none.
 func (c *Config) MemoryProblem(limit int64) string {
 	if limit <= 0 || c.MemoryBytes <= limit {
 		return ""
 	}
+	// The container limit of which MemoryBytes is the default share, rounded up to whole MiB.
 	enough := (c.MemoryBytes/containerNumerator*containerDenominator + 1<<20 - 1) >> 20 << 20
 	advice := fmt.Sprintf("leave --memory at its default, or give the container %s", FormatBytes(enough))
 	if least := int64(MinSmallMemoryBytes / containerNumerator * containerDenominator); limit < least {
@@ -142,15 +150,19 @@ func (c *Config) Memory() Memory {
 		fitting := (c.MachineBytes - commandBaseBytes) / commandCopies >> 20 << 20
 		m.CommandBytes = int(min(max(fitting, minCommandBytes), katakv.MaxCommandBytes))
 	}
+	// The input budget must admit the largest command, however small the node is.
 	m.InputBytes = max(m.InputBytes, 2*m.CommandBytes)
 	if engineAllocatesInC {
+		// The Go runtime does not count memory from C's allocator, so its limits must leave that much unused.
 		blocks := pebble.BlockBytes(m.CacheBytes, m.MemTableBytes)
 		m.GoLimitBytes, m.GoCeilingBytes = m.GoLimitBytes-blocks, m.GoCeilingBytes-blocks
 	}
 	return m
 }
 
-// divideMemory returns the budgets that are fractions of a node's memory.
+// divideMemory divides a node's memory target, in bytes, into budgets for the Go heap, the engine's cache and
+// memtables, and requests and replies. A small node (below MinMemoryBytes) first sets aside what the program itself
+// takes. On a large node, half of the memory beyond usualBytes goes to the cache alone.
 func divideMemory(bytes int64) Memory {
 	if bytes < MinMemoryBytes {
 		m := bytes - minUncountedBytes

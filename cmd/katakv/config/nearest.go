@@ -11,8 +11,10 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// distance is the number of insertions, deletions and substitutions between two words (Levenshtein 1966).
+// distance returns the Levenshtein distance between two words: the least number of bytes to insert, delete or
+// substitute. Nearest uses it to suggest a name for a misspelled one.
 func distance(a, b string) int {
+	// Only one row of the distance matrix is kept. diagonal saves the previous row's cell before it is overwritten.
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

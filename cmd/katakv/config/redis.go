@@ -24,19 +24,22 @@ func IsRedisImage(lookup func(string) (string, bool)) bool {
 	return image == redisImage
 }
 
-// LoadRedis is [Values.Load] for `katakv redis-server`. It also reads the password file. Variables and the file take
-// precedence over the directives, so it may change redis.
+// LoadRedis is [Values.Load] for `katakv redis-server`: the directives in redis supply the defaults. It also reads the
+// password file. KataKV's variables and file take precedence over the directives, so it may modify redis.
 func (vs *Values) LoadRedis(redis *redisconf.Config, file string, lookup func(string) (string, bool)) (Config, error) {
 	vs.config.Redis = redis
 	c, err := vs.Load(file, lookup)
 	if err == nil {
 		err = c.ReadPasswordFile()
 	}
+	// In this mode all users come from redis.Accounts, so KataKV's password setting must be applied there.
 	redis.Accounts.OverridePassword, c.Password = c.Password, ""
 	return c, err
 }
 
-// applyRedis derives the settings that were not given from the directives.
+// applyRedis makes the node a single node for `katakv redis-server`, and derives its data directory, logging and ports
+// from Redis's directives. given reports whether the operator has set one of KataKV's own settings, which then takes
+// precedence.
 func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (string, bool)) error {
 	redis := c.Redis
 	c.Single, c.InRedisImage = true, IsRedisImage(lookup)
@@ -59,13 +62,15 @@ func (c *Config) applyRedis(given func(name string) bool, lookup func(string) (s
 			*address = ""
 		}
 	}
+	// An advertised peer address is useless unless other machines can reach the peer port.
 	if c.Advertise.Peer != "" && !isLoopbackAddress(c.Advertise.Peer) {
 		c.Listen.Peer = cmp.Or(c.Listen.Peer, allInterfaces.Peer)
 	}
 	return cmp.Or(c.checkRedis(given), c.checkSingleData())
 }
 
-// dataDirectory returns the data directory for Redis's dir. given is the setting data, or empty.
+// dataDirectory returns the data directory of `katakv redis-server`: by default a subdirectory of Redis's dir, apart
+// from Redis's files. given is the setting data, or empty. It takes precedence unless it names dir itself.
 func dataDirectory(given, dir string) string {
 	if absolute, _ := filepath.Abs(given); given != "" && absolute != dir {
 		return given
@@ -77,7 +82,9 @@ func dataDirectory(given, dir string) string {
 	return filepath.Join(dir, redisSubdirectory)
 }
 
-// checkRedis refuses the settings that contradict the directives.
+// checkRedis rejects configurations that `katakv redis-server` cannot run. That command replaces the cluster's users by
+// those of the directives at each start, so it accepts no other source of users, and does not join a cluster. A member
+// of a larger cluster must have a peer port, and clients need at least one listener.
 func (c *Config) checkRedis(given func(name string) bool) error {
 	for _, name := range []string{"initial-password-file", "reset-password-file"} {
 		if given(name) {

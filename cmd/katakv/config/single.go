@@ -26,7 +26,8 @@ const (
 // allInterfaces has the default ports on all interfaces.
 var allInterfaces = Addresses{"0.0.0.0:7100", "0.0.0.0:7200", "0.0.0.0:7300", "0.0.0.0:7400"}
 
-// clusterSettings are those with which the image does not default to a single node.
+// clusterSettings are the settings that indicate a cluster member. If one is given, the container image does not
+// default to a single node.
 var clusterSettings = []string{
 	"peers", "join", "peer-listen",
 	"advertise-peer", "advertise-cluster", "advertise-plain", "advertise-http", "advertise-sentinel",
@@ -42,7 +43,9 @@ const (
 	originFlag
 )
 
-// applyMode decides whether the node is single, and sets the defaults that depend on that.
+// applyMode decides whether the node runs as a single node, in place of one Redis server, or as a cluster member. It
+// then sets the defaults that depend on that: listen addresses, data directory and password. In the container image, a
+// new node is single unless it has cluster settings. origins has the source of each setting's value.
 func (c *Config) applyMode(origins map[string]origin, lookup func(string) (string, bool)) error {
 	given := func(name string) bool { return origins[name] != originDefault }
 	if c.Redis != nil {
@@ -90,7 +93,8 @@ func (c *Config) ReadPasswordFile() error {
 	return err
 }
 
-// setListen replaces the listen addresses whose origin has no higher precedence than limit.
+// setListen sets the listen addresses to those in to, except for addresses that the operator has set in a source of
+// higher precedence than limit. With originDefault, it thus replaces only defaults.
 func (c *Config) setListen(to Addresses, origins map[string]origin, limit origin) {
 	set := func(name string, field *string, address string) {
 		if origins[name] <= limit {
@@ -103,7 +107,9 @@ func (c *Config) setListen(to Addresses, origins map[string]origin, limit origin
 	set("http-listen", &c.Listen.HTTP, to.HTTP)
 }
 
-// checkSingleData protects a cluster that has grown from a single node, if that node loses its data or its settings.
+// checkSingleData prevents two harmful starts of a single node whose cluster may have grown to several nodes. If the
+// node has lost its data, it would create a second, empty cluster instead of rejoining. If it has lost its peer
+// settings, it would listen where the other members cannot reach it.
 func (c *Config) checkSingleData() error {
 	id, m, err := datadir.Peek(c.Data)
 	switch {
@@ -129,7 +135,8 @@ func (c *Config) peerPortOpen() bool {
 	return c.Listen.Peer != "" && !isLoopbackAddress(cmp.Or(c.Advertise.Peer, c.Listen.Peer))
 }
 
-// Exposed reports whether a client port listens beyond loopback.
+// Exposed reports whether a client port that [Config.Protected] governs listens beyond loopback. Health checks then
+// warn if remote clients are refused for lack of a password.
 func (c *Config) Exposed() bool {
 	plain, _, _ := splitPlain(c.Listen.Plain) // validateAddresses reports errors
 	if c.Redis != nil {

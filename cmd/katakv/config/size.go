@@ -34,6 +34,7 @@ func ParseBytes(text string) (int64, error) {
 			break
 		}
 	}
+	// Integers are parsed separately, because a float64 would round large ones.
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n < 0 || n > math.MaxInt64/unit {
 			return 0, errors.New("a size must be between 0 and 8 EiB")

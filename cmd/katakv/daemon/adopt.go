@@ -24,7 +24,8 @@ import (
 // progressInterval is how often an adoption logs its progress.
 const progressInterval = 5 * time.Second
 
-// adoption compares Redis's files with the data directory, and loads them if that is new.
+// adoption loads the RDB or AOF files of a replaced Redis server into the data directory, at the start of `katakv
+// redis-server`. Files that an earlier start has loaded or declined are not loaded again.
 type adoption struct {
 	files *redisfiles.Set
 	// dataPath is for messages: the process may change its working directory when it drops its privileges.
@@ -34,7 +35,9 @@ type adoption struct {
 	answerLoading func(context.Context)
 }
 
-// inspectRedisData opens the files that Redis would load. It writes nothing.
+// inspectRedisData opens the RDB or AOF files that Redis would load with this configuration, and returns the adoption
+// that may load them into KataKV. It writes nothing. It warns of data files that Redis would skip, because the operator
+// may expect their data.
 func inspectRedisData(cfg *Config, logger *slog.Logger) (*adoption, error) {
 	redis := cfg.Redis
 	files, err := redisfiles.Choose(redisfiles.Settings{
@@ -51,7 +54,8 @@ func inspectRedisData(cfg *Config, logger *slog.Logger) (*adoption, error) {
 	return &adoption{files: files, dataPath: cfg.Data}, nil
 }
 
-// run leaves the data directory ready for the node, or returns why the node must not start. It closes the files.
+// run prepares the data directory before the node starts. It loads Redis's data files, records that the operator has
+// declined them, or leaves the data as it is. An error means that the node must not start. It closes the files.
 func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
 	defer a.files.Close()
 	facts, err := a.gather(ctx, cfg)
@@ -59,6 +63,8 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (e
 		return err
 	}
 	step, err := facts.step()
+	// Even without new files, a crash may have left an adoption to clean up: OpenAdoption finishes a committed one, and
+	// Discard removes an uncommitted one.
 	if err != nil || step == leaveData && !facts.state.Loading && !facts.state.Committed {
 		return err
 	}
@@ -84,6 +90,9 @@ func (a *adoption) run(ctx context.Context, cfg *Config, logger *slog.Logger) (e
 	return dir.Discard()
 }
 
+// gather collects the facts that decide whether Redis's data files are loaded: the state of the data directory, the
+// files that earlier starts have loaded or declined, the operator's choice, and the hashes of the current files. It
+// writes nothing.
 func (a *adoption) gather(ctx context.Context, cfg *Config) (*adoptionFacts, error) {
 	f := &adoptionFacts{
 		files: make([]redisfiles.Fingerprint, len(a.files.Files)), incomplete: a.files.Missing != nil,
@@ -105,7 +114,9 @@ func (a *adoption) gather(ctx context.Context, cfg *Config) (*adoptionFacts, err
 	return f, err
 }
 
-// adopt replaces the data by that of the files.
+// adopt replaces the node's data by the contents of Redis's RDB or AOF files. It builds the new data in a subdirectory
+// and commits it only when it is complete, so a failure or crash never leaves partial data to be served. Meanwhile,
+// clients of the Redis port get LOADING.
 func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config, logger *slog.Logger) error {
 	began := clock.Monotonic()
 	path, err := dir.Begin()
@@ -124,6 +135,7 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 	var hashErr error
 	hashCtx, stopHashing := context.WithCancel(ctx)
 	defer stopHashing()
+	// The hashes are stored with the data, so that later starts recognize these files and do not load them again.
 	hashing.Go(func() { record.Adopted, hashErr = a.files.Fingerprints(hashCtx, nil) })
 	loaded, err := a.build(ctx, path, cfg, logger)
 	if err != nil {
@@ -149,7 +161,9 @@ func (a *adoption) adopt(ctx context.Context, dir *datadir.Adoption, cfg *Config
 	return nil
 }
 
-// build makes an empty directory the data directory of a single node with the data of the files.
+// build creates a single node's data in the empty directory dir, by replaying Redis's files on a temporary node that no
+// client can reach. That node has one shard, so that commands run in order without cross-shard transactions. The shard
+// is split into the configured number afterwards.
 func (a *adoption) build(ctx context.Context, dir string, cfg *Config, logger *slog.Logger) (replay.Progress, error) {
 	if cfg.NewCluster == nil {
 		return replay.Progress{}, errors.New("this node joins a cluster: use 'katakv import'")

@@ -45,8 +45,9 @@ func (r adoptionRecord) String() string {
 
 func (r adoptionRecord) all() []redisfiles.Fingerprint { return slices.Concat(r.Adopted, r.Declined) }
 
-// unknownFiles returns the files with contents that are not known. A name or time does not count: Redis 7 moves an old
-// AOF, and adds an empty file.
+// unknownFiles returns those of Redis's data files that are not empty and whose hash is not in known. Names and times
+// are not compared, and empty files are skipped, because Redis 7 moves an old AOF and adds an empty file without
+// changing the data.
 func unknownFiles(files, known []redisfiles.Fingerprint) []redisfiles.Fingerprint {
 	return slices.DeleteFunc(slices.Clone(files), func(f redisfiles.Fingerprint) bool {
 		same := func(k redisfiles.Fingerprint) bool { return k.SHA256 == f.SHA256 }
@@ -82,9 +83,12 @@ type adoptionFacts struct {
 // needsHashes is false at a first start, which hashes the files while it loads them.
 func (f *adoptionFacts) needsHashes() bool { return f.state.HasData || f.record.Declined != nil }
 
-// step returns what to do, or an error that explains the choices.
+// step decides whether this start loads Redis's data files, declines them, or leaves KataKV's data as it is. An empty
+// node loads files that were not declined earlier. If the node has data and the files are new or changed, either choice
+// loses writes: step then returns an error that asks the operator to choose through AdoptVariable.
 func (f *adoptionFacts) step() (adoptionStep, error) {
-	// A choice names the files that it is about. So one that stays in a Compose file cannot discard later data.
+	// A valid choice contains a hash of the current files. So a variable that is forgotten in a Compose file does not
+	// apply to other files, and cannot discard later data.
 	sum := sha256.New()
 	for _, file := range f.files {
 		_, _ = sum.Write([]byte(file.SHA256)) // never fails

@@ -19,6 +19,9 @@ type announcer struct {
 	addresses map[discovery.Port][]string
 }
 
+// newAnnouncer collects the addresses of the node's client ports, which each port announces so that CLI commands can
+// find the others. If a port listens on another number than it advertises, as behind a port mapping, ":PORT" is listed
+// as a second address to try.
 func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 	a := &announcer{node: n, process: rand.Text(), addresses: map[discovery.Port][]string{}}
 	for kind, listener := range map[discovery.Port]net.Listener{
@@ -37,7 +40,9 @@ func newAnnouncer(n *node.Node, ports *openPorts) *announcer {
 	return a
 }
 
-// of returns the function that encodes the current announcement of a port.
+// of returns a function that encodes the discovery announcement of a port: which port it is, the addresses of the
+// node's client ports, and the identity of process and cluster. It is computed for each request, because the node may
+// join a cluster later.
 func (a *announcer) of(kind discovery.Port) func() string {
 	return func() string {
 		announcement := discovery.Announcement{Port: kind, Process: a.process, Addresses: a.addresses}

@@ -29,6 +29,7 @@ type redisBackend struct {
 	*tracking.Reporter
 }
 
+// Info returns the node's sections of the INFO reply, converted to the types of the Redis server.
 func (b redisBackend) Info() []monitoring.InfoSection {
 	sections := b.Node.Info()
 	out := make([]monitoring.InfoSection, len(sections))
@@ -50,7 +51,8 @@ func (b redisBackend) Peers() []clusterinfo.Peer {
 	return peers
 }
 
-// plainBackend is the backend of the plain port. It counts operations, so that leaders can follow them.
+// plainBackend is the backend of the plain port. It counts the operations that arrive there, so that shard leaders can
+// move to the node that receives most requests.
 type plainBackend struct{ redisBackend }
 
 func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
@@ -58,6 +60,7 @@ func (b plainBackend) Run(ctx context.Context, batch router.Batch) {
 	b.Steering.CountPlain(len(batch.Calls))
 }
 
+// TryRead counts the batch only if it was answered. Otherwise it reaches Run, and would be counted twice.
 func (b plainBackend) TryRead(batch router.Batch) bool {
 	answered := b.Node.TryRead(batch)
 	if answered {
@@ -94,7 +97,8 @@ func (b *backend) Metrics() []admin.Metric { return b.series.Metrics() }
 // Traffic implements admin.Backend.
 func (b *backend) Traffic() admin.Traffic { return b.series.Traffic() }
 
-// Change implements admin.Backend. A removal first waits until the node has handed off its clients.
+// Change implements admin.Backend. Before a drained node is removed, it waits until that node has disconnected its
+// clients, whose commands would fail after the removal.
 func (b *backend) Change(ctx context.Context, c placement.Change) error {
 	if c.RemoveNode != nil {
 		if err := b.Steering.AwaitHandOff(ctx, c.RemoveNode.ID); err != nil {
@@ -109,7 +113,8 @@ func (b *backend) ImportIndexes(ctx context.Context, all []definitions.Exported)
 	return b.Search.Import(ctx, all)
 }
 
-// NodeInfo implements admin.Backend.
+// NodeInfo implements admin.Backend: it returns the node's identity, version, addresses and disk usage. It visits every
+// file of the data directory. The state's size includes memtables, whose data is in no engine file yet.
 func (b *backend) NodeInfo() adminapi.NodeInfo {
 	t, m := b.Topology(), b.Node.Metrics()
 	info := adminapi.NodeInfo{
@@ -123,7 +128,8 @@ func (b *backend) NodeInfo() adminapi.NodeInfo {
 	return info
 }
 
-// Checksums implements admin.Backend.
+// Checksums implements admin.Backend: it computes the checksum of each replica on this node, and converts the results
+// to the admin API's format. Checksums of two replicas are comparable only at the same applied index.
 func (b *backend) Checksums() ([]adminapi.Checksum, error) {
 	sums, err := b.Node.Checksums()
 	if err != nil {

@@ -32,7 +32,9 @@ type Converted struct {
 	Indexes []searchindex.Index
 }
 
-// ConvertAOF replays an AOF in an empty directory, and leaves the result there.
+// ConvertAOF converts a Redis AOF into an RDB file and search index definitions, for `katakv import`. It replays the
+// AOF on a temporary node in the empty directory dir, and leaves only the RDB file there. Replaying on the import's
+// target would apply commands such as INCR or FLUSHALL to the target's own keys.
 func ConvertAOF(
 	ctx context.Context, files *redisfiles.Set, dir string, logger *slog.Logger, options replay.Options,
 ) (c Converted, err error) {
@@ -69,6 +71,8 @@ func (s localSnapshots) Look(context.Context) (*backup.Cluster, error) {
 	return &backup.Cluster{FeatureLevel: m.FeatureLevel, Settings: m.Settings}, nil
 }
 
+// TakeSnapshot pins a consistent snapshot of the local node for the RDB export. The shards need no addresses, because
+// OpenSnapshot reads them within this process.
 func (s localSnapshots) TakeSnapshot(ctx context.Context) (*backup.Snapshot, error) {
 	id, pinned, err := s.node.Backups.TakeSnapshot(ctx)
 	snapshot := &backup.Snapshot{ID: id}
@@ -78,6 +82,8 @@ func (s localSnapshots) TakeSnapshot(ctx context.Context) (*backup.Snapshot, err
 	return snapshot, err
 }
 
+// OpenSnapshot streams the pinned shards from the local node through a pipe. The rate is set so high that it does not
+// throttle. An error of the sender reaches the reader as a read error.
 func (s localSnapshots) OpenSnapshot(
 	ctx context.Context, _ string, id internode.SnapshotID, shards []katakv.ShardID, _ int,
 ) (io.ReadCloser, error) {

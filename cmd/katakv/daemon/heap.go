@@ -13,8 +13,8 @@ import (
 
 const (
 	// collectPercent is the GOGC value while memory is plentiful: how far the heap may grow beyond its live data before
-	// the garbage collector runs. At 100 %, Go's default, a pipelined write takes up to a third more processor time:
-	// the collector runs more often, and between bursts the runtime returns memory to the system.
+	// the garbage collector runs. At 100 %, Go's default, a pipelined write takes up to a third more CPU time: the
+	// collector runs more often, and between bursts the runtime returns memory to the system.
 	collectPercent = 400
 
 	// fullPercent is the share of the memory limit that the heap may fill. Once the process reaches 95 % of the limit,
@@ -45,8 +45,9 @@ const (
 	idlePercent = 25
 )
 
-// limitHeap sets the memory limit of the Go runtime, and adjusts GOGC to the live data after each collection. A GOGC
-// variable in the environment is left as it is.
+// limitHeap configures the Go garbage collector for the node's memory budget. It sets the runtime's memory limit, and
+// after each collection adjusts GOGC to the live data, unless the environment sets GOGC. A limit that was derived from
+// maxmemory also rises with the live data: see heapLimit.
 func limitHeap(memory config.Memory) {
 	if !memory.Small { // a huge page stays resident as long as any part of it is in use
 		growOnHugePages(min(memory.GoLimitBytes, hugePagesBytes))
@@ -83,12 +84,15 @@ func heapLimit(live int64, memory config.Memory) int64 {
 	return min(max(live+live/growthShare, memory.GoLimitBytes), memory.GoCeilingBytes)
 }
 
-// gcPercent returns the GOGC value for a heap with so many live bytes in a process with that memory limit. since is the
-// time between the last two collections.
+// gcPercent returns the GOGC value for a heap with live bytes in a process with the given memory limit. GOGC is the
+// headroom, by which the heap may grow before the next collection, as a percentage of the live data. More headroom
+// saves CPU time and costs memory. since is the time between the last two collections.
 func gcPercent(live, limit int64, since time.Duration) int {
 	wanted := min(max(smallHeapBytes-live, live/4*3), max(maxHeadroom, live/headroomDivisor))
+	// Stay below fullPercent of the limit, but keep a minimum headroom, or the collector would run constantly.
 	headroom := max(min(wanted, limit/100*fullPercent-live), min(minHeadroom, limit/minHeadroomDivisor))
 	most := int64(collectPercent)
+	// Rare collections mean that the node is idle. A lower target makes the runtime return memory to the system.
 	if since >= idleTime {
 		most = idlePercent
 	}

@@ -31,7 +31,9 @@ type idleWatch struct {
 	released  int64         // resident bytes after the last release; zero: there was none
 }
 
-// step takes the CPU time at the end of an interval, and reports whether memory should be released now.
+// step is called after each idleInterval with the process's total CPU time, and reports whether to release memory to
+// the system now. The first release comes soon after the start. Later ones need a longer idle period and grown resident
+// memory, because a release slows down the next requests.
 func (w *idleWatch) step(cpu time.Duration, resident func() int64) bool {
 	if w.intervals++; cpu-w.cpu > idleInterval/idleShare {
 		w.intervals = 0

@@ -21,8 +21,9 @@ const switchTime = 200 * time.Millisecond
 // kubernetesTimeout bounds a query, which delays the shutdown if a firewall drops it. A failed query is repeated.
 const kubernetesTimeout = 3 * time.Second
 
-// leave is the first step of a graceful shutdown. It sends load balancers and Sentinel clients elsewhere, and returns
-// after the shutdown delay and the wait for a quorum, or when the node fails.
+// leave is the first step of a graceful shutdown. The node keeps serving, but fails its readiness check and gives up
+// the role of Sentinel master, so that load balancers and Sentinel clients move to other nodes. leave returns once the
+// shutdown delay and the wait for a quorum are over, or when the node fails.
 func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger) error {
 	if cfg.ShutdownQuorumWait > 0 && kubernetes.RunsInPod() {
 		// The wait can last a day, and a kubelet or container runtime that restarts meanwhile may repeat its SIGTERM.
@@ -49,7 +50,9 @@ func leave(n *node.Node, plain *server.Server, cfg *Config, logger *slog.Logger)
 	return n.Steering.AwaitShutdown(options)
 }
 
-// intentOf returns a function that asks Kubernetes why all pods are stopping.
+// intentOf returns a function that queries the Kubernetes API whether the StatefulSet's pods will be replaced (a
+// restart) or removed (a teardown). In a restart, nodes stop one at a time to keep their quorums; in a teardown, they
+// need not wait. The function is called repeatedly, so it logs each message only once.
 func intentOf(set kubernetes.StatefulSet, logger *slog.Logger) func() affinity.Intent {
 	var failure, restart sync.Once
 	return func() affinity.Intent {

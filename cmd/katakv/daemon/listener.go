@@ -18,7 +18,9 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/config"
 )
 
-// listenOn opens an endpoint. It returns no listener and no error if the machine lacks an optional address.
+// listenOn opens a TCP or Unix listener for an endpoint of the plain port. It returns no listener and no error if the
+// machine lacks an optional address or IPv6. A keepAlive of zero selects Go's default, and a negative one disables TCP
+// keepalive.
 func listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error) {
 	if e.Unix() {
 		return listenUnix(e)
@@ -39,7 +41,9 @@ func listenOn(e *config.Endpoint, keepAlive time.Duration) (net.Listener, error)
 	return l, err
 }
 
-// listenUnix opens a Unix socket, in place of one that a killed process has left.
+// listenUnix opens a Unix socket with the configured permissions. It replaces a socket file that a killed process has
+// left, but not one that a server still listens on. It uses system calls instead of net.Listen, in order to set the
+// permissions between bind and listen.
 func listenUnix(e *config.Endpoint) (_ net.Listener, err error) {
 	if info, err := os.Lstat(e.Address); err == nil && info.Mode().Type() == fs.ModeSocket {
 		conn, err := net.Dial("unix", e.Address)
@@ -76,6 +80,8 @@ func listenUnix(e *config.Endpoint) (_ net.Listener, err error) {
 // maxBacklog asks for the longest queue of pending connections. The kernel lowers it to its own limit.
 const maxBacklog = 1<<16 - 1
 
+// setPermissions applies the directives unixsocketgroup and unixsocketperm to a socket file. The group may be a number
+// or a name. An empty group or a zero mode keeps the default.
 func setPermissions(e *config.Endpoint) error {
 	if e.Group != "" {
 		id, err := strconv.Atoi(e.Group)
@@ -111,7 +117,8 @@ type mergedListener struct {
 	close    func() error
 }
 
-// merge takes over the listeners. The first one provides the address.
+// merge returns one listener that accepts the connections of all given listeners, and closes them when it is closed.
+// Its address is that of the first. Without any listeners it stands for a closed port: Accept blocks until Close.
 func merge(listeners ...net.Listener) *mergedListener {
 	m := &mergedListener{addr: &net.TCPAddr{}, accepted: make(chan accepted), closed: make(chan struct{})}
 	m.close = sync.OnceValue(func() (err error) {
@@ -130,6 +137,8 @@ func merge(listeners ...net.Listener) *mergedListener {
 	return m
 }
 
+// forward passes each connection or error of one listener to m's Accept, until m is closed. A connection that is still
+// waiting then is closed, because no server will get it.
 func (m *mergedListener) forward(l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -144,7 +153,8 @@ func (m *mergedListener) forward(l net.Listener) {
 	}
 }
 
-// lend returns a listener for the same connections. Closing it leaves m open.
+// lend returns a second listener that accepts from the same sockets as m. Closing it leaves m open, so the server that
+// answers LOADING during an adoption can stop without closing the port.
 func (m *mergedListener) lend() net.Listener {
 	loan := merge()
 	loan.addr, loan.accepted = m.addr, m.accepted

@@ -43,7 +43,9 @@ type loader struct {
 	cancel context.CancelCauseFunc
 }
 
-// startLoader creates a cluster in an empty directory.
+// startLoader starts a temporary single node in the empty directory dir, on which Redis's RDB or AOF files are
+// replayed. The node has a Redis server but no network listener: connections come from [loader.dial]. startLoader
+// returns when the node's new cluster accepts commands.
 func startLoader(
 	ctx context.Context, dir string, cfg *config.Config, cluster bootstrap.Options, logger *slog.Logger,
 ) (*loader, error) {
@@ -75,6 +77,8 @@ func startLoader(
 		}
 	}()
 	n.Start()
+	// One shard executes the commands in order, without cross-shard transactions. Neither a lower limit on values nor a
+	// password may reject what Redis has accepted.
 	cluster.Shards, cluster.MaxValueBytes = min(cluster.Shards, 1), katakv.MaxValueBytes
 	cluster.User, cluster.TokenKey = nil, nil
 	if err = n.Joiner.FormAlone(cluster); err == nil {
@@ -105,6 +109,8 @@ func (l *loader) dial() io.ReadWriteCloser {
 	return near
 }
 
+// load replays Redis's files on the temporary node. If that node has failed or the load was canceled, it returns that
+// cause instead of the replay's own error, which is only a consequence.
 func (l *loader) load(files *redisfiles.Set, options replay.Options) (replay.Progress, error) {
 	options.Now = l.loadTime
 	progress, err := replay.Run(l.ctx, files, l.dial, options)
@@ -114,7 +120,9 @@ func (l *loader) load(files *redisfiles.Set, options replay.Options) (replay.Pro
 	return progress, err
 }
 
-// split divides the slots as in a new cluster of so many shards. That moves no data.
+// split splits the temporary node's shard after the load, so that it has the slot boundaries of a new cluster with that
+// many shards. A split moves no data. For each boundary, it retries until the cluster map has a shard that begins
+// there.
 func (l *loader) split(shards int) error {
 	for _, slots := range slot.Split(shards) {
 		for {
@@ -142,7 +150,8 @@ func (l *loader) changedSince(old *placement.Shard) bool {
 	return *now.Slots != *old.Slots
 }
 
-// stop closes the node. It returns an error if that has failed, or its context has ended.
+// stop shuts down the temporary node and its server. It returns an error if the node has failed, even during the
+// shutdown, or if the load was canceled. The loaded data must not be used then.
 func (l *loader) stop() error {
 	l.server.Stop()
 	l.node.Stop()

@@ -11,8 +11,8 @@ import (
 	"github.com/katakv/katakv/cmd/katakv/redisconf"
 )
 
-// OpenRedisLog returns the destination of the log that the directives describe. Writes may block, and may come from
-// several goroutines.
+// OpenRedisLog opens the log destination that Redis's directives select: logfile or else stdout, and additionally
+// syslog if that is enabled. Writes may block, and may come from several goroutines.
 func OpenRedisLog(redis *redisconf.Config, stdout io.Writer) (io.Writer, error) {
 	log := &redisLog{out: stdout}
 	if redis.LogFile != "" {
@@ -45,7 +45,8 @@ type redisLog struct {
 	file *os.File // out, if that is a file
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer] for whole log lines. It first reopens the log file if logrotate has renamed it. Each
+// line is also sent to syslog as a separate message, if that is enabled; syslog errors are ignored.
 func (l *redisLog) Write(lines []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,6 +69,8 @@ func (l *redisLog) rotated() bool {
 	return err != nil || namedErr != nil || !os.SameFile(open, named)
 }
 
+// reopen opens the log file for appending, and creates it if necessary. The previous file is closed only after that has
+// succeeded, so that a failure does not end logging.
 func (l *redisLog) reopen() error {
 	file, err := os.OpenFile(l.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {

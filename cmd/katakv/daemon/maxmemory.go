@@ -29,17 +29,19 @@ const (
 	upgradeTimeout = 10 * time.Second
 )
 
-// limitRecord is what the last start has made of maxmemory. The two sizes differ if it has raised the limit.
+// limitRecord is the file in which a start records Redis's maxmemory (Configured) and the limit that it has set
+// (Applied). They differ if the limit was raised to fit the existing data.
 type limitRecord struct {
 	Configured int64 `json:"configured"`
 	Applied    int64 `json:"applied"`
 }
 
-// applyMaxMemory makes wanted the limit that all databases share.
+// applyMaxMemory sets the size limit that all databases share to wanted, Redis's maxmemory and eviction policy, at a
+// start of `katakv redis-server`. It records the outcome in the data directory dir, for the next start.
 //
 // Sizes are not counted as in Redis, so data that fitted there may exceed the limit here. The first start therefore
-// raises the limit above the data that it finds. Later starts keep the raised limit until maxmemory is changed.
-// They also keep a limit that was raised while the node ran, if the data needs it: a restart alone evicts nothing.
+// raises the limit above the data that it finds. Later starts keep the raised limit until maxmemory is changed. They
+// also keep a limit that was raised while the node ran, if the data needs it: a restart alone evicts nothing.
 func applyMaxMemory(
 	ctx context.Context, n *node.Node, dir string, wanted placement.DatabaseLimit, logger *slog.Logger,
 ) error {
@@ -65,6 +67,7 @@ func applyMaxMemory(
 		case bytes > wanted.MaxBytes && last.Configured == wanted.MaxBytes && stored.MaxBytes > wanted.MaxBytes:
 			next.Applied = stored.MaxBytes // a promotion has raised it, or a user for a restore
 		case bytes > wanted.MaxBytes && (first || last.Configured == wanted.MaxBytes && stored.MaxBytes == 0):
+			// The data has not been under this limit before. Add headroom, and round up to whole MiB.
 			next.Applied = (bytes+bytes/headroomShare)>>20<<20 + 1<<20
 		case bytes > wanted.MaxBytes:
 			logger.Warn("the data exceeds maxmemory, so keys are evicted or writes refused: raise it to avoid that",
@@ -85,7 +88,8 @@ func applyMaxMemory(
 	return disk.Replace(path, data, 0o644)
 }
 
-// readLimitRecord reads a record. first is set if no start has written one.
+// readLimitRecord reads the file in which the previous start has recorded maxmemory and the limit that it applied.
+// first is true if the file does not exist, which means that no start has applied maxmemory to this data.
 func readLimitRecord(path string) (record limitRecord, first bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -107,8 +111,9 @@ func awaitSharedLimit(ctx context.Context, n *node.Node) {
 	clock.Poll(ctx, leaderPollInterval, func() bool { return n.Topology().Map.FeatureLevel >= feature.SharedLimit })
 }
 
-// measureData returns the size of all databases. Leaders count it only under a limit, so it sets one that evicts
-// nothing. No client is connected yet whose writes that limit could refuse.
+// measureData returns the total size of all databases, for comparison with maxmemory at startup. Leaders count sizes
+// only under a limit, so it sets the limit maxBytes without an eviction policy, and polls until all shards have
+// reported. No client is connected yet whose writes that limit could reject. If ctx ends, it returns zero and no error.
 func measureData(ctx context.Context, n *node.Node, maxBytes int64) (bytes int64, err error) {
 	if err := setSharedLimit(ctx, n, placement.DatabaseLimit{MaxBytes: maxBytes}); err != nil {
 		return 0, err
@@ -125,10 +130,12 @@ func measureData(ctx context.Context, n *node.Node, maxBytes int64) (bytes int64
 	return bytes, nil
 }
 
-// setSharedLimit changes the limit of all databases, unless ctx ends first.
+// setSharedLimit sets the size limit and eviction policy that all databases share, and retries until this node's
+// cluster map shows them. It fails if the change is invalid or the node fails. If ctx ends first, it returns nil.
 func setSharedLimit(ctx context.Context, n *node.Node, limit placement.DatabaseLimit) error {
 	for ctx.Err() == nil && n.Topology().Map.Settings.Limits[placement.AllDatabases] != limit {
 		change := placement.Combine(limit.Changes(placement.AllDatabases)...)
+		// A dry run on the local map detects a change that no retry could make succeed.
 		if _, err := n.Topology().Map.Apply(change); err != nil && !errors.Is(err, placement.ErrNoChange) {
 			return fmt.Errorf("apply maxmemory: %w", err)
 		}

@@ -37,7 +37,8 @@ func (native) adjustPort(*server.Config) {}
 
 func (native) renames() *access.Renames { return nil }
 
-// configure replaces the default user's passwords with the configured one, if there is one.
+// configure applies the password of `katakv serve --single` at startup: it replaces the default user's passwords in the
+// cluster map. Without a configured password, the stored ones stay.
 func (s native) configure(ctx context.Context, n *node.Node, _ ...*server.Server) error {
 	if s.cfg.Password == "" {
 		return nil
@@ -49,7 +50,8 @@ func (s native) configure(ctx context.Context, n *node.Node, _ ...*server.Server
 	return nil
 }
 
-// announce writes the addresses of the node, and what it waits for.
+// announce prints the startup message of `katakv serve`: the node's addresses, and whether it is ready, waits for
+// leaders, is joining a cluster, or needs the operator to create one.
 func (s native) announce(w io.Writer, n *node.Node, ports *openPorts) {
 	cfg, a := s.cfg, ports.advertised
 	where := fmt.Sprintf("peer %s, cluster %s, plain %s, http %s", a.Peer, a.Cluster,

@@ -22,7 +22,9 @@ type Output struct {
 	deadlines io.Writer
 }
 
-// NewOutput puts queues in front of the output streams of a process. watchdogFD is an inherited descriptor, or zero.
+// NewOutput returns the logger and output streams of a node. Each stream gets a queue, which drops lines instead of
+// blocking the node if the reader stalls. watchdogFD is an inherited descriptor that receives the deadlines of the
+// Sentinel watchdog, or zero.
 func NewOutput(stdout, stderr io.Writer, cfg *config.Config, watchdogFD uint) *Output {
 	signal.Ignore(syscall.SIGPIPE) // by default, a broken pipe on descriptor 1 or 2 ends a Go program
 	o := &Output{Stdout: logqueue.New(stdout, nil), deadlines: io.Discard}

@@ -28,7 +28,7 @@ type openPorts struct {
 	advertisedSentinel string
 	// dial connects to other nodes; nil: without TLS.
 	dial transport.DialFunc
-	// outgoing is how the node speaks TLS to servers that are none of its nodes; nil: it speaks none.
+	// outgoing returns the TLS configuration for connections to servers outside the cluster; nil: they use no TLS.
 	outgoing func() *tls.Config
 	// certificateExpiry is nil without TLS.
 	certificateExpiry func() time.Time
@@ -40,8 +40,11 @@ type plainListener struct {
 	config.Endpoint
 }
 
-// listen opens all ports. If one fails, it closes the others.
+// listen opens the node's configured ports, still without TLS, and determines the address that each advertises. If one
+// fails, it closes the others.
 func listen(cfg *Config) (*openPorts, error) {
+	// An empty merged listener stands for a port that stays closed. The peer port is opened first, because ports on all
+	// interfaces advertise its host.
 	d := &openPorts{peer: merge(), cluster: merge(), http: merge()}
 	for _, port := range []struct {
 		name, listen, advertise string
@@ -71,7 +74,9 @@ func listen(cfg *Config) (*openPorts, error) {
 	return d, nil
 }
 
-// listenPlain opens the endpoints of the plain port, and advertises the first one that uses TCP.
+// listenPlain opens the TCP and Unix listeners of the plain port. Unless an advertised address is configured, it
+// advertises the first TCP listener. Addresses that are optional and missing on this machine are skipped, but at least
+// one listener must open.
 func (d *openPorts) listenPlain(cfg *Config) error {
 	var keepAlive time.Duration
 	if cfg.Redis != nil {
@@ -97,7 +102,9 @@ func (d *openPorts) listenPlain(cfg *Config) error {
 	return nil
 }
 
-// listenError adds advice to the error for a port that cannot be opened.
+// listenError wraps the error for a port that cannot be opened, and names the setting that the operator should change.
+// For `katakv serve` that is a flag. `katakv redis-server` has no such flags, so it is a variable or one of Redis's
+// directives.
 func listenError(cfg *Config, port string, err error) error {
 	setting := "--" + port + "-listen"
 	if cfg.Redis != nil {
@@ -149,7 +156,8 @@ func (d *openPorts) close() {
 	d.closeClientPorts()
 }
 
-// closeClientPorts closes all ports except the peer port, which node.Open closes if it fails.
+// closeClientPorts closes all listeners except the peer port, which node.Open closes if it fails. It also works after a
+// partial start, when some listeners are nil or those of the plain port are not merged yet.
 func (d *openPorts) closeClientPorts() {
 	listeners := []net.Listener{d.cluster, d.http, d.sentinel}
 	if d.plain != nil {

@@ -22,7 +22,9 @@ func DropPrivilegesEarly(cfg *config.Config) (err error) {
 	return err
 }
 
-// dropPrivileges leaves root in the image that replaces Redis's. It may change cfg.Data.
+// dropPrivileges switches from root to an unprivileged user, if the server runs in the container image that replaces
+// Redis's. That user gets the data directory and the files that root has created. It may change cfg.Data to a path that
+// the user can reach. If the server has to stay root, it logs a warning.
 func dropPrivileges(cfg *Config, logger *slog.Logger) (err error) {
 	if leavesRoot(&cfg.Config) {
 		cfg.Data, err = privileges.Drop(cfg.Data, cfg.Redis.UnixSocket, cfg.Redis.LogFile, cfg.Redis.PIDFile)

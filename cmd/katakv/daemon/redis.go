@@ -40,7 +40,9 @@ type redisServer struct {
 	maxClients int
 }
 
-// newRedisServer logs how the directives are treated. shutdown is for the SHUTDOWN command.
+// newRedisServer prepares the mode of `katakv redis-server`: it reads the configured users, and converts Redis's
+// directives into options for the Redis ports. It logs the directives that are ignored or take effect differently than
+// in Redis. The SHUTDOWN command calls shutdown.
 func newRedisServer(cfg *Config, shutdown func(), logger *slog.Logger) (*redisServer, error) {
 	redis := cfg.Redis
 	users, err := redis.Accounts.Users()
@@ -90,8 +92,11 @@ func (r *redisServer) needsPassword() bool {
 		func(u *access.User) bool { return u.Name() == katakv.DefaultUser && u.NeedsNoPassword() })
 }
 
-// prepareData drops root's privileges and adopts Redis's data. It returns ctx's error if the node was asked to stop.
+// prepareData drops root's privileges, and loads Redis's RDB or AOF files into the data directory if they are new.
+// During the load, a temporary server answers LOADING on the plain port. It returns ctx's error if the node was asked
+// to stop.
 func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
+	// Redis's files are opened before the drop, because only root may be able to read them.
 	adoption, err := inspectRedisData(r.cfg, r.logger)
 	if err == nil {
 		err = dropPrivileges(r.cfg, r.logger)
@@ -110,7 +115,8 @@ func (r *redisServer) prepareData(ctx context.Context, ports *openPorts) error {
 	return adoption.run(ctx, r.cfg, r.logger)
 }
 
-// warnOfUnreadableFiles reports the files that root has read at the start, but that the server's user cannot reload.
+// warnOfUnreadableFiles warns about the ACL and TLS files that became unreadable when the server dropped root's
+// privileges. They were read at startup, but ACL LOAD and the reload of certificates would fail.
 func (r *redisServer) warnOfUnreadableFiles() {
 	paths := []string{r.cfg.Redis.Accounts.File}
 	if t := &r.cfg.Redis.TLS; t.Port != 0 {
@@ -123,13 +129,15 @@ func (r *redisServer) warnOfUnreadableFiles() {
 	}
 }
 
-// configure makes the cluster's users and parameters those of the configuration. Nothing that an earlier configuration
-// or a client has set survives it.
+// configure applies Redis's configuration to the cluster at each start, before the ports serve: users, size limits and
+// CONFIG parameters. The configuration is the source of truth, so it replaces what an earlier configuration or a client
+// has stored.
 func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*server.Server) error {
 	err := r.configureUsers(ctx, n)
 	if err != nil {
 		return fmt.Errorf("set the users: %w", err)
 	}
+	// The cluster's max-value-bytes can only be raised. The ports enforce a lower proto-max-bulk-len themselves.
 	if limit := r.cfg.Redis.MaxBulkBytes; limit > n.Topology().Map.Settings.MaxValueBytes {
 		change := placement.Change{SetMaxValueBytes: &placement.SetMaxValueBytes{MaxValueBytes: limit}}
 		if err := n.Changes.Change(ctx, change); err != nil {
@@ -151,7 +159,8 @@ func (r *redisServer) configure(ctx context.Context, n *node.Node, ports ...*ser
 	return nil
 }
 
-// configureUsers replaces the users, except in a standby: it has the primary's data, and must keep the primary's users.
+// configureUsers replaces the cluster's users by those of Redis's configuration. A standby is the exception: it has the
+// primary's data, and must keep the primary's users.
 func (r *redisServer) configureUsers(ctx context.Context, n *node.Node) error {
 	authenticator := auth.New(r.logger)
 	if m := n.Topology().Map; m.Settings.Follow != "" {
@@ -163,7 +172,8 @@ func (r *redisServer) configureUsers(ctx context.Context, n *node.Node) error {
 	return authenticator.Replace(ctx, resettingNode{n, r.logger}, r.users, "by", "the configuration")
 }
 
-// announce writes the line that tools wait for, and warns if anybody can connect.
+// announce prints the startup message, with the words "Ready to accept connections" that tools for Redis wait for. It
+// logs a warning if other machines can connect without a password or certificate.
 func (r *redisServer) announce(w io.Writer, _ *node.Node, ports *openPorts) {
 	clients := "Clients must authenticate."
 	switch {

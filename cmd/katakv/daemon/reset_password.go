@@ -29,8 +29,9 @@ func (n resettingNode) AwaitEpoch(ctx context.Context, epoch katakv.Epoch) error
 	return nil
 }
 
-// resetPassword gives the default user the password and all permissions. It tries again until the cluster accepts the
-// change, or ctx ends.
+// resetPassword implements --reset-password-file, with which an operator recovers from a lost password: it gives the
+// default user the new password and all permissions. It retries until the cluster accepts the change or ctx ends, and
+// logs an error only if it differs from the previous one.
 func resetPassword(ctx context.Context, n *node.Node, password string, logger *slog.Logger) {
 	lastError, entry := "", auth.New(logger)
 	for ctx.Err() == nil {

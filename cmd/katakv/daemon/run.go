@@ -43,9 +43,12 @@ func (c *Config) reportAnswering() {
 // still accepts connections, so clients that are dismissed too early would be sent back to it.
 const minDrainDelay = 2 * time.Second
 
-// Run runs a node until ctx ends or the node fails.
+// Run is the main function of `katakv serve` and `katakv redis-server`: it opens the ports and runs a node until ctx
+// ends or the node fails. For redis-server, it first loads Redis's data files. A requested stop during that load is not
+// an error.
 func Run(ctx context.Context, cfg *Config, out *Output) error {
-	// After a failure of the engine, goroutines still run. Their routine lines must not follow the caller's last words.
+	// After a failure of the engine, goroutines still run. Raising the log level keeps their routine messages from
+	// appearing after the caller's final error message.
 	defer func() { out.level.Set(max(out.level.Level(), slog.LevelWarn)) }()
 	limitHeap(cfg.Memory())
 	running, stopped := context.WithCancel(context.WithoutCancel(ctx)) // certificates reload during shutdown too
@@ -76,7 +79,9 @@ func Run(ctx context.Context, cfg *Config, out *Output) error {
 	return serve(ctx, cfg, ports, redis, out)
 }
 
-// serve opens the node and serves the ports.
+// serve opens the node, builds the Redis, Sentinel and HTTP servers on the open ports, and runs them until ctx ends or
+// the node fails. The servers start only when the node has the current users and settings, so that clients do not meet
+// outdated ones. serve then shuts everything down, and returns the error with which the process exits.
 func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *Output) error {
 	memory, logger := cfg.Memory(), out.Logger
 	password, err := tlsconfig.ReadNewPassword("reset-password-file", cfg.ResetPasswordFile)
@@ -156,7 +161,8 @@ func serve(ctx context.Context, cfg *Config, ports *openPorts, mode mode, out *O
 	})
 }
 
-// awaitStop waits until ctx ends or the node fails, and prepares the shutdown. It returns the node's failure.
+// awaitStop blocks until ctx ends or the node fails, and notifies systemd. For a requested stop, it also moves clients
+// to other nodes and waits until the node may stop: see leave. It returns the node's failure, or nil.
 func awaitStop(ctx context.Context, n *node.Node, plainServer *server.Server, cfg *Config, logger *slog.Logger) error {
 	select {
 	case <-ctx.Done():
@@ -180,7 +186,8 @@ func startNode(ctx context.Context, n *node.Node, cfg *Config, configure func() 
 	return nil
 }
 
-// startAll starts the servers of the ports that are open.
+// startAll starts the servers of the client ports. The cluster and HTTP ports may be closed under `katakv
+// redis-server`, and their servers are then not started.
 func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) {
 	if cfg.Listen.Cluster != "" {
 		cluster.Start()
@@ -192,7 +199,8 @@ func startAll(cfg *Config, cluster, plain, sentinel, http interface{ Start() }) 
 	}
 }
 
-// followAccess reads how to sign in to a cluster that this one follows.
+// followAccess reads the password and the CA certificates with which a standby cluster connects to its primary. Both
+// are optional.
 func followAccess(cfg *Config) (access link.Access, err error) {
 	if cfg.FollowPasswordFile != "" {
 		if access.Password, err = tlsconfig.ReadPassword("follow-password-file", cfg.FollowPasswordFile); err != nil {
@@ -205,7 +213,8 @@ func followAccess(cfg *Config) (access link.Access, err error) {
 	return access, err
 }
 
-// openNode opens the data directory.
+// openNode translates the settings into a node.Config, and opens the node on its data directory. It does not start the
+// node. A single node gets no Formation, because prepareSingle creates its cluster before the ports start.
 func openNode(cfg *Config, ports *openPorts, logger *slog.Logger) (*node.Node, error) {
 	follow, err := followAccess(cfg)
 	if err != nil {

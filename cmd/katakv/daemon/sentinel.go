@@ -9,7 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/node/steering"
 )
 
-// newSentinel builds the node's sentinel. A node without a Sentinel port has one too, because it can be the master.
+// newSentinel builds the server that emulates Redis Sentinel. A node without a Sentinel port has one too, because it
+// can be the Sentinel master, and must then disconnect the clients of its plain port when the master changes. The
+// Sentinel port shares the plain port's connection limit.
 func newSentinel(
 	cfg *Config, ports *openPorts, n *node.Node, plain *server.Server, out *Output,
 ) *sentinel.Server {

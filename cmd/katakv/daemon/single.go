@@ -19,9 +19,10 @@ import (
 // leaderPollInterval is how often a starting single node checks whether it leads its shards.
 const leaderPollInterval = 10 * time.Millisecond
 
-// prepareSingle creates the cluster of a single node, waits for its shards and calls configure, which sets its
-// users. The client ports start afterwards, so a reply to PING means that commands work, and a replaced password is
-// never accepted.
+// prepareSingle readies a node that replaces one Redis server. It creates a cluster of one node if necessary, waits
+// until all shards have a leader, and calls configure, which sets the users. The client ports start afterwards, so a
+// reply to PING means that commands work, and a replaced password is never accepted. It skips configure if the node has
+// yet to join a cluster, or if `katakv serve` runs it in a cluster of several nodes.
 func prepareSingle(ctx context.Context, n *node.Node, cfg *Config, configure func() error, logger *slog.Logger) error {
 	if n.Topology().Map == nil && cfg.FormsAlone() {
 		if err := n.Joiner.FormAlone(*cfg.NewCluster); err != nil {

@@ -18,10 +18,12 @@ var errStopTimeout = fmt.Errorf("the shutdown did not finish within %v, so the p
 	"No acknowledged write is lost. Check whether the disk responds", stopTimeout)
 
 // stopNode runs steps, which stop the node and its ports, and returns the error with which the process exits. failure
-// is the reason why the node cannot continue, or nil if it was asked to stop.
+// is the reason why the node cannot continue, or nil if it was asked to stop. The steps are abandoned after
+// stopTimeout.
 func stopNode(n *node.Node, failure error, steps func()) error {
 	return errors.Join(exitError(failure), withStopTimeout(func() {
 		if failure != nil {
+			// Stop the replicas first. Otherwise their shards would accept no writes until the ports have closed.
 			n.GiveUp()
 		}
 		steps()

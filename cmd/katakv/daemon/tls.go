@@ -24,8 +24,9 @@ const (
 		`"outcome":"not-applied"}` + "\n"
 )
 
-// secure adds TLS to the ports, as far as the settings ask for it, and merges the plain port's listeners. Goroutines
-// reload replaced certificates until ctx ends.
+// secure wraps the listeners in TLS as the settings require, and merges those of the plain port into one. Redis's
+// tls-port has its own certificate. The other ports use the node's, except for a Unix socket, which has no TLS.
+// Goroutines reload replaced certificates until ctx ends.
 func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger) (err error) {
 	var clients, redisClients *tlsconfig.Port
 	if cfg.Secured() {
@@ -53,7 +54,9 @@ func (d *openPorts) secure(ctx context.Context, cfg *Config, logger *slog.Logger
 	return nil
 }
 
-// secureNode adds TLS with the node's certificate to all ports except the plain port, for which it returns the options.
+// secureNode loads the node's certificate, wraps the peer, cluster, Sentinel and HTTP listeners in TLS, and makes
+// connections to other nodes use TLS. It returns the TLS options for the plain port, whose listeners the caller wraps
+// one by one. Each port has a Refusal, which tells plaintext clients in their own protocol that TLS is required.
 func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Logger) (*tlsconfig.Port, error) {
 	keeper, err := tlsconfig.Open(cfg.TLS, logger)
 	if err != nil {
@@ -85,7 +88,8 @@ func (d *openPorts) secureNode(ctx context.Context, cfg *Config, logger *slog.Lo
 	return &clients, nil
 }
 
-// openRedisTLS returns the options of Redis's tls-port.
+// openRedisTLS loads the certificate that Redis's tls-* directives name, keeps reloading it until ctx ends, and returns
+// the TLS options for the listeners of tls-port. As in Redis, that port accepts no plaintext.
 func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *slog.Logger) (*tlsconfig.Port, error) {
 	files := tlsconfig.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.CAFile}
 	keeper, err := tlsconfig.OpenServer(files, tlsconfig.ServerOptions{
@@ -99,7 +103,8 @@ func (d *openPorts) openRedisTLS(ctx context.Context, t *redisconf.TLS, logger *
 	return &tlsconfig.Port{Keeper: keeper, Mode: tlsconfig.Require, Refusal: redisNeedsTLS, Log: logger}, nil
 }
 
-// keepCurrent reloads a certificate until ctx ends. The node reports the expiry of the first one.
+// keepCurrent starts a goroutine that reloads keeper's certificate files when they are replaced, until ctx ends. A node
+// can have two certificates, its own and that of Redis's tls-port. It reports the expiry of the one passed here first.
 func (d *openPorts) keepCurrent(ctx context.Context, keeper *tlsconfig.Keeper) {
 	if d.certificateExpiry == nil {
 		d.certificateExpiry = keeper.Expiry

@@ -16,9 +16,9 @@ import (
 const (
 	// defaultSlack is Linux's default timer slack: by how many nanoseconds a thread may be woken late.
 	defaultSlack = 50_000
-	// nodeSlack is the timer slack of a node. A thread of Go's runtime (sysmon) takes processors back from threads that
-	// wait for the disk. While a node writes it wakes every 20 microseconds plus the slack; with the default slack that
-	// takes a tenth of the processor time of a write.
+	// nodeSlack is the timer slack of a node. A thread of Go's runtime (sysmon) takes scheduler slots (Ps) back from
+	// threads that wait for the disk. While a node writes it wakes every 20 microseconds plus the slack; with the
+	// default slack that takes a tenth of the CPU time of a write.
 	nodeSlack = 200_000
 	// smallNodeSlack applies up to smallNodeCPUs. There sysmon, which every log write wakes, would still add 5 to 10 %
 	// to the CPU time. The price is that a blocked system call keeps its processor for up to twice the slack.
@@ -32,9 +32,12 @@ const (
 // thread, and the signal would be lost if another thread executed the program again.
 func init() { runtime.LockOSThread() }
 
-// RelaxTimers increases the timer slack, and executes the program again in the same process: threads inherit
-// the slack from the thread that starts them, and those of Go's runtime run already. It keeps a slack that is not the
-// default, since the operator has chosen it. The slack is only an optimization: errors are ignored.
+// RelaxTimers raises Linux's timer slack, the time by which the kernel may delay a wake-up, so that Go's monitor thread
+// (sysmon) wakes less often and uses less CPU time. It then re-executes the program: threads inherit the slack when
+// they start, and those of Go's runtime are already running.
+//
+// A slack other than the default is kept, since the operator has chosen it. That check also keeps the re-executed
+// program from looping. The slack is only an optimization, so errors are ignored.
 func RelaxTimers() {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil || slack != defaultSlack {
@@ -53,8 +56,8 @@ func RelaxTimers() {
 
 // growOnHugePages makes the first bytes of the heap use huge pages of 2 MiB, where Linux leaves that choice to programs
 // ("madvise"). Otherwise a growing heap causes a page fault for each 4 KiB: on virtual machines that can take a quarter
-// of the processor time of a write. The function allocates the memory, marks it and frees it, since the runtime reuses
-// the same addresses when the heap grows. Marking addresses that the runtime has not mapped yet would have no effect.
+// of the CPU time of a write. The function allocates the memory, marks it and frees it, since the runtime reuses the
+// same addresses when the heap grows. Marking addresses that the runtime has not mapped yet would have no effect.
 //
 // The runtime clears a whole allocation, and so makes it resident, if it includes a page that was just freed. The
 // memory is therefore allocated in small steps, and each is returned to the kernel before the next: whatever the

@@ -16,7 +16,9 @@ import (
 // diskUsageInterval is how often the size of the data directory is measured for charts, which visits every file.
 const diskUsageInterval = 30 * time.Second
 
-// vitalsReader returns the function for admin.Config.Vitals.
+// vitalsReader returns the function that samples the process's CPU time, memory, disk usage and error replies for the
+// charts of /v1/history (admin.Config.Vitals). Measuring the data directory visits every file, so its size is cached
+// for diskUsageInterval. The function is not safe for concurrent use.
 func (b *backend) vitalsReader() func() admin.Vitals {
 	var diskBytes int64
 	var measured time.Time
@@ -43,7 +45,8 @@ func residentBytes() int64 {
 	return resident * int64(os.Getpagesize())
 }
 
-// dataInfo measures a data directory. Files that cannot be read are not counted.
+// dataInfo returns the total size of the files in a data directory, and the free and total space of its file system.
+// Files that cannot be read are not counted.
 func dataInfo(dir string) adminapi.DataInfo {
 	info := adminapi.DataInfo{Path: dir}
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {

@@ -40,8 +40,9 @@ func InPod(name string) StatefulSet {
 	return s
 }
 
-// WantsPods returns false if the StatefulSet is scaled to zero, or if it, its namespace or the pod's service account
-// is deleted or being deleted.
+// WantsPods queries the Kubernetes API, with the pod's service account, whether stopped pods will be replaced. A
+// stopping node thus distinguishes an update, in which it must preserve quorums, from an uninstall. The result is false
+// if the StatefulSet is scaled to zero, or if it, its namespace or the service account is deleted or being deleted.
 func (s StatefulSet) WantsPods(ctx context.Context) (bool, error) {
 	if s.Server == "" {
 		return false, errors.New(hostVariable + " is not set")
@@ -69,7 +70,9 @@ func (s StatefulSet) WantsPods(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// isActive reports whether an object exists, is not being deleted, and is not scaled to zero.
+// isActive fetches the Kubernetes object at url, and reports whether it exists, is not being deleted, and is not scaled
+// to zero. If the API server rejects a token that has not expired, the service account must have been deleted, which
+// also counts as inactive. Other failures are errors, because they do not prove an uninstall.
 func isActive(ctx context.Context, client *http.Client, url, token string) (bool, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -24,7 +24,8 @@ type Source struct {
 	MemoryBytes int64 // the setting
 }
 
-// Metrics returns the current value of every series.
+// Metrics returns the current value of every Prometheus series of the node and its Redis ports, for a scrape of
+// /metrics.
 func (s *Source) Metrics() []admin.Metric {
 	m := s.Node.Metrics()
 	lag := -1.0
@@ -76,7 +77,7 @@ func searchMetrics(m queries.Metrics) []admin.Metric {
 	}
 }
 
-// transactionMetrics returns the metrics of transactions over several slots.
+// transactionMetrics returns the Prometheus series of the cross-slot transactions that this node coordinates.
 func transactionMetrics(f *coordinator.Stats) []admin.Metric {
 	return []admin.Metric{
 		counter("katakv_transactions_committed_total",
@@ -109,7 +110,8 @@ func engineMetrics(m *engine.Metrics) []admin.Metric {
 	}
 }
 
-// databaseMetrics returns the metrics of databases with a limit.
+// databaseMetrics returns the Prometheus series for evictions, and for the sizes of databases, which leaders count only
+// under a size limit. Empty databases other than database 0 get no series.
 func databaseMetrics(m *node.Metrics) []admin.Metric {
 	rows := []admin.Metric{counter("katakv_evicted_keys_total",
 		"Keys that leaders here have evicted from databases with a limit.", m.Evicted)}
@@ -128,7 +130,8 @@ func databaseMetrics(m *node.Metrics) []admin.Metric {
 	return rows
 }
 
-// logMetrics returns the metrics of the Raft log. Nodes of earlier releases had one for each core, hence the label.
+// logMetrics returns the Prometheus series of the Raft log. A node has one log, but earlier releases had one for each
+// core, so the series keep the label "core".
 func logMetrics(m *node.Metrics) []admin.Metric {
 	var rows []admin.Metric
 	for i := range m.Logs {
@@ -164,7 +167,8 @@ func trafficMetrics(t admin.Traffic) []admin.Metric {
 	return []admin.Metric{row("read", &t.Reads), row("write", &t.Writes)}
 }
 
-// replicaMetrics returns three series for each replica on this node. They end when the replica leaves the node.
+// replicaMetrics returns three Prometheus series for each replica on this node: reads, writes and size. A replica that
+// has left the node is no longer reported.
 func replicaMetrics(replicas []usage.Replica) []admin.Metric {
 	rows := make([]admin.Metric, 0, 3*len(replicas))
 	for i := range replicas {
@@ -180,7 +184,8 @@ func replicaMetrics(replicas []usage.Replica) []admin.Metric {
 	return rows
 }
 
-// peerMetrics returns the traffic between this node and the others.
+// peerMetrics returns the Prometheus series for the traffic between this node and the others, by peer and message
+// class.
 func peerMetrics(m node.Metrics) []admin.Metric {
 	rows := []admin.Metric{counter("katakv_probes_sent_total", "Liveness probes and probe replies sent.", m.Probes)}
 	for i := range m.Peers {
@@ -199,12 +204,14 @@ func peerMetrics(m node.Metrics) []admin.Metric {
 	return rows
 }
 
-// gapMetrics returns the times between answered probes of the other nodes.
+// gapMetrics returns, for each peer, a Prometheus histogram of the time between its replies to liveness probes, and the
+// longest such gap. Long gaps show why leaders lose their leases.
 func gapMetrics(peers []liveness.Gaps) []admin.Metric {
 	var rows []admin.Metric
 	for i := range peers {
 		g := &peers[i]
 		h := &admin.Histogram{Sum: g.Sum.Seconds(), Buckets: make(map[float64]uint64, len(liveness.GapLimits))}
+		// Prometheus buckets are cumulative. The last count is of gaps above all limits, and adds only to the total.
 		for class, limit := range liveness.GapLimits {
 			h.Count += g.Counts[class]
 			h.Buckets[limit.Seconds()] = h.Count
@@ -221,7 +228,8 @@ func gapMetrics(peers []liveness.Gaps) []admin.Metric {
 	return rows
 }
 
-// coreMetrics returns how long requests wait and take in the node's cores.
+// coreMetrics returns two Prometheus histograms for each core: how long requests queue before a pass of its event loop,
+// and how long a pass takes.
 func coreMetrics(cores []node.CoreTimes) []admin.Metric {
 	var rows []admin.Metric
 	for i := range cores {

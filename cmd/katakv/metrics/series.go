@@ -22,6 +22,8 @@ func histogram(name, help string, h *admin.Histogram, labels ...string) admin.Me
 	return admin.Metric{Name: name, Help: help, Labels: labels, Histogram: h}
 }
 
+// histogramOf converts the node's latency counts, which are per bucket, into a Prometheus histogram, whose buckets are
+// cumulative and in seconds.
 func histogramOf(l *node.Latencies) *admin.Histogram {
 	h := &admin.Histogram{Sum: l.Sum.Seconds(), Buckets: make(map[float64]uint64, len(l.Counts))}
 	for class, count := range l.Counts {

@@ -21,8 +21,9 @@ func Early(dir string) bool {
 	return err == nil && info.Sys().(*syscall.Stat_t).Uid == ID && !(has(unix.CAP_DAC_OVERRIDE) && has(unix.CAP_CHOWN))
 }
 
-// Drop gives the data directory to user [ID] as far as it may, and becomes that user, without supplementary groups and
-// capabilities. It requires [Possible]. files are those that the process may have created as root, such as a socket.
+// Drop switches a server that was started as root to user [ID], without supplementary groups and capabilities. If the
+// process has the capability CHOWN, it first makes that user the owner of the data directory and of files, which are
+// those that the process may have created as root, such as a socket. It requires [Possible].
 //
 // It returns the path by which the user reaches the data directory. That is "." if the user may not search one of its
 // parents: Drop has then made it the working directory.
@@ -35,6 +36,7 @@ func Drop(data string, files ...string) (string, error) {
 			chownFile(file)
 		}
 	}
+	// Open the directory while still root, so that the user can enter it by descriptor if its path is inaccessible.
 	dir, _ := os.Open(data) // if that fails, whoever creates or opens the directory next reports why
 	defer dir.Close()
 	if err := become(); err != nil {
@@ -46,8 +48,10 @@ func Drop(data string, files ...string) (string, error) {
 	return data, nil
 }
 
-// become changes the credentials of all threads.
+// become switches all threads of the process from root to user and group [ID], and drops all capabilities. The user id
+// changes last of the credentials, because the steps before it need root's capabilities.
 func become() error {
+	// Empty the bounding set, which limits the capabilities that an executed program could gain.
 	if has(unix.CAP_SETPCAP) {
 		for capability := uintptr(0); ; capability++ {
 			_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_CAPBSET_DROP, capability, 0)

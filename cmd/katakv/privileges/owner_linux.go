@@ -10,10 +10,10 @@ import (
 	"syscall"
 )
 
-// prepare creates the data directory, and gives it to user [ID].
+// prepare creates the data directory, and makes user [ID] its owner, before the server drops root's privileges.
 //
-// A denied operation is no error here. On NFS, or without DAC_OVERRIDE, the user may be able to do what root cannot. If
-// not, opening the data directory fails with advice.
+// A permission error is ignored. On NFS, or without DAC_OVERRIDE, the user may be able to do what root cannot. If not,
+// opening the data directory fails with advice.
 func prepare(data string) error {
 	err := create(data)
 	if err == nil {
@@ -25,7 +25,9 @@ func prepare(data string) error {
 	return nil
 }
 
-// chownFile gives a regular file or a socket of root to user [ID]. A group other than root's was chosen, and stays.
+// chownFile makes user [ID] the owner of a regular file or socket that belongs to root, before the server drops root's
+// privileges. It skips other file types, such as symbolic links and devices. A group other than root's was chosen by
+// the operator, and stays.
 func chownFile(path string) {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode().Type()&^fs.ModeSocket != 0 {
@@ -36,7 +38,8 @@ func chownFile(path string) {
 	}
 }
 
-// create creates a directory if it is absent, and syncs its parent, which the user may be unable to open.
+// create creates the data directory if it is absent, and syncs its parent so that the new entry survives a crash. Root
+// must do that sync, because the unprivileged user may be unable to open the parent.
 func create(path string) error {
 	parentPath := filepath.Dir(filepath.Clean(path))
 	if err := os.MkdirAll(parentPath, 0o755); err != nil {
@@ -56,8 +59,8 @@ func create(path string) error {
 	return nil
 }
 
-// chownTree gives a directory and its contents to user [ID]. It follows no symbolic link, not even path itself: the
-// user could have made it, to get other files at the next start.
+// chownTree makes user [ID] the owner of a directory and everything in it. It follows no symbolic link, not even path
+// itself: the unprivileged user could have created the link, so that root hands over other files at the next start.
 func chownTree(path string) error {
 	path = filepath.Clean(path)
 	parent, err := os.OpenRoot(filepath.Dir(path))
@@ -68,7 +71,8 @@ func chownTree(path string) error {
 	return chownEntry(parent, filepath.Base(path))
 }
 
-// chownEntry changes a directory after its contents, because root may be unable to enter it afterwards.
+// chownEntry makes user [ID] the owner of an entry of parent, recursively and without following symbolic links. A
+// directory changes its owner after its contents, because root may be unable to enter it afterwards.
 func chownEntry(parent *os.Root, name string) error {
 	info, err := parent.Lstat(name)
 	if err != nil {
@@ -85,6 +89,8 @@ func chownEntry(parent *os.Root, name string) error {
 	return parent.Lchown(name, ID, ID)
 }
 
+// chownContents makes user [ID] the owner of everything in the subdirectory name of parent. It works through os.Root,
+// so that no symbolic link can lead outside that directory.
 func chownContents(parent *os.Root, name string) error {
 	dir, err := parent.OpenRoot(name)
 	if err != nil {

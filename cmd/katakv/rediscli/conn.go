@@ -44,6 +44,8 @@ func (c *conn) do(args ...string) (resp.Value, error) {
 	return c.receive()
 }
 
+// receive returns the server's next reply or pushed message, and reads from the connection until it is complete. Bytes
+// that arrive together with a read error are parsed before the error is reported.
 func (c *conn) receive() (resp.Value, error) {
 	for {
 		reply, err := c.parser.Next()
@@ -57,7 +59,8 @@ func (c *conn) receive() (resp.Value, error) {
 	}
 }
 
-// describe returns the text of a network error as a C program prints it.
+// describe returns the text that the original redis-cli prints for a network error: for a system error, the capitalized
+// message of C's strerror, without Go's context.
 func describe(err error) string {
 	if errors.Is(err, io.EOF) {
 		return "Server closed the connection"

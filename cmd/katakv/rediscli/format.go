@@ -8,7 +8,8 @@ import (
 	"github.com/katakv/katakv/internal/base/resp"
 )
 
-// appendRaw appends a reply for scripts: one line for each string or number, without a final newline.
+// appendRaw appends a reply in the raw format of redis-cli, which shell scripts parse: one line for each string or
+// number, and for each pair of a map. There is no final newline, except after an error, as in the original.
 func appendRaw(b []byte, v resp.Value) []byte {
 	switch v.Kind {
 	case resp.KindNull:
@@ -36,7 +37,8 @@ func appendRaw(b []byte, v resp.Value) []byte {
 	}
 }
 
-// appendFormatted appends a reply for people, without a final newline. Lines after the first start with indent.
+// appendFormatted appends a reply as redis-cli shows it on a terminal, with type labels, quoted strings and numbered
+// elements. There is no final newline. Lines after the first start with indent.
 func appendFormatted(b []byte, v resp.Value, indent string) []byte {
 	switch v.Kind {
 	case resp.KindNull:
@@ -60,7 +62,8 @@ func appendFormatted(b []byte, v resp.Value, indent string) []byte {
 	}
 }
 
-// appendList appends the numbered elements of an aggregate, or the numbered pairs of a map.
+// appendList appends an array, set or map as redis-cli shows it on a terminal: one numbered line for each element or
+// pair. marker follows each number, and name is the type's name in the text for an empty reply.
 func appendList(b []byte, v resp.Value, indent string, marker byte, name string) []byte {
 	if len(v.Elems) == 0 {
 		return fmt.Appendf(b, "(empty %s)", name)
@@ -70,6 +73,7 @@ func appendList(b []byte, v resp.Value, indent string, marker byte, name string)
 		step = 2
 	}
 	width := len(strconv.Itoa(len(v.Elems) / step))
+	// Nested lines align after the number, the marker and a space.
 	nested := indent + strings.Repeat(" ", width+2)
 	for i := 0; i < len(v.Elems); i += step {
 		if i > 0 {

@@ -84,6 +84,8 @@ func (o *options) setPassword(password string) error {
 	return nil
 }
 
+// setURL applies the option -u: it sets host, port, credentials, database and TLS from a redis:// or rediss:// URL.
+// Parts that the URL omits keep their values.
 func (o *options) setURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -118,8 +120,8 @@ func (o *options) endpoint() (network, address string) {
 	return "tcp", net.JoinHostPort(o.host, o.port)
 }
 
-// readTLSConfig returns nil for a connection without TLS. Without --tls it uses the node's own files, if there are any,
-// so that enabling TLS on a node breaks no health check.
+// readTLSConfig returns the TLS configuration for the connection, or nil for plaintext. Without --tls it uses the TLS
+// files of the node in the same container, if there are any, so that enabling TLS on a node breaks no health check.
 func (o *options) readTLSConfig(node tlsconfig.Files) (*tls.Config, error) {
 	if !o.tls {
 		if node.CA == "" || o.socket != "" {
@@ -141,6 +143,8 @@ func (o *options) readTLSConfig(node tlsconfig.Files) (*tls.Config, error) {
 	return config, nil
 }
 
+// verifyChain checks that the server's certificate is signed by one of roots, through the intermediates that the server
+// has sent. Like the original redis-cli, it does not check the host name.
 func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	intermediates := x509.NewCertPool()
 	for _, certificate := range state.PeerCertificates[1:] {

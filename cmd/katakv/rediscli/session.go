@@ -40,7 +40,8 @@ type Process struct {
 	NodeTLS tlsconfig.Files
 }
 
-// Run runs the command in args, or else those on standard input, and returns the exit code.
+// Run is the main function of the redis-cli substitute. It runs the command in args, or else the commands on standard
+// input, and returns the exit code: 1 after a failure, or if ctx ends first.
 func Run(ctx context.Context, p Process, args []string) int {
 	s := &session{Process: p, options: options{raw: !p.StdoutIsTerminal}}
 	done := make(chan error, 1)
@@ -66,6 +67,8 @@ type session struct {
 	conn      *conn // nil: not connected
 }
 
+// run parses the command line of redis-cli, and runs the mode that it selects: help, version, --scan, commands from
+// standard input, or the command in the arguments.
 func (s *session) run(args []string) (err error) {
 	flags := s.flags()
 	switch err := flags.Parse(args); {
@@ -102,7 +105,9 @@ func (s *session) run(args []string) (err error) {
 	return s.repeatCommand(command, s.repeat)
 }
 
-// choosePassword falls back to the environment if the command line has no password.
+// choosePassword takes the password from the environment if the command line has none. The variable that matches the
+// program's name, redis-cli or valkey-cli, takes precedence. For a password on the command line, it prints the
+// original's warning.
 func (s *session) choosePassword() {
 	if s.hasPassword && !s.noAuthWarning {
 		s.warnf("Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
@@ -118,7 +123,8 @@ func (s *session) choosePassword() {
 	}
 }
 
-// readCommands runs the lines of standard input. Failed commands do not affect the exit code, even with -e.
+// readCommands runs each line of standard input as a command, until quit, exit or the end of the input. As in
+// redis-cli, a leading number repeats the command. Failed commands do not affect the exit code, even with -e.
 func (s *session) readCommands() error {
 	s.failOnError = false
 	_ = s.connect() // each command tries again
@@ -143,6 +149,7 @@ func (s *session) readCommands() error {
 			}
 			_ = s.repeatCommand(command, times)
 		}
+		// The read error is checked last, so that a final line without a newline still runs.
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
@@ -177,9 +184,13 @@ func (s *session) repeatCommand(command []string, times int) error {
 	return nil
 }
 
+// runCommand sends one command and prints its reply. An error reply is a failure only with -e. It remembers a
+// successful SELECT or AUTH for reconnects, and after a subscription or MONITOR it prints messages until the connection
+// ends.
 func (s *session) runCommand(command []string) error {
 	reply, err := s.send(command...)
 	switch {
+	// A successful SHUTDOWN has no reply: the server closes the connection.
 	case errors.Is(err, io.EOF) && is(command, "shutdown"):
 		return nil
 	case err != nil:
@@ -218,7 +229,7 @@ func (s *session) printMessages(command []string) error {
 	}
 }
 
-// listKeys implements --scan.
+// listKeys implements --scan: it prints all keys that match the pattern, and repeats SCAN until the cursor is 0 again.
 func (s *session) listKeys() error {
 	for cursor := "0"; ; {
 		command := []string{"SCAN", cursor, "MATCH", s.pattern, "COUNT", strconv.Itoa(s.count)}
@@ -255,7 +266,8 @@ func (s *session) send(command ...string) (resp.Value, error) {
 	}
 }
 
-// redirect changes the server if reply is "MOVED SLOT HOST:PORT", and reports whether it did.
+// redirect handles the cluster redirection "MOVED SLOT HOST:PORT": it disconnects, so that the next attempt connects to
+// that address. It returns false for any other reply.
 func (s *session) redirect(reply resp.Value) bool {
 	if reply.Kind != resp.KindError || !bytes.HasPrefix(reply.Bytes, []byte("MOVED ")) {
 		return false
@@ -300,6 +312,8 @@ type step struct {
 	command []string
 }
 
+// handshake returns the commands that prepare each new connection: AUTH, SELECT and HELLO 3, as far as the options call
+// for them. AUTH comes first, because the others need an authenticated connection.
 func (o *options) handshake() (steps []step) {
 	if o.hasPassword && o.user != "" {
 		steps = append(steps, step{"AUTH", []string{"AUTH", o.user, o.password}})
@@ -334,6 +348,8 @@ var reports = [][]string{
 	{"latency", "doctor"},
 }
 
+// print writes a reply to standard output as redis-cli does: raw or formatted for a terminal. Text reports, such as
+// INFO, are always printed unchanged, because quoting would escape their line breaks.
 func (s *session) print(command []string, reply resp.Value) {
 	var text []byte
 	switch {

@@ -29,6 +29,8 @@ type Accounts struct {
 	lines [][]string
 }
 
+// addUser applies the directive "user NAME RULES...". It stores the text for [Accounts.Users] to compile, because a
+// later acl-pubsub-default changes what the rules mean. Compiling here only validates them.
 func addUser(c *Config, _ string, args []string) error {
 	if len(args) == 0 {
 		return errArguments
@@ -40,7 +42,9 @@ func addUser(c *Config, _ string, args []string) error {
 	return nil
 }
 
-// Users returns all users, including the default user. It reads the ACL file, if there is one.
+// Users returns the users that Redis's configuration defines, in user directives or in the ACL file, which each call
+// reads again. Unless they define the default user, it is added with the password of requirepass. OverridePassword
+// replaces that user's passwords in either case.
 func (a *Accounts) Users() ([]*access.User, error) {
 	var users []*access.User
 	add := func(line []string) error {
@@ -82,11 +86,13 @@ func withPassword(user *access.User, password string) *access.User {
 	return changed
 }
 
-// compile returns the user that a name and its rules describe.
+// compile returns the user that a user directive or a line of the ACL file defines. line has the name, then the ACL
+// rules.
 func (a *Accounts) compile(line []string) (*access.User, error) {
 	if err := placement.CheckUserName(line[0]); err != nil {
 		return nil, err
 	}
+	// ResetToAllChannels adds its rule after each reset, so this one makes acl-pubsub-default apply from the start.
 	rules := [][]byte{[]byte("reset")}
 	for _, rule := range line[1:] {
 		rules = append(rules, []byte(rule))
@@ -97,7 +103,8 @@ func (a *Accounts) compile(line []string) (*access.User, error) {
 	return access.New(line[0]).With(rules)
 }
 
-// readFile calls add for each user in the ACL file. Unlike the configuration, that file has no quoting.
+// readFile calls add with the name and rules of each user in the ACL file, if one is configured. Unlike redis.conf,
+// that file has no quoting, so lines are split at spaces only.
 func (a *Accounts) readFile(add func(line []string) error) error {
 	if a.File == "" {
 		return nil
@@ -116,7 +123,8 @@ func (a *Accounts) readFile(add func(line []string) error) error {
 	})
 }
 
-// Save atomically replaces the ACL file with these users, and keeps its permissions.
+// Save implements ACL SAVE: it replaces the ACL file with these users, and keeps its permissions. It syncs a temporary
+// file, renames it, and syncs the directory, so that a crash leaves either the old or the new file.
 func (a *Accounts) Save(users []*access.User) error {
 	var text bytes.Buffer
 	for _, user := range users {

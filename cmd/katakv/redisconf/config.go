@@ -88,6 +88,7 @@ const (
 	defaultPIDFile = "/var/run/redis.pid" // only for a daemon
 )
 
+// defaults returns the configuration of a redis-server that was given no directives. Dir is the working directory.
 func defaults() (*Config, error) {
 	dir, err := os.Getwd()
 	if os.IsPermission(err) { // root in a container may be able to enter its volume only after it has switched users
@@ -124,7 +125,8 @@ func Load(args []string, stdin io.Reader) (*Config, error) {
 // Given reports whether the configuration contains a directive.
 func (c *Config) Given(name string) bool { return c.given[name] }
 
-// finish checks what depends on several directives.
+// finish completes the configuration after all directives have been read, since they may come in any order. It resolves
+// relative paths against dir, and checks what depends on several directives: ports, users and TLS.
 func (c *Config) finish() error {
 	// Creating the directory would hide a misspelled path or a missing mount, and start without the data.
 	if info, err := os.Stat(c.Dir); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {

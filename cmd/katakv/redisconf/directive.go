@@ -41,6 +41,8 @@ var index = func() map[string]*directive {
 	return rows
 }()
 
+// lookup returns the table's row for a lower-case directive name, or nil. A name without its own row matches a wildcard
+// row by its prefix up to the first dash or dot, as a module's "search-timeout" matches "search-*".
 func lookup(name string) *directive {
 	if row := index[name]; row != nil {
 		return row
@@ -64,7 +66,9 @@ func (e *UnknownError) Error() string { return fmt.Sprintf("unknown directive %.
 
 var errArguments = errors.New("wrong number of arguments")
 
-// apply applies one directive. depth counts the include directives that led to it.
+// apply applies one directive of Redis's configuration, given as its name and arguments. An honored directive sets
+// fields of c, and an irrelevant one is listed in c.Ignored. An unsupported one is an error unless its value is
+// harmless. So is an unknown one, since it might restrict access. depth counts the enclosing include directives.
 func (c *Config) apply(words []string, depth int) (err error) {
 	name, args := strings.ToLower(words[0]), words[1:]
 	row := lookup(name)

@@ -24,7 +24,8 @@ const (
 
 var errQuotes = errors.New("unbalanced quotes")
 
-// readArguments applies the file, then standard input, then the options.
+// readArguments applies the command line of redis-server: the configuration file, then standard input if the first or
+// last argument is "-", then the --name options. Later sources override earlier ones, as in Redis.
 func (c *Config) readArguments(args []string, stdin io.Reader) error {
 	fromStdin := false
 	switch {
@@ -81,7 +82,8 @@ func splitOptions(args []string) (options [][]string, _ error) {
 	return options, nil
 }
 
-// readFiles applies a file, or the files that match a pattern in alphabetical order. A pattern may match nothing.
+// readFiles applies a configuration file, or all files that match a glob pattern, in alphabetical order. A pattern may
+// match nothing, but a plain path must exist. depth counts the enclosing include directives, to end a cycle.
 func (c *Config) readFiles(pattern string, depth int) (err error) {
 	if depth > maxIncludeDepth {
 		return fmt.Errorf("more than %d nested includes: check whether a file includes itself", maxIncludeDepth)
@@ -100,6 +102,7 @@ func (c *Config) readFiles(pattern string, depth int) (err error) {
 	return nil
 }
 
+// readFile applies the directives in one configuration file. depth counts the enclosing include directives.
 func (c *Config) readFile(path string, depth int) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -129,7 +132,9 @@ func forEachLine(in io.Reader, name string, use func(words []string) error) erro
 	})
 }
 
-// forEachRawLine calls use with each line that is neither empty nor a comment. Errors get the line's number.
+// forEachRawLine reads a Redis configuration or ACL file, and calls use with each trimmed line that is neither empty
+// nor a comment. It adds name and the line number to errors. An RDB file or a huge file that was named by mistake is
+// rejected.
 func forEachRawLine(in io.Reader, name string, use func(line []byte) error) error {
 	data, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
 	switch {
@@ -143,6 +148,7 @@ func forEachRawLine(in io.Reader, name string, use func(line []byte) error) erro
 	number := 0
 	for line := range bytes.Lines(textfile.Decode(data)) {
 		number++
+		// A file whose lines end in CR alone would be one line, and be ignored entirely if it begins with a comment.
 		if line = bytes.Trim(line, " \t\n\v\f\r"); bytes.ContainsRune(line, '\r') {
 			return fmt.Errorf("%s, line %d: lines must end with LF or CRLF, not with CR alone", name, number)
 		}

@@ -22,7 +22,8 @@ type TLS struct {
 	authClients, protocols, ciphers string
 }
 
-// finish derives the fields that several directives determine.
+// finish validates Redis's tls-* directives after all have been read, and converts them to the values of crypto/tls. As
+// in Redis, client certificates are required by default. Nothing is validated if tls-port is disabled.
 func (t *TLS) finish() (err error) {
 	switch t.authClients {
 	case "no":
@@ -43,13 +44,15 @@ func (t *TLS) finish() (err error) {
 	if t.MinVersion, t.MaxVersion, err = parseProtocols(t.protocols); err != nil {
 		return fmt.Errorf("tls-protocols: %w", err)
 	}
+	// The cipher list does not apply to TLS 1.3, so it may be unusable if only that version is allowed.
 	if t.Ciphers, err = parseCiphers(t.ciphers); err != nil && t.MinVersion < tls.VersionTLS13 {
 		return fmt.Errorf("tls-ciphers: %w", err)
 	}
 	return nil
 }
 
-// parseProtocols returns the range of the listed versions that KataKV supports.
+// parseProtocols converts the value of tls-protocols to the lowest and highest TLS version to accept. TLS 1.0 and 1.1
+// may be listed, as in Redis, but are never enabled. An empty list means 1.2 and 1.3.
 func parseProtocols(list string) (least, most uint16, _ error) {
 	var versions []uint16
 	if strings.TrimSpace(list) == "" {
@@ -101,8 +104,9 @@ func (c cipher) matches(term string) bool {
 	return true
 }
 
-// enabledBy evaluates the terms of an OpenSSL cipher list: "-" removes a cipher, and "!" bans it for good. Terms that
-// begin with "+" or "@" match nothing, since they do not add ciphers.
+// enabledBy reports whether the terms of an OpenSSL cipher list enable c. After "-" removes a cipher, a later term may
+// add it again, but "!" excludes it permanently. Terms that begin with "+" or "@" match nothing, since they do not add
+// ciphers.
 func (c cipher) enabledBy(terms []string) (enabled bool) {
 	for _, term := range terms {
 		switch {
@@ -117,7 +121,8 @@ func (c cipher) enabledBy(terms []string) (enabled bool) {
 	return enabled
 }
 
-// parseCiphers returns the supported ciphers that an OpenSSL cipher list enables.
+// parseCiphers converts the value of tls-ciphers, an OpenSSL cipher list, to the ids of the supported TLS 1.2 cipher
+// suites that it enables. An empty list enables all of them. A list that enables none is an error.
 func parseCiphers(list string) (ids []uint16, _ error) {
 	terms := strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(":, ", r) })
 	for _, c := range ciphers {

@@ -37,7 +37,8 @@ func text(field func(*Config) *string) setter {
 	})
 }
 
-// fileName is text for a name within dir.
+// fileName returns the setter of a directive that names a file within dir, such as dbfilename. Like Redis, it rejects
+// paths.
 func fileName(field func(*Config) *string) setter {
 	return single(func(c *Config, value string) error {
 		if value == "" || strings.ContainsAny(value, `/\`) {
@@ -107,7 +108,8 @@ func isOneOf(values ...string) func([]string) bool {
 	}
 }
 
-// parameter is the setter of a directive that CONFIG SET also changes.
+// parameter is the setter of a directive that CONFIG SET also changes. It only validates the value, so that an error
+// can name the line, and records it in c.Parameters. The server applies those when it starts.
 func parameter(c *Config, name string, args []string) error {
 	if len(args) == 0 || len(args) > 1 && name != "latency-tracking-info-percentiles" {
 		return errArguments
@@ -120,7 +122,9 @@ func parameter(c *Config, name string, args []string) error {
 	return nil
 }
 
-// capped is parameter for a count that Redis allows to be larger than most. Zero means "unlimited" if zeroIsUnlimited.
+// capped returns a setter like parameter, for a count that Redis allows to exceed KataKV's maximum, most. A larger
+// value is lowered to most with a warning, so that an existing configuration still starts. If zeroIsUnlimited, so is
+// zero.
 func capped(most int, zeroIsUnlimited bool) setter {
 	return func(c *Config, name string, args []string) error {
 		if n, err := strconv.Atoi(strings.Join(args, " ")); err == nil && (n > most || n == 0 && zeroIsUnlimited) {
@@ -131,6 +135,8 @@ func capped(most int, zeroIsUnlimited bool) setter {
 	}
 }
 
+// setBind applies the directive bind, which replaces the list of listen addresses. As in Redis, a leading "-" marks an
+// address that the machine may lack, and "*" and "::*" stand for all IPv4 and all IPv6 interfaces.
 func setBind(c *Config, _ string, args []string) error {
 	if len(args) == 0 {
 		return errArguments
@@ -168,6 +174,8 @@ func setSocketMode(c *Config, value string) error {
 	return nil
 }
 
+// setKeepAlive applies tcp-keepalive, in seconds. Redis disables keepalive with 0, but package net with a negative
+// value.
 func setKeepAlive(c *Config, value string) error {
 	seconds, err := parseInteger(value, 0, math.MaxInt32)
 	if c.KeepAlive = time.Duration(seconds) * time.Second; seconds == 0 {
@@ -176,6 +184,8 @@ func setKeepAlive(c *Config, value string) error {
 	return err
 }
 
+// setDatabases applies the directive databases. A value above the number of databases that KataKV has, which equals
+// slot.Single, is lowered with a warning.
 func setDatabases(c *Config, value string) error {
 	n, err := parseInteger(value, 1, math.MaxInt32)
 	if c.Databases = min(n, slot.Single); n > slot.Single {
@@ -198,6 +208,8 @@ func setEviction(c *Config, value string) (err error) {
 // minBulkBytes is Redis's lowest proto-max-bulk-len.
 const minBulkBytes = 1 << 20
 
+// setMaxBulk applies proto-max-bulk-len, the size limit of a value. A limit above KataKV's maximum is lowered with a
+// warning, so that an existing configuration still starts.
 func setMaxBulk(c *Config, value string) error {
 	n, err := parseMemory(value)
 	if err == nil && n < minBulkBytes {

@@ -17,8 +17,8 @@ import (
 
 const (
 	rolePollInterval = 25 * time.Millisecond
-	// probePatience is how long the old primary may fail to replicate the standby, whose nodes have just been told to
-	// keep their changes.
+	// probePatience bounds the retries of the checks before a switchover. The old primary's test request to the standby
+	// may fail at first, because the standby's change feed has only just been enabled.
 	probePatience = 5 * time.Second
 	// reopenTimeout covers the elections that may delay freezing the primary and reopening it.
 	reopenTimeout = 2 * time.Minute
@@ -40,7 +40,9 @@ type Switchover struct {
 	Warn    func(message string)
 }
 
-// Run swaps the roles, and returns how long writes were rejected. It also completes an interrupted switchover.
+// Run swaps the roles of a primary cluster and its standby without losing a write, and returns how long writes were
+// rejected. It freezes the primary, waits for the standby to catch up, promotes the standby, and makes the old primary
+// replicate it. Each step can be repeated, so Run also completes an interrupted switchover.
 func (s *Switchover) Run(ctx context.Context) (pause time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
@@ -84,7 +86,9 @@ func (s *Switchover) Run(ctx context.Context) (pause time.Duration, err error) {
 	return pause, nil
 }
 
-// check returns an error unless the cluster is a healthy standby, or was promoted by a switchover.
+// check returns an error unless the cluster with this role can become the primary. It must be a standby with consistent
+// data that, without Force, replicates everything. A cluster that an interrupted switchover has already promoted also
+// passes.
 func (s *Switchover) check(role *standby.Role) error {
 	switch {
 	case role.Promoted && role.Handover != nil:
@@ -98,7 +102,9 @@ func (s *Switchover) check(role *standby.Role) error {
 	return nil
 }
 
-// locate completes Primary and Follow, and returns the state of the old primary.
+// locate finds a reachable node of the old primary, verifies that it belongs to the cluster that the standby
+// replicates, and returns its view of that cluster. It stores the node's HTTP address in s.Primary. In s.Follow it
+// stores the URL from which the old primary will replicate the new one.
 func (s *Switchover) locate(ctx context.Context, role *standby.Role) (*adminapi.ClusterView, error) {
 	followed, err := placement.ParseFollowed(role.PrimaryURL)
 	if err != nil {
@@ -119,13 +125,16 @@ func (s *Switchover) locate(ctx context.Context, role *standby.Role) (*adminapi.
 		if old.Cluster != role.Primary.String() {
 			return nil, fmt.Errorf("the cluster at %s is not the primary of this standby", s.Primary)
 		}
+		// If an interrupted run has already demoted the old primary, keep the URL that it replicates from.
 		s.Follow = cmp.Or(old.Settings.Follow, s.Follow, reverseURL(followed, view))
 		return old, nil
 	}
 	return nil, fmt.Errorf("%w\nA switchover needs the primary. If that is lost, use 'katakv promote'", err)
 }
 
-// reverseURL returns the URL of a standby's plain ports, with the scheme and user by which it reaches its primary.
+// reverseURL returns the URL from which the old primary will replicate after a switchover. It lists the plain ports of
+// the standby's nodes in view that are not dead, with the scheme and user of followed, the URL by which the standby
+// reaches its primary.
 func reverseURL(followed placement.Followed, view *adminapi.ClusterView) string {
 	const maxAddresses = 5 // enough to survive failures, and short enough for the setting
 	url := "katakv://"
@@ -144,7 +153,9 @@ func reverseURL(followed placement.Followed, view *adminapi.ClusterView) string 
 	return url + strings.Join(addresses, ",")
 }
 
-// prepare checks that replication works in both directions, before clients notice anything.
+// prepare checks that replication works in both directions, before the switchover rejects any write. It enables the
+// standby's change feed, and has the primary send a test request to the standby, so that wrong addresses and passwords
+// show now. role is the standby's role from the start of the switchover.
 func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 	feed := placement.Change{SetFeed: &placement.SetFeed{Feed: true}}
 	if _, err := adminapi.Change(ctx, s.Standby, feed, true); err != nil {
@@ -169,13 +180,15 @@ func (s *Switchover) prepare(ctx context.Context, role *standby.Role) error {
 			return err
 		}
 	}
+	// Instant is the time of the standby's latest cut. A new one proves that the standby is still replicating.
 	return awaitRole(ctx, s.Standby, func(now *standby.Role) bool {
 		return !now.Instant.IsZero() && !now.Instant.Equal(role.Instant)
 	})
 }
 
-// checkLimits refuses a standby whose own size limits would evict keys, and so would be replaced by the promotion.
-// It allows time for a recent change of the primary's limits to arrive.
+// checkLimits returns an error if the standby's own size limits would evict keys that the primary keeps. The promotion
+// would replace such limits, which the operator must allow with Force. The check is repeated for probePatience, because
+// a recent change of the primary's limits may not have been replicated yet.
 func (s *Switchover) checkLimits(ctx context.Context) error {
 	for deadline := clock.Monotonic() + probePatience; ; <-clock.After(probePatience / 10) {
 		var primary adminapi.ClusterView
@@ -198,13 +211,16 @@ func (s *Switchover) checkLimits(ctx context.Context) error {
 	}
 }
 
-// drain freezes the primary, and waits until the standby has everything.
+// drain freezes the primary, which stops writes and expiry, and waits up to MaxPause until the standby has applied all
+// its writes. It returns the primary's final log positions, for the promotion. After a failure it makes the primary
+// writable again, unless wasClosed says that the primary was read-only before.
 func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen, error) {
 	frozen, deadline := &standby.Frozen{}, clock.Wall().Add(s.MaxPause)
-	// Ctrl-C must not abandon this request, which could then close the primary after it was opened again.
+	// Ctrl-C must not abandon the freeze request, which could otherwise take effect after writes were enabled again.
 	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout+s.MaxPause)
 	defer cancel()
-	// So the primary enforces the limit, and gets enough time to learn whether its change was committed.
+	// The primary therefore enforces the timeout itself. It gets at least a request timeout, to learn whether its
+	// change was committed.
 	path := fmt.Sprint(standby.FreezePath, "?timeout=", max(s.MaxPause, katakv.DefaultRequestTimeout))
 	err := adminapi.Post(lasting, s.Primary, path, struct{}{}, frozen)
 	if err == nil {
@@ -226,7 +242,9 @@ func (s *Switchover) drain(ctx context.Context, wasClosed bool) (*standby.Frozen
 		"repeat the command, or run 'katakv set read-only=false' there", err)
 }
 
-// demote makes the old primary a standby, and waits until it has applied a cut or begun to copy a shard.
+// demote is the last step of a switchover: it makes the old primary a standby of the new one, continuing from its own
+// data. It waits until replication has visibly begun: the old primary has applied a cut of the new one, or begun to
+// copy a shard.
 func (s *Switchover) demote(ctx context.Context) error {
 	var done standby.Demoted
 	request := standby.Demotion{Follow: s.Follow, Lossless: true}
@@ -243,7 +261,8 @@ func fetchRole(ctx context.Context, address string) (role standby.Role, err erro
 	return role, err
 }
 
-// awaitRole polls a standby until its role is as wanted, or the context ends.
+// awaitRole polls the replication role of the standby at address until wanted returns true. If ctx ends first, the
+// error has the last problem that the standby reported, or the last failure to reach it.
 func awaitRole(ctx context.Context, address string, wanted func(*standby.Role) bool) error {
 	problem := "it is lagging"
 	for ctx.Err() == nil {

@@ -25,12 +25,15 @@ var hiddenCommands = []string{"host:", "post", "stralgo", "ft.*", "_ft.*", "sear
 // errDatabases refuses Valkey's database rules, since ignoring them would grant more than was intended.
 var errDatabases = errors.New("per-database permissions are not supported; restrict the user with key patterns")
 
-// isAbsent reports whether a lower-case name is a known command, subcommand or @category that KataKV lacks.
+// isAbsent reports whether a lower-case name in an ACL rule is a command, subcommand or @category that Redis or Valkey
+// has and KataKV lacks. Such rules are accepted without effect, so that ACLs copied from Redis still load, while
+// misspelled names are rejected.
 func isAbsent(name string) bool {
 	container, _, _ := strings.Cut(name, "|")
 	if hasSpaces(name) || lookup(container) != nil {
 		return false
 	}
+	// The lists name all commands of a module by one pattern, such as "ft.*".
 	if module, _, found := strings.Cut(container, "."); found {
 		container = module + ".*"
 	}
@@ -40,8 +43,8 @@ func isAbsent(name string) bool {
 		})
 }
 
-// CheckFeatureLevel refuses rules that older nodes would misread: they deny everything to a user who is denied a
-// category that they do not know.
+// CheckFeatureLevel returns an error if the user has an ACL rule that older nodes in a cluster at this feature level
+// would misread. Those nodes deny all commands to a user who is denied a category that they do not know.
 func (u *User) CheckFeatureLevel(level katakv.FeatureLevel) *katakv.Error {
 	if level >= feature.AbsentCategories {
 		return nil

@@ -16,6 +16,8 @@ var Categories = withFamilies(
 	"admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
 )
 
+// withFamilies returns the ACL categories in names, followed by those of the command families that names lacks, without
+// their "@".
 func withFamilies(names ...string) []string {
 	for _, category := range command.FamilyCategories() {
 		if name := category[1:]; !slices.Contains(names, name) {

@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// channelsOf returns the channels that a command uses, and whether they are patterns.
+// channelsOf returns the arguments of a command that are pub/sub channels and need an ACL check, and whether they are
+// patterns. As in Redis, unsubscribing and subcommands, such as those of PUBSUB, need no channel permission.
 func channelsOf(spec *command.Spec, args [][]byte) (names [][]byte, patterns bool) {
 	if spec.Parent() != nil || len(args) < 2 {
 		return nil, false

@@ -64,8 +64,9 @@ var redisEquivalents = func() []*command.Spec {
 	return all
 }()
 
-// Check returns whether the user may execute a command. The number of its arguments must have been checked. For a
-// prefix such as KATA WITH, and for KATA TRANSACTION, the commands inside are checked.
+// Check decides whether the user's ACL rules allow a command with its keys and channels. The number of its arguments
+// must have been checked. For a prefix such as KATA WITH, and for KATA TRANSACTION, the commands inside are checked. If
+// those cannot be parsed, the command is allowed here, and fails later with the parse error.
 func (u *User) Check(spec *command.Spec, args [][]byte) Decision {
 	if u.fullAccess {
 		return Decision{}
@@ -87,7 +88,8 @@ func (u *User) Check(spec *command.Spec, args [][]byte) Decision {
 	return u.check(spec, args)
 }
 
-// CheckOperation is Check for an operation.
+// CheckOperation is [User.Check] for an operation, which is a parsed command. For a transaction, it checks all commands
+// and watched keys.
 func (u *User) CheckOperation(op *command.Operation) Decision {
 	if u.fullAccess {
 		return Decision{}
@@ -98,7 +100,8 @@ func (u *User) CheckOperation(op *command.Operation) Decision {
 	return u.check(op.Spec, op.Args)
 }
 
-// CheckTransaction is Check for all commands of a transaction. Its watched keys need the permission for WATCH.
+// CheckTransaction decides whether the user's ACL rules allow all commands of a transaction, and returns the first
+// denial. Each watched key is checked as if the user had sent WATCH for it.
 func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 	if u.fullAccess {
 		return Decision{}
@@ -118,7 +121,9 @@ func (u *User) CheckTransaction(t *txn.Transaction) Decision {
 
 var watch = lookup("watch")
 
-// check returns the decision of the selectors. If all refuse, it is that of the selector that got furthest.
+// check allows a command if one of the user's ACL selectors (independent sets of rules) allows it. If all deny it, it
+// returns the denial that Redis would report: a channel before a key before the command itself, and among equals the
+// latest argument.
 func (u *User) check(spec *command.Spec, args [][]byte) (furthest Decision) {
 	for i := range u.selectors {
 		v := u.selectors[i].check(spec, args)
@@ -132,7 +137,10 @@ func (u *User) check(spec *command.Spec, args [][]byte) (furthest Decision) {
 	return furthest
 }
 
+// check decides whether this one set of ACL rules allows a command, its pub/sub channels and its keys, and returns the
+// first denial.
 func (s *selector) check(spec *command.Spec, args [][]byte) Decision {
+	// A KATA command such as KATA GET needs the permission of its Redis equivalent, but has its own key positions.
 	named := spec
 	if equivalent := redisEquivalents[spec.ID()]; equivalent != nil {
 		named = equivalent
@@ -149,10 +157,12 @@ func (s *selector) check(spec *command.Spec, args [][]byte) Decision {
 	if s.allKeys || !spec.HasKeys() {
 		return Decision{}
 	}
+	// Keys that derive from a pattern, as in SORT BY, are unknown until the command runs, so all keys must be readable.
 	if !s.readsAll() && spec.ReadsByPattern(args) {
 		return Decision{Reason: DeniedKey, Object: "those that derive from a pattern"}
 	}
 	op := command.Operation{Spec: spec, Args: args}
+	// The first key may need other permissions (read, write) than the remaining keys.
 	needs, others := spec.KeyNeeds(args)
 	for i := range op.NumKeys() {
 		if key := op.Key(i); !s.allowsKey(key, needs) {

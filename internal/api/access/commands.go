@@ -35,7 +35,8 @@ type commands struct {
 
 func (c *commands) has(s *command.Spec) bool { return c.allowed[s.ID()/64]&(1<<(s.ID()%64)) != 0 }
 
-// allowsAll reports whether all commands are allowed, including those that only other releases know.
+// allowsAll reports whether the ACL rules allow every command, including those that only other releases know. The
+// bitmap covers only this release's commands, so the rules must also begin with +@all (base).
 func (c *commands) allowsAll() bool {
 	for id := range command.Count() {
 		if c.allowed[id/64]&(1<<(id%64)) == 0 {
@@ -56,7 +57,8 @@ func (c *commands) reset(all bool) {
 	}
 }
 
-// set allows or forbids a command and its subcommands.
+// set allows or denies a command and its subcommands in the ACL bitmap. It discards earlier rules that allowed the
+// command only with certain first arguments.
 func (c *commands) set(s *command.Spec, allow bool) {
 	delete(c.firstArgs, s)
 	for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
@@ -68,7 +70,8 @@ func (c *commands) set(s *command.Spec, allow bool) {
 	}
 }
 
-// apply applies a rule that begins with + or -, in lower case.
+// apply applies a lower-case ACL rule that allows (+) or denies (-) a command, a subcommand or an @category. It updates
+// the bitmap that checks use, and the list of rules that is stored and shown by ACL LIST.
 func (c *commands) apply(rule string) error {
 	allow, name := rule[0] == '+', rule[1:]
 	if name == "@all" {
@@ -94,7 +97,9 @@ func (c *commands) apply(rule string) error {
 	return nil
 }
 
-// setNamed allows or forbids the command with this name, or allows it with a first argument, as in "select|1".
+// setNamed applies an ACL rule that names a command ("get"), a subcommand ("config|get"), or a command with a first
+// argument ("select|1"). As in Redis, the last form can only allow, and only for a command without subcommands.
+// SENTINEL and the Redis commands that KataKV lacks are accepted, but have no bit to set.
 func (c *commands) setNamed(name string, allow bool) error {
 	if isSentinel(name) {
 		return nil // see allowsSentinel
@@ -130,7 +135,8 @@ func (c *commands) setNamed(name string, allow bool) error {
 	return nil
 }
 
-// allows reports whether a command may be executed.
+// allows reports whether the ACL rules allow a command, either entirely or with this first argument, as in "+select|1".
+// Commands that work before authentication, such as AUTH, are always allowed. Keys and channels are not checked.
 func (c *commands) allows(s *command.Spec, args [][]byte) bool {
 	if s.Flags.Has(command.SpecNoAuth) || c.has(s) {
 		return true

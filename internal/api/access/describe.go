@@ -15,7 +15,8 @@ func (u *User) Rules() (own Rules, selectors []Rules) {
 	return all[0], all[1:]
 }
 
-// Flags returns the user's flags in Redis's words.
+// Flags returns the user's flags for ACL GETUSER and ACL LIST. They always include sanitize-payload, because RESTORE
+// always validates its payload.
 func (u *User) Flags() []string {
 	flags := []string{"on"}
 	if u.record.Off {

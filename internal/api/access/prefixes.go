@@ -7,8 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// CheckPrefixes is Check for a command that names no keys, but uses all keys with one of the prefixes, as a search
-// does. One selector must allow the command and all prefixes.
+// CheckPrefixes is [User.Check] for a command that names no keys, but uses all keys with one of the prefixes, as a
+// search does. A single ACL selector must allow the command, and grant needs (read, write) on every key with any of the
+// prefixes. As in Redis, permissions of different selectors do not combine.
 func (u *User) CheckPrefixes(spec *command.Spec, args [][]byte, prefixes []string, needs command.Needs) Decision {
 	denial := Decision{Reason: DeniedCommand, Object: spec.FullName()}
 	for i := range u.selectors {

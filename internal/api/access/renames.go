@@ -24,7 +24,9 @@ type Renames struct {
 	remaining *User
 }
 
-// Add renames a command. An empty new name disables it.
+// Add applies Redis's directive rename-command. name is the command's current name, which may come from an earlier
+// rename. An empty newName disables the command. Renaming a Redis command that KataKV lacks succeeds without effect, so
+// that existing configurations load.
 func (r *Renames) Add(name, newName string) error {
 	name, newName = strings.ToLower(name), strings.ToLower(newName)
 	spec := r.find([]byte(name))
@@ -43,6 +45,7 @@ func (r *Renames) Add(name, newName string) error {
 	return nil
 }
 
+// rename hides a command's original name, and makes the command available as newName unless that is empty.
 func (r *Renames) rename(spec *command.Spec, newName string) {
 	if r.hidden == nil {
 		r.hidden, r.aliases = map[*command.Spec]bool{}, map[string]*command.Spec{}
@@ -63,8 +66,9 @@ func (r *Renames) find(name []byte) *command.Spec {
 	return r.aliases[strings.ToLower(string(name))]
 }
 
-// Translate replaces a new name in args[0] by the command's own. It returns false for the former name of a command,
-// which the caller must treat as unknown.
+// Translate applies rename-command to a request: if args[0] is a new name, it is replaced in place by the command's
+// original name. Translate returns false for the original name of a renamed or disabled command, which the caller must
+// treat as unknown. Names that match no command pass unchanged, for the caller's lookup to reject.
 func (r *Renames) Translate(args [][]byte) (known bool) {
 	if r.Empty() {
 		return true
@@ -80,7 +84,9 @@ func (r *Renames) Translate(args [][]byte) (known bool) {
 	return !exists
 }
 
-// CheckIndirect returns an error if a KATA command contains a renamed command, or is its equivalent.
+// CheckIndirect keeps KATA commands from bypassing rename-command. It returns an error if a KATA command wraps a
+// renamed or disabled command, or is its equivalent, as KATA GET is of GET. It reuses the ACL check, with a user who
+// may run everything except the renamed commands.
 func (r *Renames) CheckIndirect(spec *command.Spec, args [][]byte) *katakv.Error {
 	if spec.Group != command.GroupKata || r.Empty() {
 		return nil
@@ -95,8 +101,8 @@ func (r *Renames) CheckIndirect(spec *command.Spec, args [][]byte) *katakv.Error
 	return nil
 }
 
-// Restrict returns the user without permission for the renamed commands. It is for interfaces that have no command
-// names, such as HTTP.
+// Restrict returns a copy of the user who may not run the commands that rename-command has renamed or disabled.
+// Interfaces without command names, such as HTTP, would otherwise bypass the renames.
 func (r *Renames) Restrict(user *User) *User {
 	if r.Empty() {
 		return user
@@ -112,6 +118,7 @@ func (r *Renames) Restrict(user *User) *User {
 		next.selectors = append(next.selectors, s)
 	}
 	next.cacheFullAccess()
+	// Protected mode refuses remote clients only as an unrestricted user. A rename must not lift that protection.
 	next.unrestrictedByRules = user.unrestrictedByRules
 	return next
 }
@@ -125,7 +132,9 @@ func (r *Renames) sortedHidden() []*command.Spec {
 // ACL rule contains a zero byte.
 const renameMark = "\x00"
 
-// scriptLines returns the lines that describe the renames in [User.ScriptRules].
+// scriptLines encodes the renamed commands, one per line, for [Renames.ScriptRules]. They travel with a script to the
+// node that runs it, so that the script cannot bypass them. New names are in hexadecimal, because they may contain the
+// separators.
 func (r *Renames) scriptLines() (lines [][]byte) {
 	newNames := make(map[*command.Spec]string, len(r.aliases))
 	for name, spec := range r.aliases {
@@ -137,7 +146,8 @@ func (r *Renames) scriptLines() (lines [][]byte) {
 	return lines
 }
 
-// addScriptLine reverses scriptLines. It returns false for other lines.
+// addScriptLine decodes one line of the rules that travel with a script. If [Renames.scriptLines] has encoded it, it
+// adds the rename to r and returns true. Other lines are ACL rules, for which it returns false.
 func (r *Renames) addScriptLine(line []byte) bool {
 	text, isRename := strings.CutPrefix(string(line), renameMark)
 	if !isRename {

@@ -35,9 +35,13 @@ func (u *User) encodeRules(renames [][]byte) []byte {
 	return bytes.Join(slices.Concat([][]byte{[]byte(u.Name())}, u.Record().Rules, renames), []byte("\n"))
 }
 
+// scriptChecker returns the authorizer for the commands that a Lua script calls. Those are known only while the script
+// runs, on the shard's leader, so the caller's permissions travel with the operation. rules is the result of
+// ScriptRules: a line with the user's name, then lines with ACL selectors and with renamed commands.
 func scriptChecker(rules []byte) scripting.Authorizer {
 	lines := bytes.Split(rules, []byte("\n"))
 	renames := new(Renames)
+	// addScriptLine moves the renames into renames, which leaves only the selectors.
 	user := Compile(&placement.User{Name: string(lines[0]), Rules: slices.DeleteFunc(lines[1:], renames.addScriptLine)})
 	denial := func(v Decision) *katakv.Error {
 		err := v.Error(user)

@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// selector is a set of rules: it allows commands on keys and channels.
+// selector is one set of ACL rules, as in Redis: the commands, key patterns and pub/sub channels that it allows. A user
+// has one or more.
 type selector struct {
 	commands    commands
 	allKeys     bool
@@ -53,7 +54,8 @@ func (s *selector) clone() selector {
 	return next
 }
 
-// apply applies one rule of ACL SETUSER.
+// apply applies one non-empty rule of ACL SETUSER that concerns commands, keys or channels. Valkey's per-database
+// restrictions are rejected, because ignoring them would grant more than was intended.
 func (s *selector) apply(rule string) error {
 	switch strings.ToLower(rule) {
 	case "allkeys", "~*":
@@ -88,7 +90,9 @@ func (s *selector) apply(rule string) error {
 	return nil
 }
 
-// addKeys applies ~pattern, %R~pattern, %W~pattern or %RW~pattern.
+// addKeys applies an ACL key rule: ~pattern or %RW~pattern for reading and writing, %R~pattern or %W~pattern for only
+// one of them. A repeated pattern adds to the permissions that it already has. Patterns cannot contain white space,
+// which separates the rules in their stored form.
 func (s *selector) addKeys(rule string) error {
 	if s.allKeys {
 		return errAfterAllKeys
@@ -121,6 +125,8 @@ func (s *selector) addKeys(rule string) error {
 	return nil
 }
 
+// addChannel applies the ACL rule &pattern, which allows the matching pub/sub channels. As in Redis, it is an error
+// after allchannels. The pattern cannot contain white space, which separates the rules in their stored form.
 func (s *selector) addChannel(text string) error {
 	if s.allChannels {
 		return errAfterAllChannels
@@ -147,7 +153,8 @@ func (s *selector) readsAll() bool {
 	})
 }
 
-// allowsKey reports whether the key may be used in this way.
+// allowsKey reports whether a single ACL key pattern both matches the key and grants all the permissions in needs
+// (read, write).
 func (s *selector) allowsKey(key []byte, needs command.Needs) bool {
 	if s.allKeys {
 		return true
@@ -160,7 +167,8 @@ func (s *selector) allowsKey(key []byte, needs command.Needs) bool {
 	return false
 }
 
-// keyRules returns the rules for keys.
+// keyRules returns the selector's key patterns as ACL rules, separated by spaces, for ACL LIST and the cluster map.
+// Applying them again must yield the same patterns.
 func (s *selector) keyRules() string {
 	if s.allKeys {
 		return "~*"
@@ -202,7 +210,9 @@ func (s *selector) String() string {
 	return strings.TrimSpace(s.keyRules() + " " + channels + " " + s.commands.String())
 }
 
-// compile makes a selector from the result of String, perhaps of another release.
+// compile parses an ACL selector that [selector.String] has stored in the cluster map, perhaps on a node of another
+// release. An unknown rule is skipped if it allows something, or denies a single command. Any other unknown rule might
+// deny commands that this node has, so all commands allowed so far are revoked.
 func compile(rules []byte) selector {
 	s := newSelector()
 	for rule := range bytes.FieldsFuncSeq(rules, func(r rune) bool { return r == ' ' }) {

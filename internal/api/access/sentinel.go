@@ -20,7 +20,8 @@ func isSentinel(name string) bool {
 	return container == "sentinel" && (!divided || slices.Contains(sentinelSubcommands, sub))
 }
 
-// CheckSentinel is Check for a subcommand of SENTINEL, given in lower case, as in "sentinel|master".
+// CheckSentinel decides whether the user's ACL rules allow a subcommand of SENTINEL, given in lower case, as in
+// "sentinel|master". [User.Check] cannot do that, because SENTINEL is not in the command table.
 func (u *User) CheckSentinel(name string) Decision {
 	for i := range u.selectors {
 		if u.selectors[i].commands.allowsSentinel(name) {
@@ -30,7 +31,9 @@ func (u *User) CheckSentinel(name string) Decision {
 	return Decision{Reason: DeniedCommand, Object: name}
 }
 
-// allowsSentinel applies the last rule that covers a subcommand. The categories are those of Redis.
+// allowsSentinel reports whether the ACL rules allow a SENTINEL subcommand. It has no bit in the bitmap, so the rules
+// are searched by name. The last rule that names the subcommand, SENTINEL, or one of its categories in Redis decides.
+// Without one, the initial +@all or -@all does.
 func (c *commands) allowsSentinel(name string) bool {
 	covering := []string{name, "sentinel", "@admin", "@slow", "@dangerous"}
 	for _, rule := range slices.Backward(c.rules) {

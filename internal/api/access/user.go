@@ -36,7 +36,7 @@ type User struct {
 	unrestrictedByRules bool
 }
 
-// New returns a user without any permissions, who cannot sign in.
+// New returns a disabled user without any permissions, as ACL SETUSER creates it.
 func New(name string) *User {
 	return &User{record: placement.User{Name: name, Off: true}, selectors: []selector{newSelector()}}
 }
@@ -98,17 +98,17 @@ func (u *User) Unrestricted() bool { return u.unrestrictedByRules }
 // HasFullAccess reports whether the user may also use all channels.
 func (u *User) HasFullAccess() bool { return u.fullAccess }
 
-// NeedsNoPassword reports whether anybody may sign in as this user.
+// NeedsNoPassword reports whether any client may authenticate as this user.
 func (u *User) NeedsNoPassword() bool { return u.record.AnyPassword && !u.record.Off }
 
-// Off reports whether the user is disabled and cannot sign in.
+// Off reports whether the user is disabled and cannot authenticate.
 func (u *User) Off() bool { return u.record.Off }
 
 // AnyPassword reports whether the user has the flag nopass. A disabled user may have it too.
 func (u *User) AnyPassword() bool { return u.record.AnyPassword }
 
-// AcceptsHash reports whether the user may sign in with the password that has this hash. It takes the same time
-// wherever the hashes differ, so that the time reveals nothing.
+// AcceptsHash reports whether the user is enabled and has a password with this hash. It compares all stored hashes in
+// constant time, so that timing reveals nothing about them.
 func (u *User) AcceptsHash(hash string) bool {
 	found := 0
 	for _, own := range u.record.Passwords {
@@ -123,7 +123,8 @@ func Hash(password []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// With returns the user after applying rules of ACL SETUSER. The error has Redis's words, without passwords.
+// With returns a copy of the user with rules of ACL SETUSER applied. u does not change, so an invalid rule leaves no
+// partial update. The error has Redis's wording, and never contains a password.
 func (u *User) With(modifiers [][]byte) (*User, error) {
 	next := &User{record: u.record}
 	next.record.Passwords = slices.Clone(u.record.Passwords)
@@ -161,7 +162,8 @@ func redactModifier(m []byte) string {
 	return strings.ToValidUTF8(string(m[:min(len(m), most)]), "?")
 }
 
-// joinSelectors joins the arguments between parentheses to one rule each.
+// joinSelectors joins the arguments of ACL SETUSER that form a parenthesized selector, such as "(+get" and "~a*)", into
+// one rule. Other arguments pass unchanged. Clients may send a selector either way, as in Redis.
 func joinSelectors(modifiers [][]byte) ([][]byte, error) {
 	var joined [][]byte
 	var begun []byte
@@ -186,7 +188,8 @@ func joinSelectors(modifiers [][]byte) ([][]byte, error) {
 	return joined, nil
 }
 
-// apply applies one rule.
+// apply applies one rule of ACL SETUSER to u in place. A rule in parentheses adds a selector. Rules about commands,
+// keys and channels go to the first selector, which holds the user's own permissions.
 func (u *User) apply(m []byte) error {
 	if len(m) == 0 {
 		return nil
@@ -217,7 +220,8 @@ func (u *User) apply(m []byte) error {
 	return nil
 }
 
-// changePassword adds (> and #) or removes (< and !) a password, given as text or as a hash.
+// changePassword applies an ACL password rule, whose first character is how: > adds a password and < removes one; # and
+// ! do the same for a hash. Only hashes are stored. As in Redis, adding a password clears the flag nopass.
 func (u *User) changePassword(how byte, password []byte) error {
 	r, hash := &u.record, string(password)
 	if how == '>' || how == '<' {
@@ -240,6 +244,8 @@ func (u *User) changePassword(how byte, password []byte) error {
 	return nil
 }
 
+// addSelector adds an ACL selector, an independent set of permissions that starts empty. rules is the text between its
+// parentheses in ACL SETUSER.
 func (u *User) addSelector(rules []byte) error {
 	s := newSelector()
 	for _, rule := range bytes.Fields(rules) {

@@ -15,7 +15,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command/internode"
 )
 
-// newAudit converts the report of an audit, and adds where the replicas are.
+// newAudit converts the report of a shard's audit into the admin API's response. It has one row for each voter, with
+// its node, its checksum if it has reported one, and whether that differs from the majority's.
 func newAudit(shard katakv.ShardID, report *internode.AuditReport, m *placement.Map) *adminapi.Audit {
 	verdict := report.Verdict()
 	a := &adminapi.Audit{
@@ -43,7 +44,8 @@ func newAudit(shard katakv.ShardID, report *internode.AuditReport, m *placement.
 	return a
 }
 
-// audit returns a handler for the last audit of a shard. With begin it starts a new one first.
+// audit returns the HTTP handler that responds with the latest audit of the shard in ?shard=. If begin is set, the
+// handler first starts a new audit. It does not wait for the result, so the response may be incomplete.
 func (h *handler) audit(begin bool) http.HandlerFunc {
 	return asJSON(func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		m := h.backend.Topology().Map
@@ -74,7 +76,8 @@ func (h *handler) audit(begin bool) http.HandlerFunc {
 	})
 }
 
-// writeFailure answers with an error.
+// writeFailure sends err as a JSON error response, with the HTTP status of its code. An error without a code counts as
+// internal. For methods other than GET, the response also says whether the change may have been applied.
 func writeFailure(w http.ResponseWriter, r *http.Request, err error) {
 	var coded *katakv.Error
 	if !errors.As(err, &coded) {

@@ -19,7 +19,7 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby"
 )
 
-// peerTokenLife is how long a token is valid with which this node asks others for a user.
+// peerTokenLife is the lifetime of the token with which this node sends requests to other nodes on a user's behalf.
 const peerTokenLife = time.Minute
 
 // publicPaths need no user. They serve only what is in every copy of the program, or a single word of status.
@@ -85,7 +85,9 @@ type authorizer struct {
 
 func (a *authorizer) users() *auth.Users { return a.auth.Users(a.backend.Topology().Map) }
 
-// wrap returns a handler that checks the request's user, then calls next. That one gets the user with [auth.UserOf].
+// wrap returns middleware that authenticates each HTTP request and checks the user's permission for its path, before it
+// calls next. Public paths need no user. Requests of the key-value API are only authenticated here, because httpapi
+// checks their commands and keys. next gets the user from [auth.UserOf].
 func (a *authorizer) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keys := httpapi.Owns(r)
@@ -120,6 +122,9 @@ func requiredCommand(path string) string {
 	return cmp.Or(commandForPath[path], defaultCommand)
 }
 
+// mayUsePath reports whether a user may use a path of the admin API. Each path needs the ACL permission for a
+// comparable Redis command, on all keys if the path reads or writes all data. Snapshots and replication are also open
+// to users who can read every key anyway.
 func mayUsePath(user *access.User, path string) bool {
 	if readerPaths[path] && mayReadEverything(user) {
 		return true
@@ -133,8 +138,9 @@ func mayUsePath(user *access.User, path string) bool {
 var errNoUser = errors.New("authentication required: send a user and a password, " +
 	"or a password of 32 characters or more as a bearer token")
 
-// authenticate returns the user of a request: by its Authorization header, its session cookie, or the default user if
-// that one needs no password.
+// authenticate returns the user of an HTTP request. An Authorization header decides alone: it has Basic credentials, or
+// as a bearer token either a signed token or a long password. Without the header, a valid session cookie applies, and
+// otherwise the default user if that one needs no password.
 func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 	users := a.users()
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -165,7 +171,9 @@ func (a *authorizer) authenticate(r *http.Request) (*access.User, error) {
 	return nil, errNoUser
 }
 
-// checkRemote returns an error if the user is refused to clients on other machines, and this one is.
+// checkRemote enforces protected mode: it returns an error if a client on another machine would act as a user who has
+// full access and needs no password. A node that is in no cluster yet reports that instead, because it has no users
+// whose password could be set.
 func (a *authorizer) checkRemote(r *http.Request, user *access.User) error {
 	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if !a.protected || at != nil && !auth.IsRemote(r.RemoteAddr, at.String()) ||
@@ -178,7 +186,7 @@ func (a *authorizer) checkRemote(r *http.Request, user *access.User) error {
 	return auth.ErrRemoteDenied
 }
 
-// signIn checks a password. Without a name it is that of the default user.
+// signIn authenticates a user by name and password, and applies protected mode. An empty name means the default user.
 func (a *authorizer) signIn(r *http.Request, name, password string) (*access.User, error) {
 	users := a.users()
 	if name == "" {
@@ -191,8 +199,9 @@ func (a *authorizer) signIn(r *http.Request, name, password string) (*access.Use
 	return user, a.checkRemote(r, user)
 }
 
-// writeAuthError answers a request that is not signed in. Browsers show a password dialog for pages that they open. For
-// requests of the console's scripts they must not: the console has a page of its own for that.
+// writeAuthError responds to a request whose authentication has failed. The Basic challenge makes browsers show a
+// password dialog. It is omitted for requests of the console's scripts, which browsers mark with "Sec-Fetch-Dest:
+// empty", because the console has its own login page.
 func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, auth.ErrBusy) { // too many wrong passwords from this address
 		w.Header().Set("Retry-After", "5")
@@ -212,8 +221,8 @@ func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
 
 type peerTokenKey struct{}
 
-// peerContext returns a context for requests to other nodes, which are made for the user of r. It returns false if the
-// user has lost the permission since r began.
+// peerContext returns a context with a short-lived token, with which peerClient sends requests to other nodes on behalf
+// of the user of r. It returns false if that user has been removed or has lost the permission since r began.
 func (a *authorizer) peerContext(r *http.Request) (context.Context, bool) {
 	users := a.users()
 	user := users.Current(auth.UserOf(r.Context()))

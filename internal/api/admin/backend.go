@@ -71,8 +71,8 @@ type Backend interface {
 	Audit(shard katakv.ShardID) (katakv.Index, error)
 	AuditReport(shard katakv.ShardID) (internode.AuditReport, error)
 
-	// Backup writes the state of shards at one moment to w, at the given rate at most. If it fails before it has
-	// written anything, the error may be a *katakv.Error.
+	// Backup writes a snapshot of the shards to w, at the given rate at most. If it fails before it has written
+	// anything, the error may be a *katakv.Error.
 	Backup(ctx context.Context, shards []katakv.ShardID, bytesPerSecond int, w io.Writer) error
 
 	// TakeSnapshot makes the leaders of all shards pin one consistent snapshot. SendSnapshot is Backup for the shards
@@ -98,7 +98,7 @@ type Backend interface {
 	Metrics() []Metric
 }
 
-// Metric is one number at one moment.
+// Metric is the current value of one Prometheus series.
 type Metric struct {
 	Name, Help string
 	// Counter says that the value only grows while the process lives. Otherwise the metric is a gauge.

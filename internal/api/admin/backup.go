@@ -49,7 +49,9 @@ func (b *backups) send(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// sendShards parses the parameters shards and rate, and answers with what send writes.
+// sendShards serves a request for a backup or snapshot stream. It parses the query parameters shards and rate (bytes
+// per second, at least minRate, unlimited by default), and streams what send writes. Once the stream has begun, an
+// error can no longer change the HTTP status, so the connection is aborted instead.
 func sendShards(
 	w http.ResponseWriter, r *http.Request, minRate int,
 	send func(shards []katakv.ShardID, rate int, out io.Writer) error,
@@ -84,8 +86,9 @@ func sendShards(
 	}
 }
 
-// liftDeadlines removes the server's deadlines from an answer that takes as long as there is data. The read deadline
-// must go too: net/http would take it for the end of the client.
+// liftDeadlines removes the HTTP server's deadlines from a request whose duration depends on the amount of data. The
+// read deadline must be removed too: when it expires, net/http treats the client as disconnected and cancels the
+// request.
 func liftDeadlines(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Time{}) // if it fails, the server's deadlines stay
@@ -98,7 +101,8 @@ type chunkWriter struct {
 	started bool
 }
 
-// Write implements io.Writer.
+// Write sends and flushes one chunk of a streamed response, and sets the headers before the first. Each chunk gets a
+// new write deadline, so a stream may last any time, but a client that stops reading is disconnected.
 func (p *chunkWriter) Write(data []byte) (int, error) {
 	if !p.started {
 		p.started = true
@@ -116,7 +120,8 @@ func (p *chunkWriter) Write(data []byte) (int, error) {
 
 const restorePath = "/v1/restore"
 
-// maxBody returns the limit for the body of a request.
+// maxBody returns the size limit for the body of an admin request, in bytes. Only restores and the requests of standby
+// clusters may exceed maxBodyBytes.
 func maxBody(r *http.Request) int64 {
 	switch r.URL.Path {
 	case restorePath:
@@ -129,7 +134,9 @@ func maxBody(r *http.Request) int64 {
 	return maxBodyBytes
 }
 
-// restore writes the records of one frame, which is the body of the request.
+// restore serves POST /v1/restore: it writes the keys in one frame of a backup, the request's body, to the cluster. To
+// bound memory, only a few frames are restored at a time, and only one large one. All operations are checked against
+// the cluster's limits and feature level before the first is written.
 func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	choice, err := parseChoice(r)
 	if err != nil {
@@ -176,6 +183,8 @@ func (b *backups) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 	for _, batch := range backup.Batches(operations) {
+		// A client that has disconnected may have finished the restore elsewhere. This frame could overwrite newer
+		// writes.
 		if len(batch) > 0 && abandoned(r.Context(), began) {
 			panic(http.ErrAbortHandler)
 		}
@@ -196,7 +205,8 @@ func abandoned(ctx context.Context, began time.Duration) bool {
 	return ctx.Err() != nil
 }
 
-// parseChoice reads ?from=3&into=5: restore only the keys of one database, into another one.
+// parseChoice parses the query parameters of a restore. With ?from=3&into=5, only the keys of database 3 are restored,
+// into database 5. With neither parameter, all databases are restored. slot.Single is the highest database number.
 func parseChoice(r *http.Request) (backup.Choice, error) {
 	q := r.URL.Query()
 	if !q.Has("from") && !q.Has("into") {
@@ -210,7 +220,8 @@ func parseChoice(r *http.Request) (backup.Choice, error) {
 	return backup.Choice{One: true, From: uint8(from), Into: uint8(into)}, nil
 }
 
-// databases counts the keys of all databases.
+// databases serves /v1/databases: it lists the databases that have keys, with their key counts. That includes the plain
+// port's separate database 0, whose number is slot.Single.
 func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error) {
 	t := b.backend.Topology()
 	if t.Map == nil {
@@ -230,8 +241,9 @@ func (b *backups) databases(w http.ResponseWriter, r *http.Request) (any, error)
 	return answer, nil
 }
 
-// count counts the keys of a database. A shard that was split meanwhile answers for fewer slots: the rest is then asked
-// for again.
+// count returns the number of keys in a database. Database 0 is sharded, so each shard counts its slots; any other
+// database lies in a single slot. A shard that was split meanwhile counts only the slots that it still has, so the
+// remaining slots are requested again.
 func (b *backups) count(ctx context.Context, t *router.Topology, database uint8) (keys int64, err error) {
 	var ranges []slot.Range
 	if database == 0 {

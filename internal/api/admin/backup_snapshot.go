@@ -22,7 +22,8 @@ func mayReadEverything(user *access.User) bool {
 	return user.MayRunOnAll("dump") && user.MayRun("scan")
 }
 
-// takeSnapshot lets the leaders pin a consistent snapshot, and answers with the nodes that have it.
+// takeSnapshot serves POST /v1/snapshot: the leaders of all shards pin one consistent snapshot. The response has its
+// id, and for each shard the HTTP address of the node from which the client can download it.
 func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, error) {
 	liftDeadlines(w)
 	id, pinned, err := b.backend.TakeSnapshot(r.Context())
@@ -44,7 +45,9 @@ func (b *backups) takeSnapshot(w http.ResponseWriter, r *http.Request) (any, err
 	return snapshot, nil
 }
 
-// sendSnapshot streams the shards that this node has pinned, in the format of backup.SendSnapshot.
+// sendSnapshot streams shards of the snapshot ?id= that this node has pinned, in the format of backup.SendSnapshot. The
+// path is open to users who may only read all keys, so function libraries are omitted unless the user may run SAVE or
+// FUNCTION DUMP.
 func (b *backups) sendSnapshot(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.ParseInt(r.URL.Query().Get("id"), 10, 64)
 	if err != nil || id <= 0 {
@@ -55,6 +58,7 @@ func (b *backups) sendSnapshot(w http.ResponseWriter, r *http.Request) {
 	if user := auth.UserOf(r.Context()); !user.MayRunOnAll("save") && !user.MayRun("function|dump") {
 		request.WithoutFunctions = lacks(user, "function|dump")
 	}
+	// The minimum rate is 1 byte per second: minBackupRate does not apply to snapshots.
 	sendShards(w, r, 1, func(shards []katakv.ShardID, rate int, out io.Writer) error {
 		request.Shards, request.BytesPerSecond = shards, rate
 		return b.backend.SendSnapshot(r.Context(), request, out)

@@ -23,7 +23,8 @@ import (
 // changeTimeout is how long a change of the cluster map may take.
 const changeTimeout = 15 * time.Second
 
-// postRoutes returns the handlers of POST requests, by path.
+// postRoutes returns the handlers of the admin API's POST requests, by path. /v1/cluster/plan is a dry run: it shares
+// the handler of /v1/cluster/apply, with a step that applies nothing.
 func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 	backend := g.backend
 	h, b := &handler{backend: backend}, newBackups(backend)
@@ -50,10 +51,12 @@ func postRoutes(g *authorizer) map[string]http.HandlerFunc {
 	}
 }
 
-// change returns a handler that plans the change in the body, carries it out with carryOut, and answers with the plan.
-// A change without an epoch is applied even if the cluster map has changed since it was planned.
+// change returns the HTTP handler for a change of the cluster map. The handler decodes the change in the body, computes
+// its plan (moves and risks), calls carryOut, and responds with the plan. A change without an epoch is applied even if
+// the cluster map has changed since it was planned.
 func (h *handler) change(carryOut func(context.Context, placement.Change) error) http.HandlerFunc {
 	return asJSON(func(_ http.ResponseWriter, r *http.Request) (any, error) {
+		// This node's map may be stale. Let it catch up, so that the plan reflects changes made through other nodes.
 		if mapchange.Latest(r.Context(), h.backend, h.backend.Health()) == nil {
 			return nil, router.ErrNoCluster
 		}
@@ -73,7 +76,8 @@ func (h *handler) change(carryOut func(context.Context, placement.Change) error)
 	})
 }
 
-// readPlan reads a change and makes its plan.
+// readPlan decodes a change of the cluster map from a request body, fills in its optional fields, and returns it with
+// its plan: the replica moves and risks that would follow.
 func readPlan(
 	body io.Reader, t *router.Topology, survey usage.Survey,
 ) (change placement.Change, plan *adminapi.Plan, err error) {
@@ -91,7 +95,9 @@ func readPlan(
 	return change, plan, err
 }
 
-// completeChange fills in what an operator need not know. It refuses changes that only the cluster itself makes.
+// completeChange fills in the fields that an operator may omit from a requested change of the cluster map m, such as a
+// shard's configuration epoch or the slot at which to split. shards has the measured size and load. It rejects changes
+// that only the cluster itself may make, and changes of users, also within a batch.
 func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.ShardID]placement.Usage) error {
 	configured := func(id katakv.ShardID) katakv.Epoch {
 		if s := m.Shard(id); s != nil {
@@ -130,8 +136,9 @@ func completeChange(c *placement.Change, m *placement.Map, shards map[katakv.Sha
 	return nil
 }
 
-// completeSplit chooses where to split, unless the change says so: in the middle of the shard's bytes, or of its slots
-// if that is not known. Zero can mean unset, since the first shard begins at slot 0 and cannot be split there.
+// completeSplit fills in what a requested shard split omits: the shard's configuration epoch, and the slot at which to
+// split. That is the slot that halves the shard's bytes, or else the middle slot. At can use zero for unset, since the
+// first shard begins at slot 0 and cannot be split there. Map.Apply rejects an unknown shard later.
 func completeSplit(split *placement.SplitShard, m *placement.Map, shards map[katakv.ShardID]placement.Usage) {
 	s := m.Shard(split.Shard)
 	if s == nil || s.Slots == nil {
@@ -148,7 +155,9 @@ func completeSplit(split *placement.SplitShard, m *placement.Map, shards map[kat
 	}
 }
 
-// newPlan returns the plan of a change. A change without an effect has a plan, too.
+// newPlan previews a change of the cluster map for the operator, without applying it: the replica moves that would
+// follow, their cost, how many node failures the cluster would tolerate, and the risks. A change without an effect has
+// a plan, too.
 func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (*adminapi.Plan, error) {
 	next, err := t.Map.Apply(change)
 	if errors.Is(err, placement.ErrNoChange) {
@@ -157,6 +166,7 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	if err != nil {
 		return nil, err
 	}
+	// The returned change names the current epoch, so that applying it fails if the map has changed since this plan.
 	if change.Epoch == 0 {
 		change.Epoch = t.Map.Epoch
 	}
@@ -177,8 +187,8 @@ func newPlan(change placement.Change, t *router.Topology, survey usage.Survey) (
 	if change.SetFollow != nil && change.SetFollow.Resync {
 		plan.Risks = append(plan.Risks, "keys that the primary lacks are deleted from this cluster")
 	}
-	// Moves do not reduce this: the new replica counts once it has caught up, and the old one leaves at the same
-	// moment.
+	// The fault tolerance does not drop during a move: the new replica becomes a voter once it has caught up, and the
+	// old one leaves in the same step. So only the maps before and after the moves are compared.
 	plan.Spare = min(e.spare(next), e.spare(after))
 	for i := range moves {
 		plan.Moves[i] = adminapi.Move{BeginMove: moves[i], Bytes: e.size(moves[i].Shard)}
@@ -203,7 +213,7 @@ func unreachableText(silent []katakv.NodeID) string {
 	return ": no answer from " + strings.Join(names, ", ")
 }
 
-// lostWith says what is lost if the cluster ends to follow another one.
+// lostWith describes, as a risk in a plan, which data a standby would lack if it stopped replicating its primary now.
 func lostWith(survey usage.Survey) string {
 	if survey.FollowedUntil.IsZero() {
 		return "keys of the primary cluster are missing, because the base copy is incomplete"
@@ -213,7 +223,8 @@ func lostWith(survey usage.Survey) string {
 		clock.Wall().Sub(survey.FollowedUntil).Round(100*time.Millisecond))
 }
 
-// risksOf returns what endangers the data or the service of a cluster with this map.
+// risksOf returns warnings about the durability and availability of a cluster with the map m, for the plan of a change:
+// a low replication factor, audits without a majority, under-replicated shards, and paused moves.
 func risksOf(m *placement.Map) []string {
 	risks := []string{}
 	switch m.Settings.Replicas {

@@ -7,7 +7,9 @@ import (
 	"github.com/katakv/katakv/internal/base/panics"
 )
 
-// reportingPanics returns a handler that logs and counts a panic of next. net/http then closes the connection.
+// reportingPanics returns middleware that logs and counts a panic in an HTTP handler. It then panics with
+// http.ErrAbortHandler, for which net/http closes the connection without logging again. A handler's own ErrAbortHandler
+// is deliberate, and is not reported.
 func reportingPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {

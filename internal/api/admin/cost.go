@@ -27,8 +27,8 @@ func newEstimator(t *router.Topology, next *placement.Map, survey usage.Survey) 
 	return e
 }
 
-// size returns the size of a shard; nil: not known. A shard that is being split off has a part of its parent's size, by
-// its share of the slots.
+// size returns the size of a shard in bytes, for the cost of moving it, or nil if it is unknown. A shard that is still
+// being split off has not been measured, so it gets a share of its parent's size in proportion to its slots.
 func (e *estimator) size(id katakv.ShardID) *int64 {
 	if u, ok := e.survey.Shards[id]; ok {
 		return &u.Bytes
@@ -46,8 +46,9 @@ func (e *estimator) size(id katakv.ShardID) *int64 {
 	return &bytes
 }
 
-// cost returns the effort for moves, or nil while the size of a shard is not known. Each node sends the copies of the
-// shards that it leads, and receives only a few copies at a time.
+// cost estimates the bytes that replica moves will copy and how long they will take, or returns nil if a shard's size
+// or the copy rate is unknown. The duration is that of the tightest of three bottlenecks: the cluster's limit on
+// concurrent moves, the limit on concurrent moves to one target node, and the copy rate of each sending node.
 func (e *estimator) cost(moves []adminapi.Move) *adminapi.Cost {
 	fastest := e.survey.CopyLimit
 	if fastest == 0 { // a node that has just started
@@ -58,6 +59,7 @@ func (e *estimator) cost(moves []adminapi.Move) *adminapi.Cost {
 	for i := range moves {
 		move := &moves[i]
 		switch {
+		// A move without a target only removes a replica, and copies nothing.
 		case move.Target == 0:
 			continue
 		case move.Bytes == nil:
@@ -84,7 +86,8 @@ func (e *estimator) cost(moves []adminapi.Move) *adminapi.Cost {
 	return c
 }
 
-// sender returns the node that will send copies of the shard: its leader, or another voter if that node is not active.
+// sender predicts which node will send a shard's data during a replica move, for the estimate of its duration. That is
+// the shard's leader, or an active voter if the leader is unknown or its node is not active, as while it is drained.
 func (e *estimator) sender(id katakv.ShardID) katakv.NodeID {
 	leader := e.leaders[id]
 	if n := e.m.Node(leader); n != nil && n.State == placement.NodeActive {
@@ -98,7 +101,8 @@ func (e *estimator) sender(id katakv.ShardID) katakv.NodeID {
 	return leader
 }
 
-// spare returns how many nodes can fail, whichever they are, until a shard has no majority.
+// spare returns the fault tolerance of a cluster with the map m: how many more nodes can fail, whichever they are,
+// while every shard keeps its quorum. Dead and unreachable nodes count as failed already.
 func (e *estimator) spare(m *placement.Map) int {
 	least := katakv.MaxReplicas
 	for i := range m.Shards {

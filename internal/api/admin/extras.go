@@ -39,7 +39,9 @@ const (
 	scriptsTimeout = 10 * time.Second
 )
 
-// extras answers with users and scripts. The hashes of passwords are only for who may run ACL LIST.
+// extras serves the contents of a backup other than keys: users, functions and cached scripts. Users include password
+// hashes, so they need the permission for ACL LIST. Scripts are omitted if they are too large or too slow to read,
+// since clients can load them again. LeftOut explains each omission.
 func (b *backups) extras(_ http.ResponseWriter, r *http.Request) (any, error) {
 	m := mapchange.Latest(r.Context(), b.backend, b.backend.Health())
 	if m == nil {
@@ -72,7 +74,9 @@ var (
 	errSlowScripts = errors.New("reading the script cache timed out; clients must repeat SCRIPT LOAD")
 )
 
-// scripts returns all loaded scripts.
+// scripts returns the source of all scripts in the cluster's script cache, for a backup. It scans their hashes page by
+// page, and skips scripts that are removed meanwhile. It gives up with errManyScripts or errSlowScripts if they exceed
+// the limits on size or time.
 func (b *backups) scripts(ctx context.Context) (sources [][]byte, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, scriptsTimeout, errSlowScripts)
 	defer cancel()
@@ -83,6 +87,7 @@ func (b *backups) scripts(ctx context.Context) (sources [][]byte, err error) {
 		if err != nil {
 			return nil, err
 		}
+		// As in SCAN, the reply has the next cursor and then the keys.
 		page := found[0].Reply.Array
 		var reads []command.Operation
 		for i := range page[1].Array {
@@ -116,7 +121,8 @@ func (b *backups) functions(ctx context.Context) ([]byte, error) {
 	return calls[0].Reply.Bulk, nil
 }
 
-// run executes operations, and returns the first error, or why ctx has ended.
+// run executes operations for a backup or restore as one batch, forwarded to the shards' leaders, and returns the calls
+// with their replies. The error is the cause for which ctx has ended, or else the first error reply.
 func (b *backups) run(ctx context.Context, operations ...command.Operation) ([]router.Call, error) {
 	calls := make([]router.Call, len(operations))
 	for i := range operations {
@@ -136,7 +142,12 @@ func (b *backups) run(ctx context.Context, operations ...command.Operation) ([]r
 	return calls, nil
 }
 
-// restoreExtras adds the scripts of a backup, then its users if the cluster has none of its own.
+// restoreExtras restores the contents of a backup other than keys: scripts, functions, search indexes, and users if the
+// cluster has none of its own. Each kind needs the permission for the equivalent Redis command. Without it, that kind
+// is skipped and listed in the response's LeftOut.
+//
+// Users come last, because they may revoke the caller's access. The body may be large, so only one such request or
+// large frame is restored at a time.
 func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *auth.Authenticator) (any, error) {
 	b.large.Lock()
 	defer b.large.Unlock()
@@ -199,7 +210,8 @@ func (b *backups) restoreExtras(w http.ResponseWriter, r *http.Request, users *a
 	return written, nil
 }
 
-// restoreIndexes defines the search indexes of a backup. The nodes then build them in the background.
+// restoreIndexes defines the search indexes of a backup, and records their number in written. The nodes then build them
+// in the background. If the user may not run FT.CREATE, it records the omission instead of failing the restore.
 func (b *backups) restoreIndexes(ctx context.Context, all []definitions.Exported, written *backup.ExtrasWritten) error {
 	switch user := auth.UserOf(ctx); {
 	case len(all) == 0:
@@ -219,6 +231,8 @@ func lacks(user *access.User, command string) string {
 	return user.Name() + " needs the permission for '" + command + "'"
 }
 
+// loadScripts validates the Lua scripts of a backup and stores them in the cluster's script cache under their hashes,
+// in batches, so that EVALSHA works after a restore.
 func (b *backups) loadScripts(ctx context.Context, sources [][]byte) error {
 	for some := range slices.Chunk(sources, scriptPage) {
 		var writes []command.Operation
@@ -237,7 +251,9 @@ func (b *backups) loadScripts(ctx context.Context, sources [][]byte) error {
 
 var errOwnUsers = errors.New("the cluster already has users, which were kept")
 
-// addUsers adds users to a cluster that has none. It succeeds if they are there already, so that it may be repeated.
+// addUsers restores the users of a backup into a cluster that has none, and never overwrites existing users. It
+// succeeds if exactly these users exist already, so that a restore can be retried. by names the requesting user, for
+// the log.
 func (b *backups) addUsers(ctx context.Context, a *auth.Authenticator, users []placement.User, by string) error {
 	changes := make([]placement.UserChange, len(users))
 	for i := range users {

@@ -11,8 +11,9 @@ import (
 // maxNamed bounds how many nodes a note names.
 const maxNamed = 8
 
-// levelNote explains why the cluster's feature level is lower than what some node supports, and what to do. It is empty
-// if there is nothing to explain.
+// levelNote explains to the operator why the cluster's feature level is lower than what some node supports: other nodes
+// run an older release, or max-feature-level caps it. Dead nodes hold the level back, too. The note is empty if the
+// level is current or about to rise.
 func levelNote(m *placement.Map) string {
 	highest := katakv.FeatureLevel(0)
 	var behind []string
@@ -41,6 +42,8 @@ func levelNote(m *placement.Map) string {
 	}
 }
 
+// describeBehind returns the message that names the nodes whose older release keeps the cluster at a feature level, and
+// tells the operator what to do. It names at most maxNamed nodes. dead says that some of them are dead.
 func describeBehind(names []string, dead bool, level katakv.FeatureLevel) string {
 	if more := len(names) - maxNamed; more > 0 {
 		names = append(names[:maxNamed:maxNamed], fmt.Sprintf("%d more", more))

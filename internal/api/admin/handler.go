@@ -25,7 +25,9 @@ func newHandler(g *authorizer) *handler {
 	}
 }
 
-// port returns the handler for the whole port.
+// port returns the root handler of the HTTP port. Each request is measured, checked for cross-site origin, and
+// authenticated, in that order. It then goes to kv if it belongs to the key-value API, and otherwise to the admin
+// routes or the console. Streams end when stopping closes.
 func (h *handler) port(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	mux, g := http.NewServeMux(), h.authorizer
 	for path, serve := range h.getRoutes(stopping) {
@@ -54,7 +56,8 @@ func (h *handler) port(kv http.Handler, stopping <-chan struct{}) http.Handler {
 	return h.requests.measure(route, rejectForeignPages(h.backend, g.wrap(serve)))
 }
 
-// Routes returns the methods and paths that this package serves, as OpenAPI writes them. HEAD works wherever GET does.
+// Routes returns the methods and paths that this package serves, in OpenAPI's notation, so that tests can compare them
+// with openapi.json. HEAD works wherever GET does.
 func Routes() []string {
 	routes := []string{
 		http.MethodGet + " " + sessionPath, http.MethodPost + " " + sessionPath, http.MethodDelete + " " + sessionPath,
@@ -120,7 +123,8 @@ func allowGet(serve http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// allowPost refuses methods other than POST.
+// allowPost wraps a handler so that it rejects methods other than POST, and multipart forms, whose separators would be
+// read as part of the body.
 func allowPost(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
@@ -155,8 +159,9 @@ type plannedMoves struct {
 	count      int
 }
 
-// countPlanned returns how many moves are still to begin. full are the nodes whose disks are nearly full. It plans only
-// if these or the map have changed.
+// countPlanned returns how many replica moves and rebuilds are still to begin, for the cluster's status. full are the
+// nodes whose disks are nearly full. The result is cached until those nodes or the cluster map change. A cluster map is
+// immutable, so comparing pointers is enough.
 func (h *handler) countPlanned(m *placement.Map, full []katakv.NodeID) int {
 	p := h.plan.Load()
 	if p == nil || p.clusterMap != m || !slices.Equal(p.full, full) {
@@ -174,7 +179,8 @@ type status struct {
 	Warning string          `json:"warning,omitempty"`
 }
 
-// remoteWarning says why remote clients are refused, if the node listens for them. Otherwise it is empty.
+// remoteWarning returns a warning for the health checks if the node listens for remote clients, but protected mode
+// refuses them because the default user has no password. Otherwise it is empty.
 func (h *handler) remoteWarning() string {
 	if !h.exposed || !h.authorizer.protected || h.backend.Topology().Map == nil {
 		return ""
@@ -190,6 +196,8 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, status{Status: "ok", Warning: h.remoteWarning()})
 }
 
+// ready serves /readyz, the readiness check for load balancers: 200, or 503 with the reason. A drained node is marked
+// by a detail code, so that programs can distinguish it from one that will become ready.
 func (h *handler) ready(w http.ResponseWriter, _ *http.Request) {
 	if err := h.backend.Readiness(); err != nil {
 		body := status{Status: "waiting", Reason: err.Error()}
@@ -220,6 +228,8 @@ func (h *handler) replicas(w http.ResponseWriter, _ *http.Request) {
 	}{newReplicaRows(h.backend.Replicas())})
 }
 
+// checksums serves /v1/checksums: a checksum of each replica on this node. That reads all data, so a concurrent request
+// is rejected instead of queued. Without replicas, the list is empty rather than null.
 func (h *handler) checksums(_ http.ResponseWriter, _ *http.Request) (any, error) {
 	if !h.checksumming.TryLock() {
 		return nil, katakv.Errorf(katakv.CodeTryAgain,

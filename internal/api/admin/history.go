@@ -39,7 +39,9 @@ type Series struct {
 	Points []Point       `json:"points"`
 }
 
-// history serves /v1/history?node=1&node=2&last=10m.
+// history serves /v1/history?node=1&node=2&last=10m, the recent metrics for the console's charts. Each node keeps only
+// its own, so other nodes are queried concurrently, on behalf of the request's user. A node that fails gets an error in
+// its series, and does not fail the response.
 func (h *handler) history(_ http.ResponseWriter, r *http.Request) (any, error) {
 	t := h.backend.Topology()
 	nodes, last, err := parseHistoryQuery(r.URL.Query(), t.Self)
@@ -67,6 +69,8 @@ func (h *handler) history(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return History{clock.Wall().Unix(), int(historyStep.Seconds()), series}, nil
 }
 
+// parseHistoryQuery parses the query of /v1/history: the nodes whose metrics are wanted, by default self, and how far
+// back, by default all that is kept. The number of nodes is limited, because each costs a request.
 func parseHistoryQuery(query url.Values, self katakv.NodeID) (nodes []katakv.NodeID, last time.Duration, err error) {
 	last, err = time.ParseDuration(cmp.Or(query.Get("last"), historyLength.String()))
 	if err != nil || last < historyStep || last > historyLength {
@@ -85,6 +89,8 @@ func parseHistoryQuery(query url.Values, self katakv.NodeID) (nodes []katakv.Nod
 	return nodes, last, nil
 }
 
+// pointsOf returns a node's metrics for the past duration last: from memory for this node, and otherwise from that
+// node's /v1/history. It checks the id in the response, because another node may now have that address.
 func (h *handler) pointsOf(
 	ctx context.Context, t *router.Topology, id katakv.NodeID, last time.Duration,
 ) ([]Point, error) {

@@ -14,7 +14,9 @@ type idleConns struct {
 	stopped bool
 }
 
-// track must be called for each change of a connection's state, as http.Server.ConnState.
+// track maintains the set of HTTP connections that have not sent a request yet, which a shutdown closes instead of
+// waiting for them. One that is accepted after stop is closed at once. It must be called for each change of a
+// connection's state, as http.Server.ConnState.
 func (c *idleConns) track(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -38,6 +38,8 @@ type LatencyClass struct {
 	Count   uint64  `json:"count"`
 }
 
+// newLatencies converts a Prometheus histogram, which is cumulative and in seconds, into the admin API's format, which
+// has a separate count for each bucket and limits in milliseconds.
 func newLatencies(h *Histogram) Latencies {
 	l := Latencies{Count: h.Count, Seconds: h.Sum, Classes: make([]LatencyClass, 0, len(h.Buckets))}
 	before := uint64(0)
@@ -54,7 +56,8 @@ type measuredData struct {
 	info adminapi.NodeInfo
 }
 
-// cachedNodeInfo describes the node. The size of its data may be up to dataInfoLife old.
+// cachedNodeInfo returns the node's description for /v1/load. It is cached for dataInfoLife, because measuring the data
+// directory visits every file. A description from before the node had an id is not reused.
 func (h *handler) cachedNodeInfo() adminapi.NodeInfo {
 	now := clock.Monotonic()
 	m := h.data.Load()

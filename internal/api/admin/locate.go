@@ -42,7 +42,8 @@ type PlaceRow struct {
 	Index    katakv.Index `json:"index,omitempty"`
 }
 
-// locate answers /v1/locate?key=KEY&database=N.
+// locate serves /v1/locate?key=KEY&database=N: the key's slot, shard and leader, and its revision on each replica. That
+// reveals whether the key exists, so the user must be allowed to read it.
 func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	key := values.Get("key")
@@ -72,7 +73,9 @@ func (h *handler) locate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return place, nil
 }
 
-// askReplicas asks the nodes of all replicas at the same time.
+// askReplicas reads a key's revision from all replicas of its shard concurrently, for /v1/locate. The reads are
+// eventually consistent, so that each replica answers from its own state instead of the leader's. A replica that fails
+// or times out gets a Problem in its row.
 func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, database uint8, key string) []PlaceRow {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
@@ -97,7 +100,9 @@ func askReplicas(ctx context.Context, m *placement.Map, s *placement.Shard, data
 	return rows
 }
 
-// ask reads the key's headers from the replica on this node, even if that one lags behind.
+// ask fills the row with a key's revision and the log index on one replica, by a HEAD request to the key-value API of
+// its node at address. A missing key (404) is a valid result. A response from another node is an error: the read was
+// then forwarded, and says nothing about this replica.
 func (row *PlaceRow) ask(ctx context.Context, address, key, query string) error {
 	target := "http://" + address + httpapi.Path + "/" + url.PathEscape(key) + query
 	if key == "" {

@@ -16,8 +16,9 @@ import (
 // handler.
 const textHeaders = "Content-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
-// malformedAnswer converts such an answer of net/http into the JSON of all other errors. It returns nil if data is
-// something else.
+// malformedAnswer converts the plain-text response that net/http itself writes for an unparsable request into the JSON
+// format of all other errors. Such requests reach no handler, so data is the raw response on its way to the connection.
+// It returns nil if data is anything else.
 func malformedAnswer(data []byte) []byte {
 	head, text, found := bytes.Cut(data, []byte(textHeaders))
 	line, _ := strings.CutSuffix(string(head), "\r\n")

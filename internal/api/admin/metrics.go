@@ -16,7 +16,8 @@ import (
 // maxScrapes bounds concurrent scrapes: each asks every core.
 const maxScrapes = 4
 
-// newMetricsHandler uses a registry of its own, since one process may run several servers.
+// newMetricsHandler returns the handler of /metrics, with the Prometheus series of the node, the HTTP port and the Go
+// runtime. It uses its own registry instead of the global one, since one process may run several servers.
 func newMetricsHandler(h *handler) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
@@ -40,7 +41,8 @@ type collector struct {
 // Describe sends nothing. For Prometheus that means that the metrics are not known in advance.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the present values.
+// Collect implements prometheus.Collector: at each scrape, it reads the current metrics of the node, the cluster and
+// the local replicas from the backend. Metrics of the cluster map are omitted while the node is in no cluster.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	info := c.backend.NodeInfo()
 	send := func(m Metric) {
@@ -96,7 +98,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// sendProblems sends a series for every kind, so that an absent problem can be told from an absent node.
+// sendProblems sends one Prometheus gauge for every kind of cluster problem: 1 if it is in found, otherwise 0. Sending
+// the zeros lets monitoring distinguish a problem that is absent from a node that is not scraped.
 func sendProblems(send func(Metric), found []problems.Problem) {
 	for _, rule := range problems.Rules {
 		m := Metric{
@@ -110,6 +113,8 @@ func sendProblems(send func(Metric), found []problems.Problem) {
 	}
 }
 
+// sendReplicas sends the Prometheus gauges of this node's replicas: the applied index and term of each, and how many
+// lead, are quiesced, or know no leader.
 func sendReplicas(send func(Metric), rows []core.Status) {
 	leads, leaderless, asleep := 0, 0, 0
 	for _, r := range rows {

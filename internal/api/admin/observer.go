@@ -30,7 +30,9 @@ type observer struct {
 	}
 }
 
-// run observes the cluster until stopping closes, so that times are right although nobody has asked.
+// run periodically examines the cluster for problems and events, until stopping closes. Without it, they would be
+// noticed only when a client requests them, and their times would be wrong. The interval grows with the number of
+// shards, and gate lengthens it while the node is idle.
 func (o *observer) run(stopping <-chan struct{}, gate *doze.Gate) {
 	for pause := observePause; gate.Sleep(stopping, pause); {
 		t := o.backend.Topology()

@@ -38,9 +38,10 @@ func rejectForeignPages(backend Backend, next http.Handler) http.Handler {
 	})
 }
 
-// knownHost reports whether the Host header is plausible. Only requests over loopback are checked. Accepted are
-// addresses, names without a dot, such as localhost, which no attacker can register, and the hosts of nodes in the
-// cluster map.
+// knownHost reports whether the Host header may belong to this node, as a defense against DNS rebinding: a web page
+// that points its own domain at 127.0.0.1 still sends that domain. Only requests over loopback are checked. It accepts
+// IP addresses, names that no attacker can register (without a dot, or under .localhost), and the hosts in the cluster
+// map.
 func knownHost(r *http.Request, backend Backend) bool {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if local == nil || !local.IP.IsLoopback() {

@@ -29,7 +29,8 @@ func handleProfiles(mux *http.ServeMux) {
 	}
 }
 
-// limitSeconds refuses profiles that take longer than maxProfileSeconds.
+// limitSeconds wraps a pprof handler so that it rejects a ?seconds= above maxProfileSeconds, which bounds how long one
+// request can make the node profile itself. The condition is negated so that it also rejects NaN.
 func limitSeconds(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.FormValue("seconds"); text != "" {

@@ -13,7 +13,8 @@ type Rate struct {
 	P99Ms float64 `json:"p99Ms"`
 }
 
-// newRate returns the rate between two readings of one node, the later one first; nil: they cannot be compared.
+// newRate returns the throughput and latency percentiles between two readings of one node's cumulative counters, which
+// were taken passed apart. It returns nil if they cannot be compared, as after a restart has reset the counters.
 func newRate(now, before *Latencies, passed time.Duration) *Rate {
 	if now.Count < before.Count || passed <= 0 || len(now.Classes) != len(before.Classes) {
 		return nil
@@ -31,8 +32,8 @@ func newRate(now, before *Latencies, passed time.Duration) *Rate {
 // round rounds to three decimals.
 func round(x float64) float64 { return math.Round(x*1000) / 1000 }
 
-// quantile estimates within how many milliseconds the given share of operations was done. It assumes that operations
-// are spread evenly within a class. Above the last class only its limit is known.
+// quantile estimates a latency quantile in milliseconds, such as the p99 for a share of 0.99. It interpolates linearly
+// within the histogram bucket that contains the quantile. Beyond the last bucket, it returns that bucket's limit.
 func (l *Latencies) quantile(share float64) float64 {
 	rank, above := share*float64(l.Count), 0.0
 	if l.Count == 0 {

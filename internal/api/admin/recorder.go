@@ -67,6 +67,9 @@ func (r *recorder) run(read func() reading, stopping <-chan struct{}) {
 	}
 }
 
+// add appends a point to the node's metrics history, with the rates between two readings of its counters. It drops the
+// oldest point once the history is full, and skips readings that cannot be compared. The error rate is clamped at zero,
+// because CONFIG RESETSTAT resets that counter.
 func (r *recorder) add(before, now *reading) {
 	passed := now.at.Sub(before.at)
 	reads, writes := newRate(&now.reads, &before.reads, passed), newRate(&now.writes, &before.writes, passed)

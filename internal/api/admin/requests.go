@@ -56,6 +56,8 @@ func (q *requestMetrics) measure(route func(*http.Request) string, next http.Han
 	})
 }
 
+// methodOf returns the request's method as a Prometheus label. Unknown methods share one value, so that clients cannot
+// create an unbounded number of series.
 func methodOf(r *http.Request) string {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete, http.MethodPost, http.MethodPatch:
@@ -64,7 +66,8 @@ func methodOf(r *http.Request) string {
 	return other
 }
 
-// routeOf returns the route of a request, as OpenAPI writes it.
+// routeOf returns the request's route pattern, in OpenAPI's notation, as a Prometheus label. Unknown paths share one
+// value, so that clients cannot create an unbounded number of series.
 func routeOf(mux *http.ServeMux, r *http.Request) string {
 	if route := httpapi.RouteOf(r); route != "" {
 		return route

@@ -15,7 +15,9 @@ import (
 	"github.com/katakv/katakv/internal/ops/standby/link"
 )
 
-// serveRole returns the handler for a call that reads or changes the cluster's role in replication.
+// serveRole returns the HTTP handler for a call that reads or changes the cluster's role as primary or standby, such as
+// a promotion. The JSON body is the call's request, and may be empty. User names are removed from the response unless
+// the caller may run ACL LIST.
 func serveRole[Request, Answer any](
 	backend Backend, call func(*link.Replicator, context.Context, Request) (Answer, error),
 ) http.HandlerFunc {
@@ -59,6 +61,8 @@ func withTimeout(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
+// hideUsers removes the user names from a response about the cluster's replication role, for callers who may not run
+// ACL LIST. answer must be a pointer.
 func hideUsers(answer any) {
 	switch a := answer.(type) {
 	case *standby.Role:

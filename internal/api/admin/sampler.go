@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// watchInterval is how often all nodes are asked for their load while at least one client watches.
+	// watchInterval is how often the load of all nodes is polled while at least one client has /v1/watch open.
 	watchInterval = time.Second
 
 	// askTimeout is how long a node may take to answer. It is shorter than the interval, so that one node that hangs
@@ -55,7 +55,8 @@ type NodeLoad struct {
 
 // sampler asks all nodes for their load, at most once in watchInterval.
 type sampler struct {
-	// state holds the latest sample. Who takes it out has the right to replace it, and must put one back.
+	// state holds the latest sample, and is a lock that a waiter can abandon. The goroutine that receives the sample
+	// may replace it, and must send one back.
 	state chan *sample
 }
 
@@ -72,7 +73,8 @@ func newSampler() *sampler {
 	return s
 }
 
-// rows returns the load of all nodes: the latest sample, or a new one if that is older than an interval.
+// rows returns the load of all nodes for /v1/watch. All watchers share one sample, so that more watchers cause no more
+// requests. The first caller that finds it about a watchInterval old polls the nodes again, while the others wait.
 func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error) {
 	var last *sample
 	select {
@@ -80,7 +82,7 @@ func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	// Watchers ask once in an interval, a little early or late.
+	// Watchers call once per interval, but with jitter. Without the margin, an early call would repeat the old sample.
 	if clock.Monotonic()-last.at >= watchInterval*9/10 {
 		last = last.ask(ctx, m)
 	}
@@ -88,7 +90,9 @@ func (s *sampler) rows(ctx context.Context, m *placement.Map) ([]NodeLoad, error
 	return last.rows, nil
 }
 
-// ask asks all nodes at the same time. It goes on if the client that caused it leaves: others may wait for the result.
+// ask fetches /v1/load from all nodes concurrently, and returns the next sample, with the rates since s. It continues
+// if the client that triggered it disconnects, because other watchers may be waiting for the result. A node that fails,
+// or whose address another node now has, gets a Problem in its row.
 func (s *sample) ask(ctx context.Context, m *placement.Map) *sample {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 	defer cancel()
@@ -118,11 +122,14 @@ func (s *sample) ask(ctx context.Context, m *placement.Map) *sample {
 	return next
 }
 
-// compare computes rates from the difference to the sample before, and lag from the leaders' answers.
+// compare fills in each node's row of a new load sample: its throughput and latency since the sample before, and how
+// many log entries its replicas lag behind their leaders. Rates are omitted if the node has restarted, which resets its
+// counters, or if before is too old.
 func (s *sample) compare(before *sample) {
 	leaders := map[katakv.ShardID]adminapi.ReplicaRow{}
 	for _, load := range s.loads {
 		for _, r := range load.Replicas {
+			// A deposed leader may still claim the shard, so the highest term wins.
 			if r.Leads && r.Term >= leaders[r.Shard].Term {
 				leaders[r.Shard] = r
 			}

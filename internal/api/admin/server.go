@@ -82,7 +82,8 @@ type Server struct {
 	stopOnce sync.Once
 }
 
-// New builds a server; it does nothing before [Server.Start].
+// New builds the server of the HTTP port, which does nothing before [Server.Start]. Connections, header sizes and times
+// are bounded, so that slow or numerous clients cannot exhaust the node.
 func New(config Config) *Server {
 	invariant.Check(config.Listener != nil && config.Backend != nil && config.KV != nil && config.Logger != nil,
 		"admin: config is incomplete")
@@ -111,6 +112,7 @@ func New(config Config) *Server {
 			},
 			ConnState: func(conn net.Conn, state http.ConnState) {
 				unused.track(conn, state)
+				// Between requests, any output is net/http's own error response, which boundedConn converts to JSON.
 				if bounded, ok := conn.(*boundedConn); ok && state == http.StateIdle {
 					bounded.answering.Store(false)
 				}
@@ -120,7 +122,8 @@ func New(config Config) *Server {
 	}
 }
 
-// announcing returns a handler that adds the node's announcement to responses to /healthz.
+// announcing returns middleware that adds the node's discovery header to responses to /healthz. The header lists the
+// node's client ports, so that a CLI command can find the port that it needs. announce may be nil.
 func announcing(announce func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if announce != nil && r.URL.Path == "/healthz" {
@@ -199,7 +202,8 @@ type boundedConn struct {
 	answering atomic.Bool
 }
 
-// answering returns a handler that sets boundedConn.answering for each request.
+// answering returns middleware that marks a connection as being served by a handler. [boundedConn.Write] then passes
+// its output unchanged, instead of mistaking a response or a stored value for one of net/http's own errors.
 func answering(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if bounded, ok := r.Context().Value(connectionKey{}).(*boundedConn); ok {
@@ -209,7 +213,8 @@ func answering(next http.Handler) http.Handler {
 	})
 }
 
-// Write sends data. It converts net/http's own error answers to JSON.
+// Write sends data to the client. Outside a handler, data may be net/http's plain-text response to an unparsable
+// request, which is replaced by a JSON error. Write then still reports len(data), as io.Writer requires.
 func (c *boundedConn) Write(data []byte) (int, error) {
 	if !c.answering.Load() {
 		if answer := malformedAnswer(data); answer != nil {

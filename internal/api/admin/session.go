@@ -32,7 +32,8 @@ type sessionView struct {
 	Everything bool `json:"everything"`
 }
 
-// session returns the user of a browser session, signs in, or signs out.
+// session serves /v1/session, the login of the web console. GET returns the current user, POST logs in, and DELETE logs
+// out by deleting the session cookie.
 func (a *authorizer) session(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
@@ -53,6 +54,8 @@ func (a *authorizer) session(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// beginSession logs a browser in: it checks the user name and password in the JSON body, and sets a session cookie with
+// a signed token. A cluster without users has no signing key, and needs no cookie.
 func (a *authorizer) beginSession(w http.ResponseWriter, r *http.Request) {
 	var given credentials
 	if json.NewDecoder(r.Body).Decode(&given) != nil { // without the error, which might repeat the password
@@ -86,7 +89,8 @@ func sessionCookie(r *http.Request) string {
 	return "katakv-session"
 }
 
-// encrypted reports whether a request came over TLS.
+// encrypted reports whether a request came over TLS, so that the session cookie can be marked Secure. r.TLS is not
+// enough: net/http cannot see the TLS connection inside this port's connection wrappers.
 func encrypted(r *http.Request) bool {
 	conn, _ := r.Context().Value(connectionKey{}).(net.Conn)
 	if bounded, ok := conn.(*boundedConn); ok {

@@ -22,8 +22,10 @@ func (a *authorizer) sendChanges(w http.ResponseWriter, r *http.Request) {
 	a.answerStandby(w, r, a.backend.SendChanges)
 }
 
-// sendCopy answers a standby cluster with a base copy of one shard. A node without a replica gets it from the shard's
-// leader, so the standby needs to reach only the nodes that its setting names.
+// sendCopy responds to a standby cluster with a base copy, the full data of one shard. A node without a usable replica
+// relays the request to the shard's leader, so the standby needs to reach only the nodes that its setting names. A
+// quarantined replica is not usable, because its state has diverged. A request is relayed at most once, so it cannot
+// loop.
 func (a *authorizer) sendCopy(w http.ResponseWriter, r *http.Request) {
 	a.answerStandby(w, r, func(ctx context.Context, request *standby.Request, out io.Writer) error {
 		t := a.backend.Topology()
@@ -37,6 +39,9 @@ func (a *authorizer) sendCopy(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
+// answerStandby decodes a standby cluster's replication request, and streams what send writes. It withholds users,
+// scripts and functions unless the standby's user may read them. An error of send is sent as a message in the stream,
+// because the HTTP status may have been sent already.
 func (a *authorizer) answerStandby(
 	w http.ResponseWriter, r *http.Request, send func(context.Context, *standby.Request, io.Writer) error,
 ) {
@@ -50,6 +55,7 @@ func (a *authorizer) answerStandby(
 		return
 	}
 	user := auth.UserOf(r.Context())
+	// Denied comes from the authenticated user, and overwrites whatever the body claims.
 	request.Denied = standby.Denied{
 		Users: !user.MayRun("acl|list"), Code: !user.MayRunOnAll("save") && !user.MayRun("function|dump"),
 	}
@@ -62,7 +68,8 @@ func (a *authorizer) answerStandby(
 	}
 }
 
-// relayCopy passes a request to another node, for the same user, and writes that node's answer to out.
+// relayCopy forwards a standby cluster's request for a shard's base copy to the leader's node at address, on behalf of
+// the same user, and streams the response to out. It marks the request as relayed, so that it is not forwarded again.
 func (a *authorizer) relayCopy(r *http.Request, address string, request *standby.Request, out io.Writer) error {
 	ctx, allowed := a.peerContext(r)
 	body, err := json.Marshal(request)

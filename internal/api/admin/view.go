@@ -14,7 +14,8 @@ import (
 	"github.com/katakv/katakv/internal/raft/wire"
 )
 
-// view describes the topology, which must have a cluster map.
+// view returns the cluster's status for /v1/cluster and /v1/watch: nodes, shards, problems, and the number of planned
+// moves, which depends on the nodes whose disks are nearly full. t must have a cluster map.
 func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	view := h.observer.view(t)
 	var full []katakv.NodeID
@@ -27,7 +28,8 @@ func (h *handler) view(t *router.Topology) adminapi.ClusterView {
 	return view
 }
 
-// newView returns a view without problems and planned moves.
+// newView builds the cluster's status for the admin API, with one row for each node and shard. It combines the cluster
+// map with what this node knows of health, load, clocks and the archive. The caller adds problems and planned moves.
 func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	m, health, survey := t.Map, backend.Health(), backend.Survey()
 	problem := health.Problem()
@@ -63,6 +65,7 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 		if n := place[u.Node]; n != nil {
 			n.ArchivedUntil, n.ArchiveProblem = u.Since, u.Problem
 		}
+		// The cluster's archive is complete only as far as that of the node that lags most.
 		if view.ArchivedUntil.IsZero() || u.Since.Before(view.ArchivedUntil) {
 			view.ArchivedUntil = u.Since
 		}
@@ -104,7 +107,9 @@ func newView(backend Backend, t *router.Topology) adminapi.ClusterView {
 	return view
 }
 
-// addNodeHealth marks the nodes that are slow or have lagging replicas.
+// addNodeHealth completes the nodes' rows of the cluster status, which place has by node id: whether a node's disk or
+// network is slow, how many of its replicas lag, and how many have search indexes that are not ready. Reports about
+// nodes without a row are ignored.
 func addNodeHealth(place map[katakv.NodeID]*adminapi.NodeRow, health *machine.Health) {
 	for _, s := range health.Slow {
 		if n := place[s.Node]; n != nil {

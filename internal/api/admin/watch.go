@@ -37,6 +37,8 @@ func newWatch(h *handler, stopping <-chan struct{}) *watch {
 	return &watch{handler: h, sampler: newSampler(), permits: make(chan struct{}, maxWatchers), stopping: stopping}
 }
 
+// serve serves /v1/watch: it streams the cluster's status and the load of all nodes as server-sent events, once per
+// watchInterval, until the client disconnects or the server stops. Clients beyond maxWatchers are rejected.
 func (s *watch) serve(w http.ResponseWriter, r *http.Request) {
 	select {
 	case s.permits <- struct{}{}:
@@ -51,7 +53,7 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead {
 		return
 	}
-	// The server's read deadline must go: when it passed, net/http would take it for the end of the client.
+	// Remove the server's read deadline: when it expires, net/http treats the client as disconnected.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	stream := eventStream{w: w}
 	ticker := clock.NewTicker(watchInterval)
@@ -67,7 +69,8 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// sendState sends the present state. It returns false if the stream must end.
+// sendState sends one round of /v1/watch events: the cluster's status if it has changed, and the load of all nodes. It
+// checks the user's permission each time, because a stream can outlive it. It returns false if the stream must end.
 func (s *watch) sendState(stream *eventStream, r *http.Request) bool {
 	t := s.handler.backend.Topology()
 	if t.Map == nil {
@@ -91,7 +94,8 @@ type eventStream struct {
 	last []byte // data of the last event that sendChanged sent
 }
 
-// sendChanged sends an event unless its data is the same as last time.
+// sendChanged sends a server-sent event with body as JSON, unless the previous call sent the same data. It returns
+// false if the stream must end.
 func (s *eventStream) sendChanged(event string, body any) bool {
 	data, err := json.Marshal(body)
 	if err != nil || bytes.Equal(data, s.last) {
