@@ -12,7 +12,9 @@ const pollInterval = 50 * time.Millisecond
 // Semaphore holds the tokens that are in use. Its capacity is their limit.
 type Semaphore chan struct{}
 
-// Acquire waits for a token. It returns false without one, soon after goOn has.
+// Acquire waits for a token and reports whether it got one. While it waits it polls goOn, the caller's check for
+// cancellation, and gives up without a token once goOn returns false. The first attempt is separate, so that an
+// uncontended call creates no timer.
 func (s Semaphore) Acquire(goOn func() bool) bool {
 	select {
 	case s <- struct{}{}:

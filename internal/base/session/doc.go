@@ -9,7 +9,7 @@
 // A session lists at most [MaxEntries] shards, the last ones seen, so that tokens stay small in a cluster with
 // thousands of shards. Once a shard was dropped, any shard that is not listed may have been seen up to any index. To
 // keep the guarantees, replicas then read such a shard at LevelStrong. So clients that use more shards at a time pay
-// with questions to leaders.
+// with requests to leaders.
 //
 // # Concurrency
 //

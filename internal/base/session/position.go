@@ -9,18 +9,20 @@ import (
 	"github.com/katakv/katakv/internal/base/codec"
 )
 
-// Position is up to where a client has read the changes of each shard.
+// Position is a client's resume cursor in the change log (CDC): how far it has read the changes of each shard.
 type Position map[katakv.ShardID]Place
 
-// Place is up to where a client has read the changes of one shard.
+// Place is a client's resume cursor in the change log of one shard.
 type Place struct {
 	// Next is the next log index that the client needs.
 	Next katakv.Index
-	// Timeline is the one on which it has come there; zero: not known.
+	// Timeline is the timeline of the log on which the client has reached Next, or zero if unknown. After a rollback,
+	// the same index may hold another entry.
 	Timeline katakv.TimelineID
 }
 
-// The versions tell the text of a position from a token, which has the same form. It holds, after the cluster:
+// The version byte distinguishes the text of a position from a session token, which has the same header and checksum.
+// After the cluster id, a position holds:
 //
 //	count (uvarint), then for each shard, ascending: shard, next index (uvarints)
 //
@@ -38,8 +40,10 @@ func (p Position) HasTimelines() bool {
 	return false
 }
 
-// Text returns the portable form of the position, for one cluster.
+// Text encodes the position as an opaque cursor, with which a reader of the change log resumes later. The cursor is
+// valid for one cluster.
 func (p Position) Text(cluster katakv.ClusterID) string {
+	// The older version is used whenever it suffices, because nodes below feature level 11 read only that one.
 	version := byte(positionVersion)
 	if p.HasTimelines() {
 		version = timelinesVersion
@@ -55,7 +59,8 @@ func (p Position) Text(cluster katakv.ClusterID) string {
 	return seal(b)
 }
 
-// ParsePosition decodes the text of a position, and returns the cluster to which it belongs.
+// ParsePosition decodes a change-log cursor that [Position.Text] wrote, in either version, and returns the cluster to
+// which it belongs. ok is false if the text is malformed or corrupt.
 func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) {
 	b, problem := unseal([]byte(text), timelinesVersion)
 	if problem != "" {
@@ -66,6 +71,7 @@ func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) 
 	}
 	d := &codec.Decoder{Data: b[headBytes:]}
 	count := canonicalUvarint(d)
+	// Each shard takes at least one byte, so this check keeps a forged count from allocating a huge map.
 	if count == 0 || count > uint64(len(d.Data)) {
 		return nil, 0, false
 	}
@@ -78,6 +84,7 @@ func ParsePosition(text string) (p Position, cluster katakv.ClusterID, ok bool) 
 		}
 		p[shard] = place
 	}
+	// The map has fewer than count entries if a shard was listed twice.
 	whole := !d.Failed && len(d.Data) == 0 && uint64(len(p)) == count
 	return p, katakv.ClusterID(binary.LittleEndian.Uint64(b[1:])), whole
 }

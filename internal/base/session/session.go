@@ -34,8 +34,8 @@ func (s *Session) Seen(shard katakv.ShardID) (index katakv.Index, known bool) {
 	return 0, !s.dropped
 }
 
-// See records an answer. A shard that may have been seen up to any index is only listed again after an answer at
-// LevelStrong, which reflects everything that was seen before.
+// See records the shard and applied index at which a request of the session was served, so that later reads see nothing
+// older. It keeps the shards in most-recently-used order, because a full session drops the least recently used one.
 func (s *Session) See(a katakv.Served) {
 	i := s.find(a.Shard)
 	switch {
@@ -46,6 +46,8 @@ func (s *Session) See(a katakv.Served) {
 		copy(s.seen[1:], s.seen[:i])
 		s.seen[0] = e
 	case s.dropped && a.Level != katakv.LevelStrong:
+		// An unlisted shard may have been dropped with a higher index than a.Index, so it must stay unknown. Only a
+		// reply at LevelStrong reflects everything that the session saw before, and may list the shard again.
 	default:
 		s.add(entry{a.Shard, a.Index})
 	}
@@ -75,12 +77,15 @@ func (s *Session) add(e entry) {
 	s.seen = slices.Insert(s.seen, 0, e)
 }
 
-// Merge adds to the session what another session has seen.
+// Merge adds what another session has seen, for example one from a client's token, so that this session keeps the
+// read-your-writes and monotonic-read guarantees of both. A shard gets the higher of the two indexes. If either session
+// may have dropped the shard, its index becomes unknown.
 func (s *Session) Merge(other *Session) {
 	if other.dropped {
 		// The other session may have seen more of the shards that only this one lists, so they are not known any more.
 		s.seen = slices.DeleteFunc(s.seen, func(e entry) bool { return other.find(e.shard) < 0 })
 	}
+	// add inserts at the front, so iterating backward keeps the other session's most-recently-used order.
 	for _, e := range slices.Backward(other.seen) {
 		switch i := s.find(e.shard); {
 		case i >= 0:

@@ -34,7 +34,8 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// Token returns the portable form of the session, which is valid for one cluster.
+// Token encodes the session as opaque text. A client presents it on another connection or node of the same cluster to
+// keep its read-your-writes and monotonic-read guarantees.
 func (s *Session) Token(cluster katakv.ClusterID) string {
 	b := binary.LittleEndian.AppendUint64([]byte{tokenVersion}, uint64(cluster))
 	dropped := byte(0)
@@ -50,12 +51,13 @@ func (s *Session) Token(cluster katakv.ClusterID) string {
 	return seal(b)
 }
 
-// seal returns the text of what begins with a version and a cluster.
+// seal appends a checksum to an encoded token or position, and returns the result in base64.
 func seal(b []byte) string {
 	return tokenText.EncodeToString(binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
 }
 
-// unseal returns what seal has got, or what is wrong with the text.
+// unseal reverses [seal]: it decodes the base64 of a token or position, verifies the version byte and the checksum, and
+// returns the bytes without the checksum. On failure, problem is a phrase for an error message.
 func unseal(text []byte, version byte) (b []byte, problem string) {
 	b, err := tokenText.DecodeString(string(text))
 	switch {
@@ -73,7 +75,8 @@ func unseal(text []byte, version byte) (b []byte, problem string) {
 	return body, ""
 }
 
-// Parse decodes a token. Its errors have CodeInvalid, and say what to do.
+// Parse decodes a session token that a client presents. It rejects a token of another cluster, whose log indexes mean
+// nothing here. Its errors have CodeInvalid, and say what to do.
 func Parse(token []byte, cluster katakv.ClusterID) (*Session, *katakv.Error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
 		return nil, refuse("is too long")
@@ -98,7 +101,9 @@ func refuse(format string, args ...any) *katakv.Error {
 		fmt.Sprintf(format, args...))
 }
 
-// parseBody decodes the part between the cluster and the checksum.
+// parseBody decodes the part of a session token between the cluster id and the checksum: the dropped flag, the epoch,
+// and the index seen of each shard. It returns false for anything that [Session.Token] cannot have written, such as a
+// repeated shard or trailing bytes.
 func parseBody(b []byte) (*Session, bool) {
 	if len(b) == 0 || b[0] > 1 {
 		return nil, false
@@ -120,7 +125,8 @@ func parseBody(b []byte) (*Session, bool) {
 	return s, !d.Failed && len(d.Data) == 0
 }
 
-// canonicalUvarint reads a number. It accepts only the shortest form, so that each session has exactly one token.
+// canonicalUvarint reads a uvarint, and fails d unless it has the shortest form, so that each session has exactly one
+// token. A longer form ends with a zero byte.
 func canonicalUvarint(d *codec.Decoder) uint64 {
 	data := d.Data
 	n := d.Uint64()
@@ -131,7 +137,8 @@ func canonicalUvarint(d *codec.Decoder) uint64 {
 	return n
 }
 
-// ClusterOf returns the cluster of a token. It does not check the rest: see [Parse].
+// ClusterOf returns the cluster id in a session token. Clients use it to learn which cluster a node belongs to. It does
+// not check the rest of the token: see [Parse].
 func ClusterOf(token []byte) (katakv.ClusterID, error) {
 	if len(token) > tokenText.EncodedLen(maxTokenBytes) {
 		return 0, refuse("is too long")

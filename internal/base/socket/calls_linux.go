@@ -48,11 +48,13 @@ func newReceiver(reader *direct) *receiver {
 	return r
 }
 
-// receive runs readLoop until use returns nil or the connection fails.
+// receive implements [Conn.Receive]: it reads into buffer and calls use after each read, until use returns nil or the
+// connection fails. All reads happen within one call of Go's poller.
 func (r *receiver) receive(buffer []byte, use func(n int) (next []byte)) error {
 	r.setBuffer(buffer)
 	r.use, r.failed = use, nil
 	err := r.raw.Read(r.call)
+	// The receiver lives as long as the connection, and must not keep the caller's buffer and callback alive.
 	r.vector.Base, r.use = nil, nil
 	if err == nil {
 		err = r.failed
@@ -66,7 +68,9 @@ func (r *receiver) setBuffer(buffer []byte) {
 	r.vector.SetLen(min(len(buffer), maxDirectBytes))
 }
 
-// readLoop reads until nothing is left, and calls use each time. It returns false if the poller has to wait.
+// readLoop is the callback of [syscall.RawConn.Read] for receive. It reads the non-blocking socket with raw system
+// calls, and reports each read to the callback use. It returns false when the socket is empty, so that Go's poller
+// waits and calls it again. It returns true when use returns nil, or with the error in r.failed.
 func (r *receiver) readLoop(fd uintptr) (done bool) {
 	if !r.inqSet {
 		r.inqSet = true
@@ -94,13 +98,16 @@ func (r *receiver) readLoop(fd uintptr) (done bool) {
 			return true
 		}
 		r.setBuffer(next)
+		// The kernel has reported with this read (TCP_INQ) that nothing is left, which saves the read that would only
+		// return EAGAIN.
 		if drained {
 			return false
 		}
 	}
 }
 
-// isDrained reports whether the kernel has said that nothing is left to read.
+// isDrained reports whether the last recvmsg emptied the socket, according to its TCP_INQ control message, which counts
+// the unread bytes. Without that message it returns false, so that the caller reads again before it waits.
 func (r *receiver) isDrained() bool {
 	if int(r.header.Controllen) < unix.CmsgLen(4) {
 		return false

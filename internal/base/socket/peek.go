@@ -8,7 +8,8 @@ import (
 )
 
 // Peek returns the first byte that has arrived without consuming it. With wait it waits for one until the read
-// deadline. Without wait, ok is false if none has arrived.
+// deadline. Without wait, ok is false if none has arrived. A port that accepts both TLS and plain connections uses it
+// to detect the protocol.
 func Peek(tcp *net.TCPConn, wait bool) (first byte, ok bool, err error) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
@@ -25,6 +26,8 @@ func Peek(tcp *net.TCPConn, wait bool) (first byte, ok bool, err error) {
 				continue
 			case unix.EAGAIN:
 				failed = nil
+				// Returning false makes Go's poller wait until the socket is readable, and then call this function
+				// again.
 				return !wait
 			case nil:
 				if n == 0 {

@@ -2,14 +2,15 @@ package socket
 
 import "io"
 
-// Receive waits for bytes as Read does, and calls use with their number. use returns the buffer for the next bytes, or
-// nil to make Receive return.
+// Receive reads the connection in a loop. After each read into buffer it calls the callback use with the number of
+// bytes. use returns the buffer for the next read, or nil to make Receive return.
 //
-// On a plain socket on Linux, Receive stays in one call of the poller until then. This saves a system call before each
-// wait, which mostly finds nothing. Meanwhile nobody else can read the connection, and Close waits for use. So use must
-// be quick.
+// On a plain socket on Linux, the whole loop runs within one call of Go's poller. This saves a read before each wait,
+// which mostly finds nothing. Meanwhile no other goroutine can read the connection, and Close waits for use to return.
+// So use must be quick.
 func (c *Conn) Receive(buffer []byte, use func(n int) (next []byte)) error {
 	for buffer != nil {
+		// Checked before each read, because the first Read may only just have detected that the client uses no TLS.
 		if w := c.transport.Load(); w != nil && w.tls == nil {
 			if c.receiver == nil {
 				c.receiver = newReceiver(w.reader)

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxDirectBytes bounds the bytes of one call that the scheduler does not know of. Copying them takes some
-	// microseconds, during which the thread cannot be stopped.
+	// maxDirectBytes bounds the bytes of one direct call: a system call that bypasses Go's scheduler. Copying them
+	// takes some microseconds, during which the thread cannot be preempted.
 	maxDirectBytes = 64 << 10
 
 	// chunkBytes is how much is written under one deadline. So a slow client that keeps reading may take as long as it
@@ -45,7 +45,8 @@ type transport struct {
 	tls            *TLS
 }
 
-// Wrap returns a Conn over nc, which it owns from then on.
+// Wrap returns a Conn that reads and writes nc with cheaper system calls, and owns nc from then on. If nc does not know
+// yet whether its client uses TLS, Read chooses the transport once the first bytes have arrived.
 func Wrap(nc net.Conn) *Conn {
 	c := &Conn{Conn: nc}
 	if detector, ok := nc.(ProtocolDetector); ok {
@@ -56,7 +57,9 @@ func Wrap(nc net.Conn) *Conn {
 	return c
 }
 
-// setTransport chooses the transport for a connection whose type is known.
+// setTransport chooses how the connection moves bytes, once it is known whether it uses TLS: through [TLS], or by
+// direct system calls on the socket. For other types, such as in-memory connections of tests, it sets no transport, and
+// the wrapped connection reads and writes.
 func (c *Conn) setTransport(nc net.Conn) {
 	switch nc := nc.(type) {
 	case *TLS:
@@ -68,12 +71,14 @@ func (c *Conn) setTransport(nc net.Conn) {
 	}
 }
 
-// Read waits for bytes until the read deadline.
+// Read implements net.Conn. It reads a plain socket with a direct system call, which bypasses Go's scheduler, and
+// anything else through the wrapped connection.
 func (c *Conn) Read(into []byte) (int, error) {
 	if w := c.transport.Load(); w != nil && w.tls == nil && len(into) > 0 {
 		return w.reader.read(into)
 	}
 	n, err := c.Conn.Read(into)
+	// On a port with optional TLS, the first read detects the protocol. Later calls can then use the faster transport.
 	if c.detector != nil {
 		if known := c.detector.Detected(); known != nil {
 			c.setTransport(known)
@@ -83,9 +88,10 @@ func (c *Conn) Read(into []byte) (int, error) {
 	return n, err
 }
 
-// WriteNow writes as much of data as fits into the socket's buffer, without waiting, and returns how much that was. The
-// caller must write the rest next: with TLS a part of it may have been sent already. Errors are returned by the next
-// WriteWithin.
+// WriteNow is a non-blocking write: it writes as much of data as fits into the socket's buffer, and returns how much
+// that was. It returns 0 if the connection has no transport for such writes. The caller must write the rest before
+// anything else, because with TLS a part of the rest may have been encrypted and sent already. Errors are returned by
+// the next WriteWithin.
 func (c *Conn) WriteNow(data []byte) (written int) {
 	w := c.transport.Load()
 	if w == nil {
@@ -113,8 +119,9 @@ func (c *Conn) Write(data []byte) (written int, err error) {
 	return written, nil
 }
 
-// WriteWithin writes all of data. It fails if the other side takes longer than timeout to accept the next 256 KiB. It
-// sets the write deadline, but only if it has to wait.
+// WriteWithin writes all of data. It fails if the peer takes longer than timeout to accept the next 256 KiB, so a
+// stalled client is detected, while a slow one can still read a large reply. It tries a non-blocking write first, and
+// pays for setting the write deadline only if the socket's buffer is full.
 func (c *Conn) WriteWithin(timeout time.Duration, data []byte) error {
 	for {
 		data = data[c.WriteNow(data):]
@@ -170,7 +177,8 @@ func newDirect(raw syscall.RawConn, way direction) *direct {
 	return d
 }
 
-// read waits for bytes and reads them.
+// read waits until the socket is readable, and reads it with a system call that bypasses Go's scheduler. Like net.Conn,
+// it returns io.EOF once the peer has closed the connection.
 func (d *direct) read(into []byte) (int, error) {
 	n, err := d.move(d.raw.Read, into)
 	if n == 0 && err == nil {
@@ -182,11 +190,14 @@ func (d *direct) read(into []byte) (int, error) {
 	return n, err
 }
 
-// move reads or writes some of bytes. A read waits for the socket. A write returns 0 instead.
+// move makes one read or write of at most maxDirectBytes, bypassing Go's scheduler, and returns the number of bytes.
+// wait is the Read or Write method of the socket's [syscall.RawConn], which calls tryCall. A read waits until the
+// socket is readable. A write to a full socket returns 0 and EAGAIN instead of waiting.
 func (d *direct) move(wait func(func(uintptr) bool) error, bytes []byte) (int, error) {
 	if len(bytes) == 0 {
 		return 0, nil
 	}
+	// Arguments and results pass through fields, because a closure would be allocated for each call.
 	d.bytes, d.moved, d.errno = bytes[:min(len(bytes), maxDirectBytes)], 0, 0
 	err := wait(d.call)
 	d.bytes = nil
@@ -196,7 +207,9 @@ func (d *direct) move(wait func(func(uintptr) bool) error, bytes []byte) (int, e
 	return d.moved, err
 }
 
-// tryCall makes the system call. It returns false if the poller has to wait.
+// tryCall is the [syscall.RawConn] callback of move. It reads or writes d.bytes once, and leaves the result in d.moved
+// and d.errno. It returns false, which makes Go's poller wait and call it again, only for a read that found nothing:
+// direct writes must never block.
 func (d *direct) tryCall(fd uintptr) (done bool) {
 	for {
 		n, errno := transfer(d.way, fd, d.bytes)

@@ -42,7 +42,8 @@ func newTLS(tcp *net.TCPConn, config *tls.Config, side func(net.Conn, *tls.Confi
 	return &TLS{Conn: side(w, config), wire: w}
 }
 
-// HandshakeContext makes the handshake. If ctx ends before, the connection is closed.
+// HandshakeContext performs the TLS handshake, and then switches the underlying socket to non-blocking writes. If ctx
+// ends first, the connection is closed.
 func (t *TLS) HandshakeContext(ctx context.Context) error {
 	err := t.Conn.HandshakeContext(ctx)
 	if err == nil && t.wire.reader != nil {
@@ -51,10 +52,12 @@ func (t *TLS) HandshakeContext(ctx context.Context) error {
 	return err
 }
 
-// Write writes all of data, until the write deadline.
+// Write encrypts and sends all of data, and blocks at most until the write deadline. It encrypts one chunk at a time
+// and flushes it before the next, which bounds the memory for unsent records.
 func (t *TLS) Write(data []byte) (written int, err error) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
+	// writeNow has already encrypted these leading bytes. Encrypting them again would send them twice.
 	written = min(t.unreported, len(data))
 	t.unreported -= written
 	for err = t.wire.flush(); err == nil && written < len(data); err = t.wire.flush() {
@@ -67,7 +70,8 @@ func (t *TLS) Write(data []byte) (written int, err error) {
 	return written, err
 }
 
-// writeNow writes as much of data as fits into the socket's buffer, without waiting.
+// writeNow is the non-blocking write of a TLS connection: it encrypts and sends data until the socket's buffer is full.
+// It returns how many bytes count as written. The caller must begin its next write with the remaining bytes.
 func (t *TLS) writeNow(data []byte) (written int) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
@@ -85,6 +89,8 @@ func (t *TLS) writeNow(data []byte) (written int) {
 		}
 		written += len(chunk)
 		if !sent {
+			// The chunk is encrypted, which cannot be undone, but some of its records are still unsent. Reporting one
+			// byte less forces the caller to write again. That write sends the records and skips the byte.
 			t.unreported = 1
 			return written - 1
 		}
@@ -131,7 +137,10 @@ func (w *wire) Read(into []byte) (int, error) {
 	return w.reader.read(into)
 }
 
-// Write takes encrypted records. Most are the writer's; others are alerts, and answers to changes of keys.
+// Write receives the encrypted records of crypto/tls. During the handshake it writes them to the socket, and may block.
+// Afterwards it never blocks, because crypto/tls cannot continue after a partial write: it buffers the records, and
+// sends what the socket accepts unless the wire is corked. Most records are application data; others are alerts and
+// responses to key updates.
 func (w *wire) Write(records []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,7 +181,8 @@ func (w *wire) push() bool {
 	return len(w.mu.held) == 0
 }
 
-// pushLocked sends as much of the held records as the socket accepts.
+// pushLocked sends as much of the buffered TLS records as the socket accepts without blocking, and keeps the rest. It
+// returns an emptied buffer to the pool, so that an idle connection holds none.
 func (w *wire) pushLocked() {
 	sent := 0
 	for sent < len(w.mu.held) {
@@ -190,12 +200,14 @@ func (w *wire) pushLocked() {
 	}
 }
 
-// flush sends all held records, until the write deadline.
+// flush sends all buffered TLS records, and blocks at most until the write deadline. A failure is permanent.
 func (w *wire) flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.mu.held) > 0 && w.mu.failed == nil {
 		records := w.mu.held
+		// The lock is released during the blocking write, because the reading goroutine may add records, such as an
+		// alert. The cork keeps it from sending those ahead of these; the next iteration sends them.
 		w.mu.held, w.mu.corked = nil, true
 		w.mu.Unlock()
 		_, err := w.Conn.Write(records)

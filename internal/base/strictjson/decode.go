@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// Decode decodes a single value. It refuses fields that into does not have, and anything after the value.
+// Decode decodes one JSON value that a user wrote. It rejects unknown fields and any data after the value, so that a
+// typo is reported instead of being ignored.
 func Decode(data []byte, into any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -24,7 +25,8 @@ func Decode(data []byte, into any) error {
 	return nil
 }
 
-// explain returns an error of encoding/json without Go's names.
+// explain rewrites an error of encoding/json for the user who wrote the JSON. The result names JSON's types, the field
+// and the byte offset, instead of Go's types.
 func explain(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		where := ""
@@ -49,7 +51,8 @@ func explain(err error) error {
 	return err
 }
 
-// nameOf returns the article and name of a value in json.UnmarshalTypeError.
+// nameOf turns the Value of a [json.UnmarshalTypeError] into words for an error message: "array" becomes "an array",
+// and "number 1.5" becomes "the number 1.5".
 func nameOf(value string) string {
 	switch value {
 	case "array", "object":
@@ -68,11 +71,12 @@ var (
 	byteSlice       = reflect.TypeFor[[]byte]()
 )
 
-// jsonKind returns the kind of JSON value that a Go type is decoded from.
+// jsonKind describes the JSON value that a Go type is decoded from, such as "an integer", for error messages to users.
 func jsonKind(t reflect.Type) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+	// encoding/json decodes these types from strings, whatever their Go kind is: a []byte from base64.
 	if t == byteSlice || reflect.PointerTo(t).Implements(textUnmarshaler) {
 		return "a string"
 	}

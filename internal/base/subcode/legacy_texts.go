@@ -16,7 +16,9 @@ const (
 		"shard: see CONFIG SET maxmemory, and read at level strong"
 )
 
-// FromLegacy returns the code of an error that may have been encoded without its subcode.
+// FromLegacy restores the subcode of a decoded error: the internal refinement of its public code, on which nodes
+// branch. Older nodes and stored replies carry only the public code, so the subcode is recognized by the message. For
+// any other error it returns c.
 func FromLegacy(c katakv.Code, message string) katakv.Code {
 	switch {
 	case c == Public(Overdue) && strings.HasSuffix(message, OverdueSuffix):

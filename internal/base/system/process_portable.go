@@ -34,7 +34,9 @@ func StartChild(cmd *exec.Cmd) (release func(), err error) {
 	return release, nil
 }
 
-// startWatchdog creates a process group that is killed by stop, or by the death of this process.
+// startWatchdog starts a shell that leads a new process group, and kills the group when its standard input closes. That
+// happens when stop is called or this process dies. It replaces Linux's parent-death signal for children that join the
+// group.
 func startWatchdog() (group int, stop func(), err error) {
 	shell := exec.Command("/bin/sh", "-c", watchdogScript)
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -50,6 +52,7 @@ func startWatchdog() (group int, stop func(), err error) {
 		_ = input.Close()
 		_ = shell.Wait() // it kills itself
 	}
+	// The shell prints a line once it ignores SIGHUP. Before that, a SIGHUP could end it without killing the group.
 	if _, err := output.Read(make([]byte, 1)); err != nil {
 		stop()
 		return 0, nil, err

@@ -22,12 +22,13 @@ func Read(path string) ([]byte, error) {
 	return Decode(data), err
 }
 
-// Decode returns text as UTF-8 without a byte-order mark. Other data, such as a password of random bytes, is returned
-// unchanged.
+// Decode converts the content of a small file that an editor or shell may have saved as UTF-16, or with a byte-order
+// mark, to plain UTF-8. Data that is not text, such as a password of random bytes, is returned unchanged.
 func Decode(data []byte) []byte {
 	in, converted, _ := NewReader(bytes.NewReader(data)) // reading from memory cannot fail
 	text, _ := io.ReadAll(in)
-	// One random file in 128 starts like UTF-16 without a mark. In real text, nearly every second byte is zero.
+	// One random file in 128 starts like UTF-16 without a byte-order mark. In real UTF-16 text nearly every second byte
+	// is zero, so data in which less than a third is zero counts as binary.
 	if converted && bytes.IndexByte(data[:2], 0) >= 0 && 3*bytes.Count(data, []byte{0}) < len(data) {
 		return data
 	}
@@ -37,8 +38,9 @@ func Decode(data []byte) []byte {
 	return text
 }
 
-// NewReader returns a stream as UTF-8 without a byte-order mark. It recognizes UTF-16 by its byte-order mark, or by a
-// zero byte in the first character; converted is then true. Other encodings pass through.
+// NewReader returns a reader that converts a user's text to UTF-8 without a byte-order mark. It recognizes UTF-16 by
+// its byte-order mark, or by the zero byte that an ASCII first character has in UTF-16; converted is then true. Other
+// encodings pass through.
 func NewReader(in io.Reader) (text io.Reader, converted bool, err error) {
 	buffered := bufio.NewReaderSize(in, bufferBytes)
 	head, err := buffered.Peek(len(byteOrderMark))
@@ -80,7 +82,8 @@ type utf16Reader struct {
 // invalidByte never occurs in UTF-8.
 const invalidByte = 0xff
 
-// Read implements io.Reader.
+// Read implements io.Reader: it returns the UTF-16 input as UTF-8. An error of the input is returned only after all
+// text that was converted before it.
 func (r *utf16Reader) Read(p []byte) (int, error) {
 	for len(r.ready) == 0 && r.err == nil {
 		r.convert()
@@ -92,9 +95,11 @@ func (r *utf16Reader) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// convert converts what has arrived. It waits for more only if nothing has.
+// convert refills r.ready by converting buffered UTF-16 input to UTF-8. An unpaired surrogate or a truncated character
+// becomes invalidByte, so that a parser rejects the line instead of accepting altered text.
 func (r *utf16Reader) convert() {
 	r.out = r.out[:0]
+	// Block for input only while there is no output yet. With four bytes buffered, even a surrogate pair is complete.
 	for r.err == nil && len(r.out) < bufferBytes && (len(r.out) == 0 || r.in.Buffered() >= 4) {
 		var head []byte
 		if head, r.err = r.in.Peek(2); r.err != nil {

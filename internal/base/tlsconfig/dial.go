@@ -12,8 +12,9 @@ import (
 // Dialer opens a TCP connection.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
-// Dial connects to another node and completes the TLS handshake before ctx ends. If the other node does not support TLS
-// and mode is Prefer, it connects again without TLS.
+// Dial connects to another node with mutual TLS, and completes the handshake before ctx ends. If the other node does
+// not support TLS and mode is Prefer, Dial connects again without TLS, so that a running cluster can enable TLS node by
+// node.
 func (k *Keeper) Dial(ctx context.Context, mode Mode, address string, tcp Dialer) (net.Conn, error) {
 	conn, err := tcp(ctx, address)
 	if err != nil {
@@ -28,8 +29,8 @@ func (k *Keeper) Dial(ctx context.Context, mode Mode, address string, tcp Dialer
 	m := k.current.Load()
 	secured := socket.Client(plain, &tls.Config{
 		MinVersion: tls.VersionTLS12, RootCAs: m.pool, ServerName: host,
-		// The certificate is sent whatever authorities the server names, so that the other node can say what is wrong
-		// with it.
+		// crypto/tls would omit a certificate from a CA that the server does not list. Always sending it lets the other
+		// node report what is wrong with it.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &m.cert, nil },
 	})
 	err = secured.HandshakeContext(ctx)

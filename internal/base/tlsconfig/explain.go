@@ -28,8 +28,8 @@ func (e *Error) Error() string { return e.text }
 // Unwrap returns the error of package tls, if there is one.
 func (e *Error) Unwrap() error { return e.err }
 
-// Explain turns an error of package tls about the other side or its certificate into an [*Error] with advice for
-// operators. It returns other errors unchanged.
+// Explain turns a TLS handshake or certificate error into an [*Error] with advice for operators. In its texts, "it" is
+// the peer. Explain returns other errors unchanged.
 func Explain(err error) error {
 	var (
 		unknown x509.UnknownAuthorityError

@@ -17,7 +17,7 @@ import (
 	"github.com/katakv/katakv/internal/base/textfile"
 )
 
-// expiryNotice is how long before the end of a certificate the log begins to warn.
+// expiryNotice is how long before a certificate expires the log begins to warn.
 const expiryNotice = 14 * 24 * time.Hour
 
 // Files name the PEM files of a node.
@@ -37,8 +37,8 @@ type Keeper struct {
 	mu struct {
 		sync.Mutex
 		read     [sha256.Size]byte // hash of the files when they were last read
-		checked  bool              // that state was found twice, and was then used or reported
-		notified time.Time         // time of the last warning about the end of the certificate
+		checked  bool              // two reads in a row had that hash, and it was applied or reported
+		notified time.Time         // time of the last warning about the certificate's expiry
 	}
 }
 
@@ -57,12 +57,15 @@ func Open(files Files, log *slog.Logger) (*Keeper, error) {
 	return open(&Keeper{files: files, log: log})
 }
 
+// open loads a new Keeper's TLS files for the first time. Unlike [Keeper.Refresh] it fails if they are unusable, since
+// there are no earlier ones to keep.
 func open(k *Keeper) (*Keeper, error) {
 	m, sum, err := k.load()
 	if err != nil {
 		return nil, err
 	}
 	k.current.Store(m)
+	// The contents count as applied, so that Refresh does not report them as a change.
 	k.mu.read, k.mu.checked = sum, true
 	k.warnOfExpiry()
 	return k, nil
@@ -76,12 +79,14 @@ func (k *Keeper) ClientConfig() *tls.Config {
 // Expiry returns when the current certificate expires, or a CA certificate that it depends on if that is earlier.
 func (k *Keeper) Expiry() time.Time { return k.current.Load().expires }
 
-// Refresh reads the files again and uses them if they have changed. If they cannot be used it logs that, once. Because
-// several files are replaced one after the other, it only uses or reports a state that it has found twice in a row.
+// Refresh is called periodically to rotate certificates without a restart. It reads the TLS files again and applies
+// them if they have changed. If they are unusable, it logs that once and keeps the previous ones.
 func (k *Keeper) Refresh() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	m, sum, err := k.load()
+	// Certificate, key and CA are replaced one after the other, so a single read may find a mix of old and new files.
+	// New contents are applied or reported only when the next call finds them unchanged.
 	if sum != k.mu.read {
 		k.mu.read, k.mu.checked = sum, false
 		return
@@ -100,7 +105,7 @@ func (k *Keeper) Refresh() {
 	k.warnOfExpiry()
 }
 
-// warnOfExpiry logs a warning once a day if the certificate ends soon.
+// warnOfExpiry logs a warning once a day if the certificate expires within expiryNotice.
 func (k *Keeper) warnOfExpiry() {
 	now, expires := clock.Wall(), k.current.Load().expires
 	if expires.Sub(now) < expiryNotice && now.Sub(k.mu.notified) > 24*time.Hour {
@@ -110,8 +115,8 @@ func (k *Keeper) warnOfExpiry() {
 	}
 }
 
-// load reads the files. sum is a hash of their contents, and differs for each state, including those that cannot be
-// used.
+// load reads and parses the certificate, key and CA files. sum is a hash of their contents, by which [Keeper.Refresh]
+// detects changes. It is also returned with an error.
 func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	var parts [3][]byte
 	for i, path := range []string{k.files.Cert, k.files.Key, k.files.CA} {
@@ -122,6 +127,7 @@ func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 		data, failed := read(path)
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("TLS: %w", failed))
+			// The error takes the file's place in the hash, so that each different failure is reported once.
 			data = []byte(failed.Error())
 		}
 		parts[i] = data
@@ -141,7 +147,9 @@ func (k *Keeper) load() (m *material, sum [sha256.Size]byte, err error) {
 	return m, sum, err
 }
 
-// parse prepares the certificate, after checking that other nodes will accept it.
+// parse builds a node's TLS configurations from PEM data: one for connections from other nodes, one for clients, and
+// one for clients that must present a certificate. It first verifies the node's own certificate as other nodes will, so
+// that a wrong one is rejected when it is loaded.
 func parse(cert, key, ca []byte) (*material, error) {
 	m := &material{pool: x509.NewCertPool()}
 	if !m.pool.AppendCertsFromPEM(ca) {
@@ -159,6 +167,8 @@ func parse(cert, key, ca []byte) (*material, error) {
 	m.knownClients.ClientAuth = tls.RequireAndVerifyClientCert
 	m.nodes.ClientAuth = tls.RequireAndVerifyClientCert
 	m.nodes.SessionTicketsDisabled = true // check the certificate each time; connections are rare, since they last
+	// crypto/tls checks only for client authentication, which the certificate of an ordinary client passes too. A
+	// node's certificate must also allow server authentication.
 	m.nodes.VerifyConnection = func(state tls.ConnectionState) error {
 		var between [][]byte
 		for _, c := range state.PeerCertificates[1:] {
@@ -170,7 +180,9 @@ func parse(cert, key, ca []byte) (*material, error) {
 	return m, nil
 }
 
-// checkNode returns until when a certificate is valid for a node, or an error if it is not valid.
+// checkNode verifies that leaf is a node's certificate: signed by the CA, and valid for both server and client
+// authentication. between are the intermediate certificates. It returns when the longest-lived chain expires; a chain
+// expires with its earliest certificate.
 func (m *material) checkNode(leaf *x509.Certificate, between [][]byte) (expires time.Time, _ error) {
 	others := x509.NewCertPool()
 	for _, raw := range between {
@@ -178,6 +190,7 @@ func (m *material) checkNode(leaf *x509.Certificate, between [][]byte) (expires 
 			others.AddCert(c)
 		}
 	}
+	// Verify accepts a chain that allows any one of KeyUsages, so each usage needs a call of its own.
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		options := x509.VerifyOptions{
 			Roots: m.pool, Intermediates: others, CurrentTime: clock.Wall(),

@@ -36,8 +36,8 @@ const (
 type Port struct {
 	Keeper *Keeper
 	Mode   Mode
-	// Nodes requires the certificate of a node from everybody who uses TLS. ClientCerts requires any certificate of the
-	// authority.
+	// Nodes requires a node's certificate from every peer that uses TLS. ClientCerts requires any certificate that the
+	// CA has signed.
 	Nodes, ClientCerts bool
 	// Refusal is sent to clients without TLS if Mode is Require.
 	Refusal string
@@ -61,7 +61,8 @@ func Listen(tcp net.Listener, port Port) net.Listener {
 	return l
 }
 
-// Accept implements net.Listener.
+// Accept implements net.Listener. It leaves protocol detection and the TLS handshake to the connection's first Read, so
+// that a slow client cannot delay the accept loop.
 func (l *listener) Accept() (net.Conn, error) {
 	accepted, err := l.Listener.Accept()
 	if err != nil {
@@ -74,12 +75,14 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &conn{Conn: tcp, tcp: tcp, listener: l}, nil
 }
 
-// refused logs a refusal once for each host and reason.
+// refused logs that a client was rejected for a failed or missing TLS handshake. It logs each host and reason only
+// once, so that a client that keeps reconnecting does not flood the log.
 func (l *listener) refused(from net.Addr, reason error) {
 	if l.port.Log == nil {
 		return
 	}
 	host, _, _ := net.SplitHostPort(from.String()) // the port differs for each connection
+	// The text of a network error includes the client's port, which would make each reason look new.
 	if broken, ok := errors.AsType[*net.OpError](reason); ok {
 		if _, explained := errors.AsType[*Error](reason); !explained {
 			reason = fmt.Errorf("%s: %w", broken.Op, broken.Err) // without the port
@@ -121,7 +124,7 @@ func (c *conn) Detected() net.Conn {
 // NetConn returns the TCP connection, for its options.
 func (c *conn) NetConn() net.Conn { return c.tcp }
 
-// Read waits for bytes. The first call also waits for the handshake.
+// Read implements net.Conn. The first call detects whether the client uses TLS, and performs the handshake if so.
 func (c *conn) Read(into []byte) (int, error) {
 	known := c.Detected()
 	if known == nil {
@@ -133,7 +136,9 @@ func (c *conn) Read(into []byte) (int, error) {
 	return known.Read(into)
 }
 
-// Write writes all of data. Before the first Read it only sends plain text, as a last message to a client without TLS.
+// Write implements net.Conn. Before the first Read has detected the protocol, a server writes only a last message, such
+// as "max number of clients reached". That is sent as plain text, unless the port requires TLS or the client has begun
+// a TLS handshake: then Write fails.
 func (c *conn) Write(data []byte) (int, error) {
 	if known := c.Detected(); known != nil {
 		return known.Write(data)
@@ -160,7 +165,9 @@ func (c *conn) Close() error {
 	return c.tcp.Close()
 }
 
-// detect finds out whether the client uses TLS, and then makes the handshake.
+// detect waits for the client's first byte, which shows whether it uses TLS, and returns the connection to use: the
+// plain socket, or TLS after a handshake. It rejects a plain client if the port requires TLS. Later calls return the
+// same connection, or the same rejection.
 func (c *conn) detect() (net.Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,6 +189,7 @@ func (c *conn) detect() (net.Conn, error) {
 	}
 	if err != nil {
 		c.failed = err
+		// A connection that was merely closed is not worth a log line.
 		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 			c.listener.refused(c.RemoteAddr(), err)
 		}
@@ -191,7 +199,8 @@ func (c *conn) detect() (net.Conn, error) {
 	return known, nil
 }
 
-// handshake makes the TLS handshake, with the certificates that the port requires. It refuses the client if that fails.
+// handshake performs the server's side of the TLS handshake, with the Keeper's current certificate. The port decides
+// whether the peer must present a node's certificate, any certificate of the CA, or none.
 func (c *conn) handshake() (net.Conn, error) {
 	port := &c.listener.port
 	m := port.Keeper.current.Load()
@@ -206,14 +215,14 @@ func (c *conn) handshake() (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {
-		c.refuse("") // TLS has already sent the reason
+		c.refuse("") // crypto/tls has sent an alert; this only lets the client read it
 		return nil, Explain(err)
 	}
 	return secured, nil
 }
 
-// refuse sends a last message. Then it reads what the client still sends, since the client's kernel would otherwise
-// drop the message.
+// refuse sends a last message to a rejected client. Then it discards the client's input for a moment: closing a socket
+// with unread data resets the connection, and the client's kernel would drop the message.
 func (c *conn) refuse(message string) {
 	if c.tcp.SetDeadline(clock.Wall().Add(refusalTimeout)) != nil {
 		return

@@ -30,7 +30,8 @@ func OpenServer(files Files, options ServerOptions, log *slog.Logger) (*Keeper, 
 // hashedName matches the links that `openssl rehash` creates. OpenSSL trusts no other files of a CA directory.
 var hashedName = regexp.MustCompile(`^[0-9a-f]{8}\.[0-9]+$`)
 
-// readCAs returns the contents of the CA file and of the certificates in CADir.
+// readCAs returns the CA certificates that verify clients, as concatenated PEM: the CA file, and the files in CADir
+// that have OpenSSL's hashed names. Both sources are optional.
 func (o *ServerOptions) readCAs(file string) (all []byte, err error) {
 	if file != "" {
 		if all, err = textfile.Read(file); err != nil {
@@ -50,6 +51,9 @@ func (o *ServerOptions) readCAs(file string) (all []byte, err error) {
 	return all, err
 }
 
+// parse builds the TLS configuration of a port that serves only clients, from PEM data. Unlike a node's certificate,
+// the port's certificate is not verified against the CAs: those only verify clients, so they may be missing if clients
+// present no certificates.
 func (o *ServerOptions) parse(cert, key, ca []byte) (*material, error) {
 	m := &material{pool: x509.NewCertPool()}
 	if !m.pool.AppendCertsFromPEM(ca) && o.ClientAuth != tls.NoClientCert {

@@ -25,6 +25,9 @@ func (st *environment) terminate(n *localcluster.Node) error {
 	return st.endProcess(n, FaultTerminate, n.Terminate)
 }
 
+// endProcess stops a node's process by calling act, and records that as a fault of the given kind. The fault lasts
+// until [environment.start] restarts the node, so the function that records its end is kept in the node's condition.
+// endProcess does nothing if the node is not running.
 func (st *environment) endProcess(n *localcluster.Node, kind FaultKind, act func() error) error {
 	if !n.Running() {
 		return nil
@@ -42,11 +45,13 @@ func unlessEnded(n *localcluster.Node, err error) error {
 	return nil
 }
 
-// start starts a node that is down and can start again. It restores the power of the node's disk first.
+// start restarts a node that a fault has stopped, and records the end of that fault. After a power cut it first
+// remounts the node's disk. It does nothing if the node is running or is lost for good.
 func (st *environment) start(n *localcluster.Node) error {
 	if n.Running() || st.lost(n.ID) {
 		return nil
 	}
+	// The previous exit must be classified as expected or not before the condition that explains it is reset.
 	st.awaitJudged(n)
 	var dark bool
 	st.change(n.ID, func(c *condition) { dark = c.noPower })
@@ -66,8 +71,9 @@ func (st *environment) start(n *localcluster.Node) error {
 	return n.Start()
 }
 
-// cutPower kills a node's process and cuts the power of its disk at the same moment. The kill begins first: the kernel
-// may report success for a sync that the cut interrupts, and the process must not live to use that result.
+// cutPower simulates a power failure of one node: it kills the process and makes its disk lose all unsynced data.
+// SIGKILL is sent first, because the kernel may report success for a sync that the cut interrupts, and the process must
+// not live to acknowledge that write.
 func (st *environment) cutPower(n *localcluster.Node) error {
 	var dark bool
 	end := st.faults.begin(FaultPowerCut, n.ID, "node %d", n.ID)
@@ -90,7 +96,7 @@ func (st *environment) cutPower(n *localcluster.Node) error {
 	return unlessEnded(n, n.Kill())
 }
 
-// pause suspends a node until resume is called.
+// pause injects a fault: it suspends a node's process with SIGSTOP until resume is called.
 func (st *environment) pause(n *localcluster.Node) (resume func() error, err error) {
 	if err := unlessEnded(n, n.BeginPause()); err != nil {
 		return nil, err
@@ -113,7 +119,8 @@ func inParallel(nodes []*localcluster.Node, act func(n *localcluster.Node) error
 	return errors.Join(errs...)
 }
 
-// view returns the cluster as some running node sees it, but not the node except, unless that is zero.
+// view fetches the cluster's status over the admin API from the first running node that answers. It skips the node with
+// the id except, such as one that has a fault; zero skips none.
 func (st *environment) view(ctx context.Context, except int) (*adminapi.ClusterView, error) {
 	last := errors.New("no node is running")
 	for _, n := range st.cluster.Nodes {
@@ -132,7 +139,8 @@ func (st *environment) view(ctx context.Context, except int) (*adminapi.ClusterV
 	return nil, last
 }
 
-// leader returns the leader of a shard as a node other than except knows it, nil if it knows none.
+// leader returns the running node that leads a shard, so that a fault can be aimed at it. It asks a node other than the
+// one with the id except, and returns nil if no running leader is known.
 func (st *environment) leader(ctx context.Context, shard katakv.ShardID, except int) *localcluster.Node {
 	v, err := st.view(ctx, except)
 	if err != nil {
@@ -151,7 +159,8 @@ func (st *environment) leader(ctx context.Context, shard katakv.ShardID, except 
 	return nil
 }
 
-// shards returns the shards that hold data.
+// shards returns the data shards with their slot ranges, from which clients choose keys in every shard. It omits the
+// meta shard, which has no slots.
 func (st *environment) shards(ctx context.Context) ([]shardSlots, error) {
 	v, err := st.view(ctx, 0)
 	if err != nil {

@@ -41,8 +41,8 @@ const (
 // readerTimeouts are the timeouts of a node's readers: one shorter than an election, one a little longer.
 var readerTimeouts = [readersPerNode]time.Duration{200 * time.Millisecond, time.Second}
 
-// role is how a client uses the store. A relaxed one has neither of the other properties: observations recognizes its
-// history by its levelConnection.
+// role is how a client uses the store. relaxed is never combined with the other properties, because
+// [clients.observations] recognizes a relaxed client by the type of its connection.
 type role struct {
 	cluster bool // uses the cluster ports and follows redirects
 	retries bool // gives each write a request id, and repeats it until there is a reply
@@ -89,12 +89,14 @@ type clientsConfig struct {
 	tally      *tally
 }
 
-// newClients creates all clients; start starts them.
+// newClients creates the test clients of a chaos run, without starting them. Workers and read-only clients record
+// histories for the checkers, streams write counters and append logs, and task clients run applications such as a bank.
 func newClients(c *clientsConfig) *clients {
 	w := &clients{
 		series: newKeySeries(seriesPerShard, c.shards, strongKinds), tally: c.tally,
 		stop: make(chan struct{}),
 	}
+	// Reads below LevelStrong get keys of their own, whose values identify the write that a stale read saw.
 	w.relaxed = newKeySeries(relaxedPerShard, c.shards, relaxedKinds)
 	var plain, cluster []string
 	for _, d := range c.addresses {
@@ -111,10 +113,13 @@ func newClients(c *clientsConfig) *clients {
 	return w
 }
 
-// addClient adds client number i, with its role.
+// addClient adds worker number i, a test client that sends random operations and records them for the checkers. Its
+// number selects its role and timeout, so that a run covers the plain port, cluster redirects, weaker read levels and
+// retries under request ids.
 func (w *clients) addClient(c *clientsConfig, i int, plain, cluster []string) {
 	role := roles[i%len(roles)]
 	if c.otherStore {
+		// A store other than KataKV gets only plain clients, which send no KATA commands.
 		role = roles[0]
 	}
 	rng := rand.New(rand.NewPCG(c.seed, uint64(i)))
@@ -148,9 +153,9 @@ func (w *clients) addClient(c *clientsConfig, i int, plain, cluster []string) {
 	}
 }
 
-// addReaders adds clients that only read, each from one node that it never leaves. Other clients soon wait for a write,
-// or leave a node that has problems; only these would notice a deposed leader that still answers reads. They have short
-// timeouts, since a read that was sent before others wrote proves nothing.
+// addReaders adds read-only test clients, each pinned to one node, to catch a deposed leader that still answers reads.
+// Other clients would miss that: they soon block on a write, or leave a node that has problems. The readers have short
+// timeouts, because only a read that is sent after a newer write can prove staleness.
 func (w *clients) addReaders(c *clientsConfig, plain []string) {
 	for i := range readersPerNode * len(plain) {
 		number := c.clients + i
@@ -164,7 +169,7 @@ func (w *clients) addReaders(c *clientsConfig, plain []string) {
 	}
 }
 
-// start starts all clients.
+// start runs each test client of a chaos run on its own goroutine, until [clients.halt].
 func (w *clients) start() {
 	for _, worker := range w.workers {
 		w.group.Go(worker.run)
@@ -190,7 +195,9 @@ func (w *clients) wait(d time.Duration) bool {
 	return !w.stopped.Load() && clock.SleepUnless(w.stop, d)
 }
 
-// observations returns the histories of all clients, which must have been halted.
+// observations collects what the test clients recorded, as input for the checkers. It merges the workers' operations in
+// the order of their calls, and also lists separately those of workers that read at weaker levels. The clients must
+// have been halted.
 func (w *clients) observations() *observations {
 	e := &observations{streams: w.streams, shared: w.shared}
 	for _, errand := range w.taskClients {
@@ -218,7 +225,8 @@ type worker struct {
 	history    check.History
 }
 
-// run sends operations until the workload stops.
+// run is the loop of one test client: it sends random operations, singly or in pipelines, until the clients are halted.
+// Now and then it reconnects, so that new connections are tested too.
 func (k *worker) run() {
 	ctx := context.Background() // operations are not cancelled; the client's timeout ends them
 	defer k.connection.close()
@@ -227,6 +235,8 @@ func (k *worker) run() {
 		if !k.readOnly && k.rng.IntN(100) < pipelinePercent {
 			count = 2 + k.rng.IntN(maxPipeline-1)
 		}
+		// Exponential pauses give Poisson arrivals. Scaling by count keeps the rate of operations the same for
+		// pipelines.
 		pause := time.Duration(k.rng.ExpFloat64() * float64(k.pause) * float64(count))
 		if !k.workload.wait(min(pause, time.Second)) {
 			return
@@ -240,13 +250,14 @@ func (k *worker) run() {
 	}
 }
 
-// exchange generates operations, sends them and records their results. It returns false if any failed.
+// exchange generates count random operations, sends them as one pipeline, and adds them with their outcomes to the
+// history that is checked after the run. It returns false if an operation failed or none could be sent.
 func (k *worker) exchange(ctx context.Context, count int) bool {
 	calls := make([]*call, count)
 	lanes, generations := make([]*keySeries, count), make([]*generation, count)
 	at := k.rng.IntN(len(k.series))
 	for i := range calls {
-		// otherwise the next operation uses the same series, so that pipelines have several on one key
+		// Half of the time the previous series is kept, so that pipelines have several operations on one key.
 		if k.rng.IntN(2) == 0 {
 			at = k.rng.IntN(len(k.series))
 		}
@@ -265,6 +276,7 @@ func (k *worker) exchange(ctx context.Context, count int) bool {
 	for i, c := range calls {
 		settle(c, k.workload.tally)
 		k.history = append(k.history, c.op)
+		// Each write of unknown outcome makes the linearizability check costlier, so a key is retired after a few.
 		if c.op.Outcome == katakv.OutcomeUnknown {
 			lanes[i].addUnknown(generations[i])
 		}
@@ -273,7 +285,9 @@ func (k *worker) exchange(ctx context.Context, count int) bool {
 	return good
 }
 
-// settle records the outcome and the reply of a call.
+// settle converts a finished call's reply or error into the outcome that the history checkers need, and counts it in
+// the tally. A failed read counts as not applied, since it changed nothing. An operation of unknown outcome gets no
+// return time, since it may still take effect at any later moment.
 func settle(c *call, t *tally) {
 	c.op.Outcome = client.OutcomeOf(c.err)
 	if c.err != nil {

@@ -15,8 +15,8 @@ func arguments(op *check.Operation) []any {
 	return op.Command()
 }
 
-// arguments returns the command to send for a call: its own words, or its operation, behind the request id if it has
-// one.
+// arguments returns the Redis command to send for a call: its raw words if it has any, and otherwise its operation. A
+// call with a request id is wrapped in KATA ONCE, so that a retry is applied only once.
 func (c *call) arguments() []any {
 	switch {
 	case c.words != nil:
@@ -27,7 +27,8 @@ func (c *call) arguments() []any {
 	return arguments(&c.op)
 }
 
-// reply converts a server's reply for the history.
+// reply converts a Redis reply into the form that the history checkers compare. It returns an error for a reply that no
+// operation of the test clients should get.
 func reply(value client.Value) (check.Reply, error) {
 	switch value.Kind {
 	case client.KindNull:

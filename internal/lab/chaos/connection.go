@@ -44,6 +44,9 @@ type plainConnection struct {
 	refusals  int
 }
 
+// exchange implements connection for a test client of the plain port. It dials a node if necessary, and sends the calls
+// as one pipeline. Like an application, it fails over to the next node after a failed dial, a broken connection, or
+// maxRefusals pipelines in a row that end with an error.
 func (d *plainConnection) exchange(ctx context.Context, calls []*call) bool {
 	if d.conn == nil {
 		conn, err := client.Dial(ctx, d.addrs[d.addrIndex%len(d.addrs)], d.options)
@@ -75,7 +78,8 @@ func (d *plainConnection) close() {
 	d.conn, d.refusals = nil, 0
 }
 
-// pipeline sends all calls at once and receives their replies.
+// pipeline sends all calls in one flush, and stores each one's reply or error with its call and return times, which the
+// linearizability check needs.
 func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 	now := clock.Monotonic()
 	var failed error
@@ -91,6 +95,7 @@ func pipeline(ctx context.Context, conn *client.Conn, calls []*call) {
 	for _, c := range calls {
 		if c.err = failed; c.err == nil {
 			c.value, c.err = conn.Receive(ctx)
+			// An error reply concerns one call, but a broken connection fails all remaining ones.
 			if conn.Err() != nil {
 				failed = c.err
 			}
@@ -112,6 +117,9 @@ type clusterConnection struct {
 // maxRedirects bounds how many redirects a call follows.
 const maxRedirects = 4
 
+// exchange implements connection for a test client of the cluster ports. It sends the calls one at a time, since their
+// keys may belong to different nodes. If a dial fails, the remaining calls are marked as not sent. It returns false
+// only if that happens to the first call.
 func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
 	for i, c := range calls {
 		if !d.do(ctx, c) {
@@ -128,7 +136,9 @@ func (d *clusterConnection) exchange(ctx context.Context, calls []*call) bool {
 // errNotSent is the error of a call for which no node accepted a connection.
 var errNotSent = &client.ConnError{Doing: "dial", Unsent: true, Err: errors.New("no node accepted the connection")}
 
-// do sends one call to the slot's node, and follows redirects.
+// do sends one call as a Redis Cluster client would: to the node that is cached for the key's slot, following up to
+// maxRedirects MOVED replies. The result is left in c. do returns false only if a dial failed, so that the call was not
+// executed.
 func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 	s := slot.Of([]byte(c.op.Keys[0]))
 	for range maxRedirects {
@@ -151,6 +161,8 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 			return true
 		}
 		delete(d.owners, s)
+		// Only MOVED is retried. After another error a write may have been applied, so the error is recorded, and the
+		// next call tries another node.
 		var reply *client.ReplyError
 		if !errors.As(c.err, &reply) {
 			d.addrIndex++
@@ -166,6 +178,7 @@ func (d *clusterConnection) do(ctx context.Context, c *call) bool {
 	return true
 }
 
+// dial returns the cached connection to a node's cluster port, and opens one if there is none.
 func (d *clusterConnection) dial(ctx context.Context, addr string) (*client.Conn, error) {
 	if conn := d.conns[addr]; conn != nil {
 		return conn, nil

@@ -34,7 +34,10 @@ type levelConnection struct {
 	token   string
 }
 
-// exchange sends each call followed by KATA LAST, and finally asks for the session token.
+// exchange implements connection for a test client that reads at a chosen consistency level. It follows each call with
+// KATA LAST, which returns the index and level at which the call was served, and ends the pipeline by fetching the
+// session token. A new connection first sets the level and presents the previous token. The client often switches
+// nodes, to test that the token alone carries the session's guarantees.
 func (d *levelConnection) exchange(ctx context.Context, calls []*call) bool {
 	var greeting []*call
 	if d.conn == nil {
@@ -56,7 +59,7 @@ func (d *levelConnection) exchange(ctx context.Context, calls []*call) bool {
 	good := kept
 	for i, c := range calls {
 		d.recordServed(c, served[i])
-		if kept { // otherwise the next node does not learn of the operation
+		if kept { // without the new token, the session's guarantees do not cover the operation
 			c.op.Session = d.session
 		}
 		good = good && c.err == nil
@@ -70,7 +73,9 @@ func (d *levelConnection) exchange(ctx context.Context, calls []*call) bool {
 	return true
 }
 
-// accepted reports whether the node accepted all commands about the session.
+// accepted reports whether all the given commands succeeded. They are those that set the consistency level and present
+// or fetch the session token; if one failed, the session's guarantees cannot be checked for that pipeline. It counts an
+// error reply in the tally.
 func (d *levelConnection) accepted(calls []*call) bool {
 	for _, c := range calls {
 		var refused *client.ReplyError
@@ -84,7 +89,9 @@ func (d *levelConnection) accepted(calls []*call) bool {
 	return true
 }
 
-// recordServed records how a call was answered. If that is unknown, a read counts as failed.
+// recordServed stores in c the consistency that was requested, and the shard, index and level at which c was served.
+// served is the KATA LAST command that followed c. If that command failed, a read is marked as failed too, since the
+// checkers could not tell which guarantee applies to it. A write has taken effect anyway, and keeps its outcome.
 func (d *levelConnection) recordServed(c, served *call) {
 	c.op.Asked = d.level
 	switch {

@@ -32,7 +32,9 @@ type retryConnection struct {
 	tally *tally
 }
 
-// exchange gives all writes request ids, sends the calls, and repeats writes of unknown outcome.
+// exchange implements connection for a test client that checks exactly-once execution. It gives each write a request
+// id, sends the calls, and retries each failed write under the same id. It also resends some successful writes, which
+// must then get the same reply.
 func (d *retryConnection) exchange(ctx context.Context, calls []*call) bool {
 	for _, c := range calls {
 		if c.op.Kind.Writes() {
@@ -55,7 +57,8 @@ func (d *retryConnection) exchange(ctx context.Context, calls []*call) bool {
 	return true
 }
 
-// retry repeats a write until it has its final reply.
+// retry resends a failed write under its request id, until the reply is final or retryTimeout has passed. All attempts
+// count as one operation of the history, so c keeps its call time and gets the last attempt's return time.
 func (d *retryConnection) retry(ctx context.Context, c *call) {
 	for until := clock.Monotonic() + retryTimeout; !isFinal(c.err) && clock.Monotonic() < until; {
 		<-clock.After(retryPause)
@@ -65,6 +68,7 @@ func (d *retryConnection) retry(ctx context.Context, c *call) {
 		}
 		d.tally.countRetry()
 		c.op.Return = again.op.Return
+		// An unknown outcome stays unknown until a final reply settles it.
 		if !isFinal(again.err) && client.OutcomeOf(c.err) == katakv.OutcomeUnknown {
 			d.tally.countError(again.err) // even if refused now, an earlier attempt may have taken effect
 			continue
@@ -74,9 +78,9 @@ func (d *retryConnection) retry(ctx context.Context, c *call) {
 	}
 }
 
-// isFinal reports whether every further attempt would get the same reply. That is so for errors from the execution of
-// the write, which are remembered like other replies. It is not so if a node refuses a connection or a command for lack
-// of capacity.
+// isFinal reports whether a write's result is settled, so that a retry under its request id would get the same reply.
+// That is so for success, and for ERR replies from executing the write, which the shard stores like other replies. It
+// is not so for two ERR replies with which an overloaded node rejects a connection or a command.
 func isFinal(err error) bool {
 	var refused *client.ReplyError
 	if err == nil || !errors.As(err, &refused) {
@@ -86,7 +90,8 @@ func isFinal(err error) bool {
 		!strings.HasPrefix(refused.Text, "ERR this node holds too many bytes")
 }
 
-// repeat sends an answered write once more: it must get the same reply and change nothing.
+// repeat tests idempotency: it resends an acknowledged write under the same request id, on a new connection to the next
+// node. A reply that differs from the first one is a violation.
 func (d *retryConnection) repeat(ctx context.Context, c *call) {
 	d.leave()
 	again := &call{op: c.op, id: c.id}

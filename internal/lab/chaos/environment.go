@@ -84,7 +84,8 @@ func openEnvironment(
 	return st, nil
 }
 
-// openNetwork creates the network of the scenario, and makes the nodes use it.
+// openNetwork creates the virtual network in which a scenario injects network faults. It changes options so that each
+// node runs in its own network namespace, including the nodes that join later. Scenarios on loopback need none.
 func (st *environment) openNetwork(ctx context.Context, o *Options, options *localcluster.Options) error {
 	if st.scenario.network == loopback {
 		return nil
@@ -104,7 +105,8 @@ func (st *environment) openNetwork(ctx context.Context, o *Options, options *loc
 	return nil
 }
 
-// openDisks creates the disks of the scenario, and makes the nodes use them.
+// openDisks creates a disk that can fail for each node, and changes options so that the node's data directory is on it.
+// Scenarios without disk faults need none.
 func (st *environment) openDisks(o *Options, options *localcluster.Options) error {
 	if st.scenario.disk == plainDisk {
 		return nil
@@ -119,7 +121,8 @@ func (st *environment) openDisks(o *Options, options *localcluster.Options) erro
 	return nil
 }
 
-// openDisk creates the disk of one node.
+// openDisk mounts the fault-injection disk of one node at the path at. Depending on the scenario, that is a disk image
+// that can lose power or be filled, or a FUSE file system over a backing directory, whose syncs can fail or hang.
 func (st *environment) openDisk(o *Options, id int, at string) error {
 	if st.scenario.disk == powerDisk {
 		disk, err := powercut.Create(at, powercut.Options{SizeMiB: diskMiB})

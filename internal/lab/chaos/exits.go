@@ -15,12 +15,13 @@ import (
 var fullDiskStop = regexp.MustCompile(
 	`(?m)(after a fatal error|^katakv: ).*(free space, then start the node again|no space left on device)`)
 
-// processEnded is called for each process that starts or ends. One that ends by itself, without a fault that explains
-// it, is a violation.
+// processEnded is the local cluster's event handler, and classifies each exit of a node's process. An exit is a
+// violation unless the harness asked for it (e.Meant) or an injected fault explains it.
 func (st *environment) processEnded(e localcluster.Event) {
 	if e.Started {
 		return
 	}
+	// The Done channel identifies the process. Storing it lets awaitJudged, and so the node's restart, continue.
 	done := e.Node.Done()
 	defer st.change(e.Node.ID, func(c *condition) { c.judged = done })
 	switch {
@@ -34,8 +35,9 @@ func (st *environment) processEnded(e localcluster.Event) {
 	}
 }
 
-// explained reports whether a fault explains an exit. A shutdown can outlast the full disk that caused it, so the
-// logged reason and the exit code decide, not the time. A panic or a signal has another exit code.
+// explained reports whether an injected fault accounts for a node's exit: either the fault allows any exit, or the node
+// stopped cleanly because its disk was filled. Such a shutdown can outlast the full disk, so the logged reason and exit
+// code 1 decide, not the time. A panic or a signal has another exit code.
 func (st *environment) explained(e localcluster.Event) bool {
 	var mayStop bool
 	st.change(e.Node.ID, func(c *condition) { mayStop = c.mayStop })
@@ -43,8 +45,8 @@ func (st *environment) explained(e localcluster.Event) bool {
 	return mayStop || failed && exit.ExitCode() == 1 && st.stopsForFullDisk(e.Node)
 }
 
-// awaitJudged waits until processEnded has handled the exit of a node that is down. It must precede every start, or the
-// exit could be judged by the condition of the next process.
+// awaitJudged waits until processEnded has classified the last exit of a stopped node as expected or as a violation. It
+// must precede every restart, which resets the node's record of faults: an expected exit could then look unexpected.
 func (st *environment) awaitJudged(n *localcluster.Node) {
 	for done := n.Done(); ; <-clock.After(time.Millisecond) {
 		var judged bool
@@ -54,7 +56,8 @@ func (st *environment) awaitJudged(n *localcluster.Node) {
 	}
 }
 
-// allowFullDiskExit records that the disk of a node's current process is about to be filled.
+// allowFullDiskExit records that a node's disk is about to be filled, so that a shutdown for that reason is no
+// violation. It remembers the length of the node's log, because only later lines may explain the exit.
 func (st *environment) allowFullDiskExit(n *localcluster.Node) {
 	log, _ := os.ReadFile(n.Log) // an unreadable log explains no exit
 	st.change(n.ID, func(c *condition) {
@@ -75,8 +78,9 @@ func (st *environment) stopsForFullDisk(n *localcluster.Node) bool {
 	return fullDiskStop.Match(log[min(now.logOffset, len(log)):])
 }
 
-// restartAfterFullDisk waits for the exit of a node that stops because its disk was full, and starts it again. It does
-// nothing to other nodes. A shutdown that exceeds LivenessLimit is a violation.
+// restartAfterFullDisk restarts a node that has logged that it is shutting down because the harness filled its disk. It
+// does nothing to other nodes. It waits for the exit first, because start skips a node that is still running. A
+// shutdown that exceeds LivenessLimit is a violation, and the node is then killed.
 func (st *environment) restartAfterFullDisk(n *localcluster.Node) error {
 	if !st.stopsForFullDisk(n) {
 		return nil

@@ -24,7 +24,9 @@ type expiringKeys struct {
 	keys       []*workload.ExpiringKey
 }
 
-// step writes a new key if there are few, and otherwise reads a random one.
+// step is one action of the client that tests TTLs. It writes a key with a random TTL while it tracks fewer than
+// maxExpiringKeys. Otherwise it reads a random one, and reports a violation if the key expired too early or too late,
+// or came back. After goneReads misses it drops the key and switches to another node.
 func (x *expiringKeys) step(c *workload.Client, done func()) {
 	if len(x.keys) < maxExpiringKeys {
 		x.count++
@@ -33,7 +35,7 @@ func (x *expiringKeys) step(c *workload.Client, done func()) {
 			TTL: time.Duration(50+c.Rand.Int64N(maxTTL.Milliseconds())) * time.Millisecond,
 		}
 		c.Send(workload.NoRetry(k.Set()), func(r workload.Result) {
-			if k.Call, k.Return = r.Call, r.Return; r.Applied() { // otherwise the time of the write is unknown
+			if k.Call, k.Return = r.Call, r.Return; r.Applied() { // otherwise the time of expiry is unknown
 				x.keys = append(x.keys, k)
 			}
 			done()

@@ -59,7 +59,8 @@ func (l *faultLog) start() {
 	l.mu.began = clock.Monotonic()
 }
 
-// begin records the beginning of a fault. end records its end, and may be called more than once.
+// begin records an injected fault for the report's timeline, and prints it as progress. The returned function records
+// the fault's end; only its first call counts.
 func (l *faultLog) begin(kind FaultKind, node int, format string, args ...any) (end func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +84,7 @@ func (l *faultLog) logf(format string, args ...any) {
 		(clock.Monotonic() - l.mu.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// endAll records the end of all faults that have not ended yet.
+// endAll records the current time as the end of all faults that are still open, when the cluster is healed.
 func (l *faultLog) endAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

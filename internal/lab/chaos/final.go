@@ -9,7 +9,9 @@ import (
 	"github.com/katakv/katakv/internal/lab/workload"
 )
 
-// readFinalState reads every key through every node, adds the reads to e, and compares the replicas.
+// readFinalState collects the evidence at the end of a chaos run, after the faults and the clients have stopped. It
+// reads every key through every node and adds the reads to e, which exposes lost writes to the checkers. It also checks
+// the task clients' data, and compares the replicas' checksums.
 func (st *environment) readFinalState(ctx context.Context, e *observations) {
 	keys, ofStreams := keysOf(e.history), keysOfStreams(e.streams)
 	complete := st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
@@ -35,6 +37,7 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 			st.faults.logf("%d cross-shard transfers", b.Transfers)
 		}
 	}
+	// Reads at LevelEventual must return the final values only once all replicas have caught up, so they come last.
 	st.awaitEqual(ctx)
 	st.readThroughEach(ctx, func(ctx context.Context, addr string, reader int) error {
 		read, err := readConverged(ctx, addr, keysOf(e.relaxed), reader)
@@ -43,8 +46,9 @@ func (st *environment) readFinalState(ctx context.Context, e *observations) {
 	})
 }
 
-// readThroughEach calls read for every node that is not lost, and reports whether all answered. A node that does not
-// answer is a violation.
+// readThroughEach runs the final reads of a chaos run: it calls read with each node's plain port, and a client number
+// for the history. It skips nodes that a fault has stopped for good. All faults have ended by then, so a failure is a
+// violation, unless the run was canceled. It reports whether all calls succeeded.
 func (st *environment) readThroughEach(
 	ctx context.Context, read func(ctx context.Context, addr string, reader int) error,
 ) bool {
@@ -64,7 +68,7 @@ func (st *environment) readThroughEach(
 	return complete
 }
 
-// keysOf returns the different keys of a history.
+// keysOf returns the distinct keys of a history in the order of their first use, for the final reads.
 func keysOf(h check.History) []string {
 	seen := map[string]bool{}
 	var keys []string
@@ -88,7 +92,8 @@ func keysOfStreams(streams []*stream) []string {
 	return keys
 }
 
-// searchLogs looks for alarms in the logs of the nodes, which have ended.
+// searchLogs records a violation for each node whose log contains a panic, a fatal error or a data race. Clients may
+// not have noticed these. The nodes must have stopped.
 func (st *environment) searchLogs() {
 	if st.cluster == nil {
 		return

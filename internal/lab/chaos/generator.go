@@ -59,7 +59,8 @@ func newGenerator(client int, rng *rand.Rand) *generator {
 	return &generator{workload.Generator{Rand: rng, Prefix: strconv.Itoa(client)}, client}
 }
 
-// next returns a random operation on keys of a kind, without times and result.
+// next draws a random operation on keys, from the mix of commands for their kind. Written values are unique, so that
+// the checkers can tell which write a read saw.
 func (g *generator) next(kind keyKind, keys []string) check.Operation {
 	value := g.Word
 	if kind == numbers {

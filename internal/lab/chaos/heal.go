@@ -27,7 +27,9 @@ const (
 	pollPause = 100 * time.Millisecond
 )
 
-// heal ends all faults and starts all nodes that can start. An error means that the test harness failed.
+// heal ends all injected faults, so that the cluster's recovery can be checked. It repairs the network and the disks,
+// resumes paused nodes, and restarts stopped ones unless they are lost for good. An error means that the test harness
+// failed.
 func (st *environment) heal() error {
 	var errs []error
 	if st.network != nil {
@@ -39,6 +41,7 @@ func (st *environment) heal() error {
 	for i, disk := range st.disks {
 		var dark bool
 		st.change(i+1, func(c *condition) { dark = c.noPower })
+		// A disk without power cannot be changed. start remounts it below.
 		if !dark {
 			errs = append(errs, disk.Free())
 		}
@@ -56,8 +59,9 @@ func (st *environment) heal() error {
 	return nil
 }
 
-// awaitWrites waits until every shard has accepted a write through every node that can run, and returns how long that
-// took. Exceeding limit is a violation. Nodes are tried in parallel, so that a failed one uses up no other's time.
+// awaitWrites is the liveness check after all faults have ended. It waits until every shard has accepted a write
+// through every node that can run, and returns how long that took. Exceeding limit is a violation. Nodes are tried in
+// parallel, so that a failed node does not use up the time of the others.
 func (st *environment) awaitWrites(ctx context.Context, shards []shardSlots, limit time.Duration) time.Duration {
 	began := clock.Monotonic()
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -80,10 +84,12 @@ func (st *environment) awaitWrites(ctx context.Context, shards []shardSlots, lim
 	return took
 }
 
-// writeToShards writes to each shard through one node, and retries until ctx ends.
+// writeToShards checks that a node has recovered after the faults: it writes one key of each shard through that node,
+// and retries until ctx ends.
 func (st *environment) writeToShards(ctx context.Context, n *localcluster.Node, shards []shardSlots) error {
 	d := &plainConnection{
 		addrs: []string{n.Plain}, options: client.Options{Timeout: 2 * time.Second},
+		// A separate tally keeps these probes' errors out of the run's results.
 		tally: newTally(),
 	}
 	defer d.close()
@@ -97,11 +103,12 @@ func (st *environment) writeToShards(ctx context.Context, n *localcluster.Node, 
 	return nil
 }
 
-// writeUntilTaken writes a key through a node until a write succeeds or ctx ends.
+// writeUntilTaken probes a node's recovery after the faults: it retries a SET of key until it succeeds or ctx ends.
 func (st *environment) writeUntilTaken(
 	ctx context.Context, n *localcluster.Node, d *plainConnection, key string,
 ) error {
 	for {
+		// A node whose disk was full may log its shutdown only after heal has checked for that.
 		if err := st.restartAfterFullDisk(n); err != nil {
 			return err
 		}
@@ -115,7 +122,8 @@ func (st *environment) writeUntilTaken(
 	}
 }
 
-// longLocks names the shards in which a transaction has locked keys for long, as some running node knows them.
+// longLocks lists, as text for messages, the shards in which a cross-shard transaction has held key locks for a long
+// time, or returns "" if there are none. The cluster's status sets LockedSince only for such shards.
 func (st *environment) longLocks(ctx context.Context) (string, error) {
 	v, err := st.view(ctx, 0)
 	if err != nil {
@@ -130,7 +138,8 @@ func (st *environment) longLocks(ctx context.Context) (string, error) {
 	return strings.Join(locks, ", "), nil
 }
 
-// awaitUnlocked waits until no transaction has locked keys for long. Exceeding LivenessLimit is a violation.
+// awaitUnlocked checks that the cluster finishes the cross-shard transactions that faults have interrupted. It polls
+// until no shard reports long-held key locks. Exceeding LivenessLimit is a violation, unless the run was canceled.
 func (st *environment) awaitUnlocked(ctx context.Context) {
 	limit, cancel := context.WithTimeout(ctx, LivenessLimit)
 	defer cancel()
@@ -152,9 +161,10 @@ func (st *environment) awaitUnlocked(ctx context.Context) {
 // position is an applied index of a shard.
 type position struct{ shard, applied uint64 }
 
-// awaitEqual waits until all replicas of each shard have the same checksum at the same applied index. Different
-// checksums at the same index are a violation.
+// awaitEqual checks that replicas converge after a chaos run. It polls until all replicas of each shard have the same
+// applied index and checksum. Different checksums at one index are a violation, and so is exceeding convergeLimit.
 func (st *environment) awaitEqual(ctx context.Context) {
+	// Kept across polls, so that replicas that reach an index at different times are compared too.
 	seen := map[position]string{}
 	began := clock.Monotonic()
 	limit, cancel := context.WithTimeout(ctx, convergeLimit)
@@ -185,8 +195,9 @@ type differError struct{ text string }
 
 func (e *differError) Error() string { return e.text }
 
-// compare asks every node for the checksums of its replicas, and adds them to those seen before. It returns the shards
-// whose replicas are at different indexes.
+// compare fetches the checksums of all running replicas, and adds them to seen, which has those of earlier calls. It
+// returns a [*differError] if two checksums of a shard differ at the same applied index. Otherwise it returns the
+// shards whose replicas are still at different indexes, and so cannot be compared yet.
 func (st *environment) compare(ctx context.Context, seen map[position]string) (behind []string, err error) {
 	indexes := map[uint64]map[uint64]bool{} // applied indexes by shard
 	for _, n := range st.running() {

@@ -30,7 +30,9 @@ type observations struct {
 	taskSteps int
 }
 
-// checkObservations runs all checkers and records violations.
+// checkObservations checks what the clients of a chaos run recorded: linearizability, exactly-once writes to counters
+// and append logs, and the guarantees of weaker read levels. Violations go to t. The linearizability verdict, the
+// number of checked operations and the time taken go to r.
 func checkObservations(r *Result, e *observations, t *tally) {
 	began := clock.Monotonic()
 	verdict := check.Linearizable(e.history, check.LinearizableOptions{
@@ -51,8 +53,11 @@ func checkObservations(r *Result, e *observations, t *tally) {
 	r.Judging = clock.Monotonic() - began
 }
 
-// checkLevels checks reads below LevelStrong against the guarantees of their levels, and returns how many there are.
+// checkLevels checks the history of the clients that read below LevelStrong: session guarantees, bounded staleness, the
+// indexes that replies claim, and convergence. It records violations in t, and returns how many operations were served
+// below LevelStrong.
 func checkLevels(e *observations, t *tally) (relaxed int) {
+	// Client numbers from finalClient on mark the strong reads after the run. Replicas must converge to their values.
 	final := map[string]string{}
 	for i := range e.history {
 		if op := &e.history[i]; op.Client >= finalClient && op.Reply.Kind == check.Bulk {
@@ -78,7 +83,8 @@ func checkLevels(e *observations, t *tally) (relaxed int) {
 // alarms are the beginnings of log lines by which a process reports a failure of its own.
 var alarms = []string{"panic:", "BUG:", "fatal error:", "DATA RACE"}
 
-// alarmIn returns the first line of a log that begins with an alarm or reports a panic, and a few lines after it.
+// alarmIn searches a node's log for a panic, a broken invariant, a fatal error or a data race. It returns the first
+// such line and a few after it, for the stack trace, or "" if there is none.
 func alarmIn(log string) string {
 	lines := strings.Split(log, "\n")
 	for i, line := range lines {
@@ -91,8 +97,9 @@ func alarmIn(log string) string {
 	return ""
 }
 
-// checkStreams compares the final values of the streams' keys, as read through each node, with the replies to the
-// writes.
+// checkStreams checks the counters and append logs that the stream clients wrote during a chaos run. finals has one
+// history for each node, with the final read of each stream's key. Each final value must contain every acknowledged
+// write exactly once, and no reply may show that a key has shrunk.
 func checkStreams(streams []*stream, finals []check.History, t *tally) {
 	var written check.History
 	for _, s := range streams {

@@ -66,7 +66,8 @@ type generation struct {
 	born                time.Duration
 }
 
-// newKeySeries returns perShard series for each shard, of the given kinds in turn.
+// newKeySeries returns perShard key series for each shard, cycling through kinds. A series supplies test clients with
+// keys of one kind in one shard, and replaces them before their histories get too long to check.
 func newKeySeries(perShard int, shards []shardSlots, kinds []keyKind) []*keySeries {
 	lanes := make([]*keySeries, perShard*len(shards))
 	for i := range lanes {
@@ -82,8 +83,9 @@ type shardSlots struct {
 	slots slot.Range
 }
 
-// take returns the newest generation for count more operations. It starts a new generation if that one has reached a
-// limit.
+// take returns the keys that test clients currently use in this series (a generation), and counts count more operations
+// on them. It switches to fresh keys after too many operations, too many writes of unknown outcome or too much time,
+// because the cost of the linearizability check grows with a key's history.
 func (l *keySeries) take(count int, now time.Duration) *generation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +106,8 @@ func (l *keySeries) addUnknown(g *generation) {
 	g.unknown++
 }
 
-// newGeneration returns a new key, or a new group of keys, of the series.
+// newGeneration returns fresh keys for test clients, in the series' shard: one key, or for the kind groups several keys
+// for multi-key commands.
 func (l *keySeries) newGeneration(number int, now time.Duration) *generation {
 	g := &generation{born: now}
 	name := l.slots.Key(fmt.Sprintf("%c:%d:%d", kindLetters[l.kind], l.number, number))
@@ -112,6 +115,7 @@ func (l *keySeries) newGeneration(number int, now time.Duration) *generation {
 		g.keys = []string{name}
 		return g
 	}
+	// With name as their hash tag, all keys are in the slot of name, and so in the series' shard.
 	for i := range groupKeys {
 		g.keys = append(g.keys, fmt.Sprintf("{%s}:%c", name, 'a'+i))
 	}

@@ -30,7 +30,8 @@ func (st *environment) newInjector(seed, salt uint64) *injector {
 	return h
 }
 
-// repeat runs a step again and again, with pauses of least to most seconds.
+// repeat returns a nemesis (a fault injector) that runs step again and again until ctx ends or step fails. Before each
+// step it pauses for a random time between least and most seconds.
 func repeat(step nemesis, least, most float64) nemesis {
 	return func(ctx context.Context, h *injector) error {
 		for h.sleep(ctx, least, most) {
@@ -47,13 +48,16 @@ func oneOf(steps ...nemesis) nemesis {
 	return func(ctx context.Context, h *injector) error { return steps[h.rng.IntN(len(steps))](ctx, h) }
 }
 
-// mixed injects two series of faults in parallel: one of processes and disks, one of the network.
+// mixed is the nemesis of the scenario "mixed". Until ctx ends it injects two random series of faults in parallel, so
+// that they overlap: process and disk faults, and network faults. The numbers are the shortest and longest pause
+// between two faults, in seconds. A fault that is listed twice is twice as likely.
 func mixed(ctx context.Context, h *injector) error {
 	hard := repeat(oneOf(
 		killOne, killLeader, pauseLeader, cutPowerOfOne, cutPowerOfOne, killAll, cutPowerOfAll, fillDisk,
 		rollingRestart,
 	), 0.5, 3)
 	soft := repeat(oneOf(cutPair, cutOneWay, isolateLeader, flap, degrade), 0.5, 4)
+	// An injector's random generator belongs to one goroutine, so the second series needs its own.
 	other := h.newInjector(h.rng.Uint64(), 1)
 	var group sync.WaitGroup
 	var failed error
@@ -63,7 +67,7 @@ func mixed(ctx context.Context, h *injector) error {
 	return errors.Join(err, failed)
 }
 
-// sleep waits for least to most seconds; it returns false if ctx has ended.
+// sleep waits for a random time between least and most seconds. It returns false if ctx has ended.
 func (h *injector) sleep(ctx context.Context, least, most float64) bool {
 	d := time.Duration((least + h.rng.Float64()*(most-least)) * float64(time.Second))
 	return clock.SleepUnless(ctx.Done(), d)
@@ -81,7 +85,7 @@ func (h *injector) anyNode() *localcluster.Node {
 	return nodes[h.rng.IntN(len(nodes))]
 }
 
-// anyPair returns the ids of two random nodes.
+// anyPair returns the ids of two different random nodes.
 func (h *injector) anyPair() (a, b int) {
 	count := len(h.cluster.Nodes)
 	a = h.rng.IntN(count)

@@ -14,9 +14,10 @@ import (
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
-// putOldCopyBack starts a node from an old copy of its data directory while another node is down. Together with the
-// third node it would form a majority that has forgotten writes, so it must refuse to start. Then the node continues
-// with its latest directory.
+// putOldCopyBack is a fault that tests the detection of a rolled-back data directory. It starts a victim node from an
+// old copy of its directory while a second node is down. The victim and the third node, the witness, would form a
+// majority that has forgotten writes, so the victim must refuse to start. Afterwards the victim gets its latest
+// directory back, and all nodes are started.
 func putOldCopyBack(ctx context.Context, h *injector) error {
 	order := h.rng.Perm(len(h.cluster.Nodes))
 	victim, witness, down := h.cluster.Nodes[order[0]], h.cluster.Nodes[order[1]], h.cluster.Nodes[order[2]]
@@ -30,6 +31,7 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	if err := h.start(victim); err != nil {
 		return err
 	}
+	// The copy can be recognized as old only if the witness knows of a later start of the victim.
 	if !h.awaitSeen(ctx, old, victim, witness) {
 		return os.RemoveAll(old)
 	}
@@ -39,6 +41,7 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 		return err
 	}
 	end := h.faults.begin(FaultOldCopy, victim.ID, "node %d, while node %d is down", victim.ID, down.ID)
+	// The victim is expected to exit by itself, which must not count as a violation.
 	h.change(victim.ID, func(c *condition) { c.mayStop = true })
 	err = h.expectRefusal(victim, "its data directory is an old copy")
 	end()
@@ -49,8 +52,10 @@ func putOldCopyBack(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// awaitSeen waits until witness has recorded, on its disk, a start of another node that a copy of that node's directory
-// lacks. The node's own directory cannot tell: on a busy machine it may not have recorded the new start yet.
+// awaitSeen waits until witness has persisted a newer boot id of the node started than the one in copied, an old copy
+// of that node's data directory. From then on the witness can detect a start from that copy. It returns false after a
+// timeout, or if ctx ends. The started node's own directory is no evidence: on a busy machine the node may not have
+// recorded its new start yet.
 func (h *injector) awaitSeen(ctx context.Context, copied string, started, witness *localcluster.Node) bool {
 	const timeout = 20 * time.Second
 	for deadline := clock.Monotonic() + timeout; clock.Monotonic() < deadline; {

@@ -12,7 +12,8 @@ import (
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
-// cutPowerOfOne cuts the power of a random node for a while.
+// cutPowerOfOne cuts the power of a random node for up to 2 seconds, and restarts it. In 70 % of the cases it waits
+// until the node is ready.
 func cutPowerOfOne(ctx context.Context, h *injector) error { return h.failOne(ctx, h.cutPower, 2, 70) }
 
 // cutPowerOfAll cuts the power of all nodes at once.
@@ -24,7 +25,8 @@ func cutPowerOfAll(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// fillDisk fills a node's disk for a while, until it must refuse writes or until it must stop.
+// fillDisk is a fault that fills a random node's disk for 2 to 8 seconds. It leaves 0, 4 or 60 MiB free, so that the
+// node must either reject writes or shut down. Then it frees the space, and restarts the node if it has stopped.
 func fillDisk(ctx context.Context, h *injector) error {
 	n := h.anyNode()
 	if n == nil {
@@ -47,7 +49,7 @@ func fillDisk(ctx context.Context, h *injector) error {
 	if err := disk.Free(); err != nil {
 		return err
 	}
-	h.sleep(context.WithoutCancel(ctx), 0.5, 1.5) // it may be about to stop, also after the last fault
+	h.sleep(context.WithoutCancel(ctx), 0.5, 1.5) // the node may be about to stop, even if ctx has ended
 	if err := errors.Join(h.restartAfterFullDisk(n), h.start(n)); err != nil {
 		return err
 	}
@@ -58,7 +60,8 @@ func fillDisk(ctx context.Context, h *injector) error {
 // maxSyncDelay and maxSyncJitter are the largest delay of a sync and its variation, in milliseconds.
 const maxSyncDelay, maxSyncJitter = 300, 200
 
-// slowDisk makes the syncs of one node or of all nodes slow, or makes those of one node hang.
+// slowDisk is a fault that delays the syncs of one node (65 % of the cases) or of all nodes, for 1 to 7 seconds. The
+// syncs of a single node sometimes hang for that time instead.
 func slowDisk(ctx context.Context, h *injector) error {
 	nodes := h.cluster.Nodes
 	text := "all nodes"
@@ -92,8 +95,9 @@ func (h *injector) randomMillis(least, most int) time.Duration {
 	return time.Duration(least+h.rng.IntN(most-least)) * time.Millisecond
 }
 
-// failSyncs makes a sync fail on one node and later on a second one. Each must stop, and refuse to start again. In
-// between, leaders are paused; after the second loss the cluster needs all remaining nodes.
+// failSyncs is the nemesis of the scenario "fsync". It makes a sync fail on one of five nodes, and later on a second
+// one. Each must stop, and refuse to start again. Leaders are paused only between the two failures: after the second, a
+// quorum needs all remaining nodes.
 func failSyncs(ctx context.Context, h *injector) error {
 	const pauses = 4
 	for round := range 2 {
@@ -119,7 +123,9 @@ func failSyncs(ctx context.Context, h *injector) error {
 	return nil
 }
 
-// failSync makes one sync of a node fail and lose the data, like a broken disk.
+// failSync makes the next sync of a node fail and lose the unsynced data, like a broken disk. The node must then exit
+// promptly and refuse to restart, because its data can no longer be trusted. Anything else is a violation. The node
+// stays down for the rest of the run.
 func (h *injector) failSync(ctx context.Context, n *localcluster.Node) error {
 	const timeout = 3 * time.Second // while the node runs, the shards that it leads accept no writes
 	h.change(n.ID, func(c *condition) { c.mayStop, c.lost = true, true })
@@ -141,7 +147,8 @@ func (h *injector) failSync(ctx context.Context, n *localcluster.Node) error {
 	return h.expectRefusal(n, "a sync of its disk failed")
 }
 
-// expectRefusal starts a node whose data cannot be trusted. It must end at once, and say how to continue.
+// expectRefusal starts a stopped node whose data cannot be trusted, for the reason why. It records a violation unless
+// the node exits by itself, and logs how an operator can recover.
 func (h *injector) expectRefusal(n *localcluster.Node, why string) error {
 	const timeout = 30 * time.Second // a start takes long on a busy machine
 	h.awaitJudged(n)

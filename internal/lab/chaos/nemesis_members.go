@@ -10,8 +10,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// grow lets the scenario's additional nodes join. They get replicas while clients work. It also sets the shortest time
-// after which nodes are declared dead, so that replicas are rebuilt and moved back all the time.
+// grow adds the nodes that join at the start of a membership scenario, so that replicas move to them while clients
+// work. It also sets the time after which a node is declared dead to the minimum, so that killed nodes cause replicas
+// to be rebuilt and moved back all the time.
 func (st *environment) grow(ctx context.Context) error {
 	if st.scenario.joins == 0 {
 		return nil
@@ -31,8 +32,11 @@ func (st *environment) grow(ctx context.Context) error {
 	return nil
 }
 
-// membersChange kills nodes and drains nodes in parallel.
+// membersChange is the nemesis of the scenario "members". Until ctx ends it drains nodes and kills nodes in parallel,
+// so that crashes interrupt the moves of replicas. The numbers are the shortest and longest pause between two faults,
+// in seconds.
 func membersChange(ctx context.Context, h *injector) error {
+	// An injector's random generator belongs to one goroutine, so the second series needs its own.
 	other := h.newInjector(h.rng.Uint64(), 1)
 	var group sync.WaitGroup
 	var failed error
@@ -42,7 +46,9 @@ func membersChange(ctx context.Context, h *injector) error {
 	return errors.Join(err, failed)
 }
 
-// raid kills nodes, cuts links, and lets replicas and slots move, all in parallel.
+// raid is the nemesis of the scenario "bank", which tests cross-shard transactions. Until ctx ends it runs three series
+// in parallel: node kills, network faults, and drains and shard splits. The numbers are the shortest and longest pause
+// between two faults, in seconds.
 func raid(ctx context.Context, h *injector) error {
 	series := []nemesis{
 		repeat(oneOf(killOne, killLeader), 0.5, 4),
@@ -52,6 +58,7 @@ func raid(ctx context.Context, h *injector) error {
 	errs := make([]error, len(series))
 	var group sync.WaitGroup
 	for i, step := range series {
+		// An injector's random generator belongs to one goroutine, so each series needs its own.
 		own := h.newInjector(h.rng.Uint64(), uint64(i))
 		group.Go(func() { errs[i] = step(ctx, own) })
 	}
@@ -59,7 +66,9 @@ func raid(ctx context.Context, h *injector) error {
 	return errors.Join(errs...)
 }
 
-// splitOne splits a random shard, until there are three times as many as at the beginning.
+// splitOne is a chaos step that asks the cluster to split a random shard while clients use it. It does nothing once
+// there are three times as many shards as at the start, or for a shard that cannot be split: the meta shard, or one
+// with a single slot.
 func splitOne(ctx context.Context, h *injector) error {
 	v, err := h.view(ctx, 0)
 	if err != nil || len(v.Shards) > 3*chaosShards {
@@ -70,12 +79,14 @@ func splitOne(ctx context.Context, h *injector) error {
 		return nil
 	}
 	if h.changeMap(ctx, placement.Change{SplitShard: &placement.SplitShard{Shard: row.ID}}) {
+		// The split is recorded as an instant: the returned function ends it at once.
 		h.faults.begin(FaultSplit, 0, "shard %v", row.ID)()
 	}
 	return nil
 }
 
-// drainOne drains a node for a while.
+// drainOne is a chaos step that drains a random node for 0.5 to 6 seconds, so that its replicas begin to move away
+// while clients work. Then it makes the node active again.
 func drainOne(ctx context.Context, h *injector) error {
 	n := h.anyNode()
 	if n == nil {
@@ -88,6 +99,7 @@ func drainOne(ctx context.Context, h *injector) error {
 	end := h.faults.begin(FaultDrain, n.ID, "node %d", n.ID)
 	defer end()
 	h.sleep(ctx, 0.5, 6)
+	// Concurrent faults can make the request fail, and nothing else would end the drain.
 	for !h.setState(ctx, id, placement.NodeActive) {
 		if !h.sleep(ctx, 0.1, 0.5) {
 			return nil
@@ -101,7 +113,8 @@ func (h *injector) setState(ctx context.Context, id katakv.NodeID, state placeme
 	return h.changeMap(ctx, placement.Change{SetNodeState: &placement.SetNodeState{ID: id, State: state}})
 }
 
-// changeMap asks a running node to change the cluster map, and reports whether that succeeded.
+// changeMap sends a change of the cluster map, such as a drain or a split, to a random running node, and reports
+// whether it was applied. Failures are expected while faults are injected, so they are only logged.
 func (h *injector) changeMap(ctx context.Context, change placement.Change) bool {
 	running := h.running()
 	if len(running) == 0 {

@@ -9,11 +9,13 @@ import (
 	"github.com/katakv/katakv/internal/lab/faultnet"
 )
 
-// cutPair cuts the link between two nodes, sometimes that of a second pair too.
+// cutPair is a fault that partitions one or two random pairs of nodes from each other for 0.5 to 6 seconds. The other
+// links keep working.
 func cutPair(ctx context.Context, h *injector) error {
 	for range 1 + h.rng.IntN(2) {
 		a, b := h.anyPair()
 		end := h.faults.begin(FaultCut, 0, "nodes %d and %d", a, b)
+		// Deferred in the loop on purpose: both faults last until the network is healed.
 		defer end()
 		if err := h.network.Cut(a, b); err != nil {
 			return err
@@ -23,7 +25,8 @@ func cutPair(ctx context.Context, h *injector) error {
 	return h.network.Heal()
 }
 
-// cutOneWay keeps messages of one node from reaching another one, or all others.
+// cutOneWay is a fault that creates an asymmetric partition for 0.5 to 8 seconds. It drops the packets from a random
+// node to one other node, or in 30 % of the cases to all others. The opposite direction keeps working.
 func cutOneWay(ctx context.Context, h *injector) error {
 	from, to := h.anyPair()
 	targets := []int{to}
@@ -48,7 +51,9 @@ func cutOneWay(ctx context.Context, h *injector) error {
 	return h.network.Heal()
 }
 
-// isolateLeader cuts off the leader of a random shard from the other nodes, sometimes from the clients too.
+// isolateLeader is a fault that partitions the leader of a random shard from the other nodes for 0.5 to 8 seconds.
+// Clients can usually still reach it, which tests that a deposed leader serves no stale reads. In 30 % of the cases
+// they are cut off too.
 func isolateLeader(ctx context.Context, h *injector) error {
 	n := h.leaderOf(ctx, h.anyShard())
 	if n == nil {
@@ -67,7 +72,8 @@ func isolateLeader(ctx context.Context, h *injector) error {
 	return h.network.Heal()
 }
 
-// flap cuts and mends a link many times, or resets the connections of a node.
+// flap is a fault that cuts and restores the link between two random nodes 3 to 12 times, for 20 to 400 ms each. In 40
+// % of the cases it resets TCP connections instead.
 func flap(ctx context.Context, h *injector) error {
 	if h.chance(40) {
 		return resetConnections(ctx, h)
@@ -90,7 +96,9 @@ func flap(ctx context.Context, h *injector) error {
 	return nil
 }
 
-// resetConnections resets the connections between two nodes, or all of one node.
+// resetConnections is a fault that makes a random node's firewall answer packets with TCP resets, for 50 to 800 ms. It
+// affects the connections with one other node, or in 40 % of the cases all connections, including those of clients.
+// Unlike a partition, it gives the peers an immediate error.
 func resetConnections(ctx context.Context, h *injector) error {
 	a, b := h.anyPair()
 	ends, text := []int{b}, fmt.Sprintf("the connections of nodes %d and %d", a, b)
@@ -121,7 +129,9 @@ var badLinks = []struct {
 	}},
 }
 
-// degrade makes all links bad, or those of one node; sometimes those of the clients too.
+// degrade is a fault that applies one of badLinks (delay, loss, duplicates or reordering) for 2 to 10 seconds. It
+// affects either the links of one node, or all links between nodes. In the latter case it sometimes includes the links
+// to the host, where the clients run.
 func degrade(ctx context.Context, h *injector) error {
 	bad := badLinks[h.rng.IntN(len(badLinks))]
 	host := h.chance(25)

@@ -8,10 +8,13 @@ import (
 	"github.com/katakv/katakv/internal/lab/localcluster"
 )
 
-// killOne kills a random node and starts it again.
+// killOne kills a random node and restarts it within 2.5 seconds. In 60 % of the cases it waits until the node is
+// ready.
 func killOne(ctx context.Context, h *injector) error { return h.failOne(ctx, h.kill, 2.5, 60) }
 
-// failOne stops a random node by a function, and starts it again after at most most seconds.
+// failOne injects a crash: it stops a random running node by calling fell, such as a kill or a power cut, and restarts
+// it after up to most seconds. ready is the probability, in percent, that it then waits until the node is ready. If no
+// node is running, it starts all instead.
 func (h *injector) failOne(ctx context.Context, fell func(*localcluster.Node) error, most float64, ready int) error {
 	n := h.anyNode()
 	if n == nil {
@@ -36,8 +39,9 @@ func (h *injector) restart(ctx context.Context, n *localcluster.Node, ready int)
 	return nil
 }
 
-// killLeader kills the leader of the injector's target shard. It starts the node again once another one leads, or after
-// some seconds.
+// killLeader is a fault that forces repeated elections in one shard, the injector's target. It kills that shard's
+// leader, waits up to 4 seconds for another node to lead, and restarts the killed node. In 75 % of the cases it then
+// waits until that node is ready; otherwise the next fault may find it still catching up.
 func killLeader(ctx context.Context, h *injector) error {
 	const timeout = 4 * time.Second
 	n := h.leaderOf(ctx, h.target)
@@ -68,7 +72,8 @@ func killAll(ctx context.Context, h *injector) error {
 	return h.startAll(ctx)
 }
 
-// startAll starts all nodes in random order and waits a while until they are ready.
+// startAll restarts all stopped nodes after a fault, in random order and with random delays, so that runs cover
+// different startup orders. Then it waits a limited time for each node to become ready.
 func (h *injector) startAll(ctx context.Context) error {
 	for _, i := range h.rng.Perm(len(h.cluster.Nodes)) {
 		if err := h.start(h.cluster.Nodes[i]); err != nil {
@@ -82,7 +87,9 @@ func (h *injector) startAll(ctx context.Context) error {
 	return nil
 }
 
-// pauseLeader suspends the leader of a random shard for a while.
+// pauseLeader is a fault that suspends the leader of a random shard with SIGSTOP, for 0.5 to 2 or for 1 to 8 seconds.
+// The node may resume still believing that it leads, and must then serve no stale reads. If no node is running, it
+// starts all instead.
 func pauseLeader(ctx context.Context, h *injector) error {
 	n := h.leaderOf(ctx, h.anyShard())
 	if n == nil {
@@ -100,7 +107,8 @@ func pauseLeader(ctx context.Context, h *injector) error {
 	return resume()
 }
 
-// rollingRestart restarts all nodes one after another, each once the one before is ready.
+// rollingRestart is a chaos step that gracefully restarts (SIGTERM) all nodes one after another, as an operator would.
+// Before the next node it waits a limited time for the previous one to become ready.
 func rollingRestart(ctx context.Context, h *injector) error {
 	for _, n := range h.cluster.Nodes {
 		if err := h.terminate(n); err != nil {

@@ -38,8 +38,9 @@ func delayLinks(h *injector, node int) (repair func() error, err error) {
 	return func() error { end(); return h.network.Heal() }, h.setLinksOf(node, faultnet.Link{Delay: lastingDelay / 2})
 }
 
-// afterSlowNode keeps the leader of the meta shard slow until the cluster has recovered, and then runs next. If the
-// scenario is too short for that, it is extended.
+// afterSlowNode returns a nemesis (a fault injector) that first tests the handling of a slow node. It slows down the
+// leader of the meta shard, which runs the controller, until the cluster has worked around that node. Then it repairs
+// the node and runs next. If the scenario's time is too short for the first part, it is extended.
 func afterSlowNode(slow slowDown, next nemesis) nemesis {
 	return func(ctx context.Context, h *injector) error {
 		n := h.leaderOf(ctx, katakv.MetaShard)
@@ -58,7 +59,9 @@ func afterSlowNode(slow slowDown, next nemesis) nemesis {
 	}
 }
 
-// awaitAvoided waits until a slow node no longer affects the others. Exceeding avoidLimit is a violation.
+// awaitAvoided polls until the cluster has worked around a node that is kept slow: it reports the node, has moved its
+// leaders away, and writes are fast again. Exceeding avoidLimit is a violation. The scenario's deadline is ignored,
+// since it may be shorter than that limit; only cancellation ends the wait early.
 func (st *environment) awaitAvoided(ctx context.Context, slow *localcluster.Node) {
 	for began := clock.Monotonic(); !errors.Is(ctx.Err(), context.Canceled); <-clock.After(time.Second) {
 		err := st.checkAvoided(context.WithoutCancel(ctx), slow)
@@ -73,7 +76,9 @@ func (st *environment) awaitAvoided(ctx context.Context, slow *localcluster.Node
 	}
 }
 
-// checkAvoided returns nil if a node is reported as slow, leads nothing, and delays no shard's writes.
+// checkAvoided returns nil if the cluster has worked around a node that is kept slow, and otherwise what is missing.
+// The cluster must report it as the only slow node, it must lead no shard, and a write to each shard must take less
+// than the injected delay.
 func (st *environment) checkAvoided(ctx context.Context, slow *localcluster.Node) error {
 	v, err := st.view(ctx, slow.ID)
 	if err != nil {
@@ -85,6 +90,7 @@ func (st *environment) checkAvoided(ctx context.Context, slow *localcluster.Node
 	}) {
 		return errors.New("the cluster does not report it as its only slow node")
 	}
+	// v.Self is the node that returned the status, and so is not the slow one.
 	conn, err := client.Dial(ctx, st.cluster.Nodes[v.Self-1].Plain, client.Options{Timeout: askTimeout})
 	if err != nil {
 		return err

@@ -7,16 +7,16 @@ import (
 	"github.com/katakv/katakv/internal/lab/failover"
 )
 
-// outagePace is the pace of the writers of outages. After each write they rest: together they write to each shard
-// several times in that time. On slow disks a write may wait for two syncs, hence the limit.
+// outagePace throttles the writers that measure outages. Each pauses after a write, but together they write to each
+// shard several times in that pause. The timeout allows for two syncs on a slow disk.
 var outagePace = failover.Pace{
 	Rest:  150 * time.Millisecond,
 	Limit: 2 * (maxSyncDelay + maxSyncJitter) * time.Millisecond, Stay: true,
 }
 
-// outages measures for how long a shard accepts no writes. Each shard has one small writer at each node, so one of them
-// is always where the shard can be written. The workload's clients cannot measure that: like applications, they wait
-// long for a node that hangs.
+// outages starts the writers that measure for how long each shard accepts no writes. Each shard has one low-rate writer
+// at each node, so one of them is always where the shard can be written. The workload's clients cannot measure that:
+// like applications, they wait long for a node that hangs.
 func (st *environment) outages(shards []shardSlots) *failover.Writers {
 	var addrs []string
 	for _, n := range st.cluster.Nodes {
@@ -25,7 +25,8 @@ func (st *environment) outages(shards []shardSlots) *failover.Writers {
 	return failover.Start(addrs, outageKeys(len(addrs), shards), outagePace, failover.DialKataKV)
 }
 
-// outageKeys returns a key of each shard for each node, ordered by shard: writer i starts with node i modulo nodes.
+// outageKeys returns the keys of the writers that measure write outages: one for each shard and node. They are ordered
+// by shard, because writer i uses node i modulo nodes. So each shard gets a writer at every node.
 func outageKeys(nodes int, shards []shardSlots) []failover.Key {
 	var keys []failover.Key
 	for _, s := range shards {

@@ -37,8 +37,9 @@ var page = template.Must(template.New(pageName).Funcs(template.FuncMap{
 	"kept":     keptFiles,
 }).Parse(pageText))
 
-// WriteReport writes results.json, and index.html about the results, into dir, which it creates if absent. For each
-// failed scenario it keeps the history, a drawing of the operations that are not linearizable, and the nodes' logs.
+// WriteReport writes the results of a chaos run into dir, as results.json and index.html, and creates dir if absent.
+// For each failed scenario it also saves the history, a drawing of the operations that are not linearizable, and the
+// nodes' logs.
 func WriteReport(dir string, results []*Result) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create the report's directory: %w", err)
@@ -70,7 +71,8 @@ func WriteReport(dir string, results []*Result) error {
 	return nil
 }
 
-// keep writes the files that help to find out why a scenario failed.
+// keep saves the evidence of a failed chaos scenario in dir: the clients' history, a drawing of the operations that are
+// not linearizable if there are any, and each node's log. It saves as much as it can, and returns all errors.
 func (r *Result) keep(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -86,7 +88,8 @@ func (r *Result) keep(dir string) error {
 	return errors.Join(err, globErr)
 }
 
-// keptFiles returns the files that keep has written for a scenario, as paths relative to the page.
+// keptFiles returns the links that the HTML report shows for a failed scenario: the files that [Result.keep] has saved,
+// relative to the page. A scenario that passed has none.
 func keptFiles(r *Result) []string {
 	if len(r.Violations) == 0 && r.Trouble == "" {
 		return nil
@@ -104,7 +107,7 @@ func keptFiles(r *Result) []string {
 	return files
 }
 
-// writeFile creates a file and fills it by a function.
+// writeFile creates a file and calls write with a buffered writer for it. It always closes the file.
 func writeFile(path string, write func(io.Writer) error) error {
 	f, err := os.Create(path)
 	if err != nil {
@@ -148,7 +151,8 @@ type served struct {
 	Age   *int64       `json:"ageMicros,omitempty"`
 }
 
-// writeHistory writes a history as lines of JSON; see historyLine.
+// writeHistory writes the operations of a failed chaos scenario for debugging, one JSON object per line; see
+// historyLine.
 func writeHistory(w io.Writer, h check.History) error {
 	encoder := json.NewEncoder(w)
 	for i := range h {
@@ -160,6 +164,7 @@ func writeHistory(w io.Writer, h check.History) error {
 				katakv.OutcomeUnknown: "unknown",
 			}[op.Outcome],
 		}
+		// Only clients that test read levels ask how an operation was served. For others the index is zero.
 		if by := &op.Served; by.Index != 0 {
 			line.Served = &served{
 				Shard: by.Shard.String(), Index: by.Index, Node: by.Node.String(),

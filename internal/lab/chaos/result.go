@@ -58,7 +58,8 @@ type Second struct {
 // OK reports whether the scenario ran and nothing was violated.
 func (r *Result) OK() bool { return r.Skipped == "" && r.Trouble == "" && len(r.Violations) == 0 }
 
-// Verdict returns the result in a word or two.
+// Verdict returns the result of a chaos scenario in a word or two, for reports. A violation takes precedence over a
+// failure of the test harness (Trouble), which alone gives "no verdict".
 func (r *Result) Verdict() string {
 	switch {
 	case r.Skipped != "":
@@ -84,8 +85,9 @@ func (r *Result) Count(kinds ...FaultKind) int {
 	return count
 }
 
-// secondsOf counts the outcomes of a history for each second after began. An operation of unknown outcome counts when
-// it was sent.
+// secondsOf returns the throughput of a chaos run for the report's chart: the number of operations by outcome, for each
+// second after began. An operation counts in the second of its reply. One of unknown outcome has no reply, and counts
+// when it was sent.
 func secondsOf(h check.History, began time.Duration) []Second {
 	var seconds []Second
 	for i := range h {

@@ -64,7 +64,7 @@ type Options struct {
 	Done func(results []*Result)
 }
 
-// fill sets the defaults.
+// fill replaces unset options of a chaos run with their defaults.
 func (o *Options) fill() {
 	if o.Nodes == 0 {
 		o.Nodes = DefaultNodes
@@ -109,7 +109,8 @@ func Run(ctx context.Context, scenarios []*Scenario, o Options) ([]*Result, erro
 	return results, nil
 }
 
-// sweep removes networks and mounts of earlier runs that were killed. Their directories stay.
+// sweep removes the network namespaces, and the mounts under dir, that killed chaos runs have left behind. Their
+// directories stay. It skips each kind that this process could not create either, for example without root.
 func sweep(ctx context.Context, dir string) error {
 	var errs []error
 	if faultnet.Available(ctx) == nil {
@@ -124,7 +125,8 @@ func sweep(ctx context.Context, dir string) error {
 	return errors.Join(errs...)
 }
 
-// run runs a scenario from an empty directory to its result.
+// run executes one chaos scenario, prints its verdict, and returns its result with the counts of the clients' outcomes,
+// the faults and the violations.
 func (s *Scenario) run(ctx context.Context, o *Options) *Result {
 	r := &Result{
 		Scenario: s.Name, Title: s.Title, Seed: o.Seed, Nodes: max(o.Nodes, s.nodes), Clients: o.Clients,
@@ -148,6 +150,7 @@ func (s *Scenario) run(ctx context.Context, o *Options) *Result {
 	_, _ = fmt.Fprintf(o.Progress,
 		"== %s: %s, %d operations checked in %.1f s, %d of them reads below strong; %d writes retried\n\n",
 		s.Name, r.Verdict(), r.Checked, r.Judging.Seconds(), r.Relaxed, r.Repeated)
+	// Only a failed scenario needs its files and its large history, for the report. A canceled one is not reported.
 	if r.OK() || ctx.Err() != nil {
 		_ = os.RemoveAll(r.dir)
 		r.history, r.verdict = nil, nil
@@ -155,8 +158,9 @@ func (s *Scenario) run(ctx context.Context, o *Options) *Result {
 	return r
 }
 
-// execute builds the environment, injects faults, ends them and checks the histories. Violations go to the tally; an
-// error means that the test harness failed.
+// execute performs the steps of one chaos scenario: it starts a temporary cluster, runs clients while faults are
+// injected, reads the final state, checks the histories, and stops the cluster. Violations go to the tally; an error
+// means that the test harness failed.
 func (s *Scenario) execute(ctx context.Context, o *Options, r *Result, log *faultLog, t *tally) (err error) {
 	if err := os.RemoveAll(r.dir); err != nil {
 		return err
@@ -169,6 +173,7 @@ func (s *Scenario) execute(ctx context.Context, o *Options, r *Result, log *faul
 	}
 	defer func() {
 		err = errors.Join(err, st.close())
+		// After the nodes have stopped, so that a panic during shutdown is found too.
 		st.searchLogs()
 	}()
 	shards, err := st.shards(ctx)
@@ -187,8 +192,9 @@ func (s *Scenario) execute(ctx context.Context, o *Options, r *Result, log *faul
 	return ctx.Err()
 }
 
-// runWorkload lets clients work while the nemesis injects faults. Then it ends all faults and waits until the cluster
-// accepts writes again. It returns the clients' histories.
+// runWorkload is the main phase of a chaos scenario. It runs the test clients while the nemesis injects faults for
+// o.Duration. Then it ends all faults, and checks that every shard accepts writes again and that no transaction keeps
+// its locks. It stores the run's metrics in r, and returns the clients' histories for the checkers.
 func (st *environment) runWorkload(
 	ctx context.Context, o *Options, r *Result, shards []shardSlots,
 ) (*observations, error) {
@@ -196,6 +202,7 @@ func (st *environment) runWorkload(
 	for _, n := range st.cluster.Nodes {
 		addresses = append(addresses, n.Addresses)
 	}
+	// Mixing in the name gives each scenario of a run different random numbers.
 	seed := o.Seed ^ hash(st.scenario.Name)
 	w := newClients(&clientsConfig{
 		addresses: addresses, shards: shards, clients: o.Clients, rate: o.Rate, seed: seed, tally: st.tally,
@@ -206,6 +213,7 @@ func (st *environment) runWorkload(
 	w.start()
 	defer w.halt()
 	outages := st.outages(shards)
+	// Halt may be called only once, but is needed both below and on an early exit.
 	haltOutages := sync.OnceFunc(outages.Halt)
 	defer haltOutages()
 	stop := st.report(w)
@@ -238,7 +246,8 @@ func (st *environment) runWorkload(
 	return seen, err
 }
 
-// report prints the progress until stop is called.
+// report starts a goroutine that periodically prints the progress of a chaos run: throughput, the counts of outcomes,
+// and shards with long-held transaction locks. stop ends the goroutine and waits for it.
 func (st *environment) report(w *clients) (stop func()) {
 	done := make(chan struct{})
 	ended := make(chan struct{})

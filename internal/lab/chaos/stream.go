@@ -23,14 +23,16 @@ const (
 	streamPause = 60 * time.Millisecond
 )
 
-// stream runs a [workload.Writer] of a counter or a log for the whole scenario.
+// stream is a test client that increments one counter, or appends to one string, for the whole scenario. The final
+// value shows whether each write was applied exactly once. It is unrelated to Redis streams.
 type stream struct {
 	workload.Writer // used by the stream's goroutine while it runs
 	connection      connection
 	rng             *rand.Rand
 }
 
-// newStreams returns the streams: counters and logs in turn, half of each with request ids.
+// newStreams returns the test clients that each write one key for the whole run, to detect lost or duplicated writes.
+// Half of them increment a counter, and half append to a string. On KataKV, half of each kind retry under request ids.
 func newStreams(c *clientsConfig, plain []string) []*stream {
 	var streams []*stream
 	for i := range 2 * streamsPerKind {
@@ -45,6 +47,7 @@ func newStreams(c *clientsConfig, plain []string) []*stream {
 				addrs: plain, addrIndex: i, options: client.Options{Timeout: clientTimeouts[1]},
 				tally: c.tally,
 			},
+			// The offset keeps these random sequences apart from the workers', which use their client numbers.
 			rng: rand.New(rand.NewPCG(c.seed, 1<<32+uint64(i))),
 		}
 		if i/2%2 == 1 && !c.otherStore { // half of each kind
@@ -58,7 +61,8 @@ func newStreams(c *clientsConfig, plain []string) []*stream {
 	return streams
 }
 
-// run writes until the workload stops.
+// run increments the stream's counter, or appends to its string, at random intervals until the clients are halted. It
+// records each write that was sent, so that the key's final value can be checked for lost or duplicated writes.
 func (s *stream) run(w *clients) {
 	ctx := context.Background() // as in worker.run
 	defer s.connection.close()
@@ -97,10 +101,12 @@ func readConverged(ctx context.Context, addr string, keys []string, clientNumber
 	}, keys, clientNumber)
 }
 
-// readAll is readThrough with any connection, which it closes.
+// readAll performs the final reads of a chaos run: it GETs all keys over d in pipelines, and returns the reads as a
+// history in the order of the keys. After an error it resumes at the first unread key, until ctx ends. It closes d.
 func readAll(ctx context.Context, d connection, keys []string, clientNumber int) (check.History, error) {
 	const depth = 64
 	defer d.close()
+	// A separate tally keeps these reads out of the clients' counts.
 	t := newTally()
 	var read check.History
 	for len(keys) > 0 {

@@ -60,7 +60,8 @@ func (t *tally) repeats() int {
 	return t.mu.repeats
 }
 
-// countError counts an error of a client by its kind. An internal error of a node is a violation.
+// countError counts a test client's error by kind for the report, and keeps the last one as an example. The kind is the
+// prefix of an error reply, or how the connection failed.
 func (t *tally) countError(err error) {
 	kind := "connection"
 	var broken *client.ConnError
@@ -77,12 +78,13 @@ func (t *tally) countError(err error) {
 	t.mu.errors[kind]++
 	t.mu.examples[kind] = err.Error()
 	t.mu.Unlock()
+	// Faults cause replies with specific prefixes, such as CLUSTERDOWN. A generic ERR to a valid command is a bug.
 	if kind == "ERR" {
 		t.violate("a node returned an internal error: %v", err)
 	}
 }
 
-// violate records a violation.
+// violate records that the cluster broke a guarantee, which fails the scenario. Beyond maxViolations it only counts.
 func (t *tally) violate(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -65,7 +65,9 @@ func (e *taskClient) Fail(err error) { e.tally.violate("database %d: %v", e.shar
 // Logf implements [workload.Driver]. A chaos run has no event log.
 func (*taskClient) Logf(string, ...any) {}
 
-// execute sends a request. If that gets a request id, it is retried until there is a reply.
+// execute sends one request of a workload such as the bank, and returns its outcome over all attempts. A share of the
+// retryable requests get a request id (KATA ONCE). Only those are retried, through the next node, until they get a
+// reply or retryTimeout has passed.
 func (e *taskClient) execute(r workload.Request) workload.Result {
 	var idPrefix workload.Command
 	if r.Retryable && e.client.Rand.IntN(100) < e.retryPercent {
@@ -75,6 +77,7 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 	result := workload.Result{Call: clock.Monotonic(), Outcome: katakv.OutcomeNotApplied}
 	for {
 		value, outcome, err := e.attempt(idPrefix, r.Commands)
+		// For a command that is meant to fail, the error from its execution is the expected reply.
 		if err == nil || r.Fails && isFinal(err) {
 			result.Outcome, result.Return = katakv.OutcomeApplied, clock.Monotonic()
 			if result.Reply, err = reply(value); err != nil {
@@ -97,7 +100,8 @@ func (e *taskClient) execute(r workload.Request) workload.Result {
 	}
 }
 
-// attempt sends a command, or several between MULTI and EXEC. idPrefix is KATA ONCE with the request id, or nil.
+// attempt sends a workload's request once: a single command, or several between MULTI and EXEC. idPrefix is KATA ONCE
+// with the request id, or nil. It precedes the last command, since only that one executes anything.
 func (e *taskClient) attempt(
 	idPrefix workload.Command, commands []workload.Command,
 ) (value client.Value, outcome katakv.Outcome, err error) {
@@ -109,7 +113,7 @@ func (e *taskClient) attempt(
 	for i := 0; i < last && err == nil; i++ {
 		_, err = e.do(commands[i]...)
 	}
-	if err != nil { // only the last command has an effect
+	if err != nil { // the last command was not sent, so nothing was applied
 		return value, katakv.OutcomeNotApplied, err
 	}
 	value, err = e.do(slices.Concat(idPrefix, commands[last])...)

@@ -40,10 +40,13 @@ func (s *sharedData) newClient(addrs []string, number int, seed uint64, t *tally
 	return e
 }
 
-// checkFinal reads the data through one node, until that answers or ctx ends, and checks it.
+// checkFinal reads the final state of a workload, such as a bank's accounts, through the node at addr, and checks it
+// against the clients' history. Each read is retried until it succeeds. A mismatch is recorded as a violation; an error
+// means that ctx ended first.
 func (s *sharedData) checkFinal(ctx context.Context, addr string, t *tally) error {
 	e := s.newClient([]string{addr}, finalClient, 0, t)
 	defer e.disconnect()
+	// The workload's code runs under this lock, which taskClient.Send releases while it waits for a reply.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, read := range s.workload.FinalReads() {
@@ -60,8 +63,9 @@ func (s *sharedData) checkFinal(ctx context.Context, addr string, t *tally) erro
 	return nil
 }
 
-// addTasks adds banks, job queues, leaderboards and expiring keys to database 0, which is sharded, and to database 1,
-// which lies in a single slot.
+// addTasks adds the test clients that run small applications: a bank, a job queue, a leaderboard and expiring keys.
+// Each runs in database 0, which is sharded, and in database 1, which lies in a single slot. One more bank spans all
+// shards, to test cross-shard transactions.
 func (w *clients) addTasks(c *clientsConfig, plain []string) {
 	newClient := func(s *sharedData) *taskClient {
 		e := s.newClient(plain, len(w.taskClients), c.seed, c.tally)
@@ -76,6 +80,7 @@ func (w *clients) addTasks(c *clientsConfig, plain []string) {
 			e.action, e.retryPercent = action, retryPercent
 		}
 	}
+	// In database 0 a hash tag keeps the bank in one slot. 100 and 50 are the percentages of writes with request ids.
 	for database, prefix := range []string{"{bank}", "bank"} {
 		bank := &workload.Bank{Logs: []string{prefix + ":log"}, AuditOneIn: 1}
 		for i := range bankAccounts {
@@ -93,7 +98,8 @@ func (w *clients) addTasks(c *clientsConfig, plain []string) {
 	add(0, bank, 100, slices.Repeat([]workload.Action{bank.Transfer}, len(bank.Logs)))
 }
 
-// newJobQueue returns a queue and the actions of its producer and workers.
+// newJobQueue returns the job queue workload of a chaos run, which detects lost or duplicated jobs, and one action for
+// each of its clients: the producer, then the workers.
 func newJobQueue() (*workload.Queue, []workload.Action) {
 	q := &workload.Queue{
 		Key: "{jobs}", Reliable: true, Clients: workersPerQueue, LastJob: new(int), MaxBatch: 1,
@@ -106,7 +112,8 @@ func newJobQueue() (*workload.Queue, []workload.Action) {
 	return q, actions
 }
 
-// newCrossShardBank returns a bank with an account in each shard, and a log for each teller.
+// newCrossShardBank returns a bank workload with one account in each shard, so that its transfers are cross-shard
+// transactions. Each teller (a client that makes transfers) gets a log key.
 func newCrossShardBank(shards []shardSlots, tellers int) *workload.Bank {
 	b := &workload.Bank{AuditOneIn: crossShardAuditOneIn}
 	for _, s := range shards {

@@ -17,7 +17,8 @@ const (
 	labelWidth    = 110
 )
 
-// timeline draws the throughput of a scenario for each second, and below it the faults.
+// timeline returns the SVG chart of a scenario for the HTML report: the throughput of each second, and below it one row
+// for each kind of fault, on the same time axis. A fault is at least 2 units wide, so that a short one stays visible.
 func timeline(r *Result) template.HTML {
 	if len(r.Throughput) == 0 {
 		return ""
@@ -50,7 +51,9 @@ func timeline(r *Result) template.HTML {
 	return template.HTML(svg.String()) //nolint:gosec // made of numbers and escaped text
 }
 
-// drawThroughput draws one bar for each second, with applied, refused and unknown operations on top of each other.
+// drawThroughput draws the upper part of the chaos report's SVG chart: one stacked bar for each second, with the
+// applied, refused and unknown operations, and the axis. Bars are scaled to the busiest second. x converts a time to a
+// horizontal position.
 func drawThroughput(svg *strings.Builder, seconds []Second, x func(time.Duration) float64) {
 	most := 1
 	for _, s := range seconds {
@@ -82,7 +85,8 @@ func drawThroughput(svg *strings.Builder, seconds []Second, x func(time.Duration
 	}
 }
 
-// ticks returns the seconds to label on the axis, ten at most.
+// ticks returns the seconds to label on the time axis of the report's chart. It chooses a round step that gives about
+// ten labels at most.
 func ticks(seconds int) []int {
 	step := 1
 	for _, s := range []int{5, 10, 20, 30, 60, 300} {

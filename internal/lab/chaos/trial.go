@@ -36,9 +36,11 @@ type Judgement struct {
 	Acknowledged, Lost int
 }
 
-// StartTrial lets clients work on the store at addr until Stop. It uses the options Clients, Rate and Seed.
+// StartTrial starts the chaos test clients, without any faults, on a Redis-compatible store at addr that the caller
+// runs and disturbs. They work until Stop. It uses the options Clients, Rate and Seed.
 func StartTrial(addr string, o Options) *Trial {
 	o.fill()
+	// The store need not have shards. These slot ranges only determine how many keys the clients use.
 	var shards []shardSlots
 	for i, slots := range slot.Split(trialShards) {
 		shards = append(shards, shardSlots{id: katakv.ShardID(i + 1), slots: slots})
@@ -54,8 +56,9 @@ func StartTrial(addr string, o Options) *Trial {
 // Stop waits until every client has its last reply or has given up. It may be called more than once.
 func (t *Trial) Stop() { t.workload.halt() }
 
-// Judge stops the clients, reads all keys as soon as the store answers, and runs the checkers. It returns an error if
-// the keys could not be read before ctx ended.
+// Judge ends a trial, a run of the chaos test clients on a store that the caller controls. It stops the clients, reads
+// all keys as soon as the store answers, and runs the checkers. It also counts the acknowledged writes that the store
+// has lost. It returns an error if the keys could not be read before ctx ended.
 func (t *Trial) Judge(ctx context.Context) (*Judgement, error) {
 	t.Stop()
 	w, tally := t.workload, t.workload.tally
@@ -89,8 +92,9 @@ func (t *Trial) Judge(ctx context.Context) (*Judgement, error) {
 	return j, nil
 }
 
-// countLost returns how many writes were acknowledged, and how many of these are missing from the final value. Each
-// reply contains the count, or the length, that the key had reached.
+// countLost returns how many writes to the stream's counter or append log were acknowledged, and how many of these are
+// missing from its final value. INCR and APPEND reply with the count or length that the key has reached, so a write
+// counts as lost if its reply exceeds the final count or length.
 func (s *stream) countLost(value string) (acknowledged, lost int) {
 	left := int64(len(value))
 	if s.Kind == check.IncrBy {

@@ -6,9 +6,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Bounded checks the ages that replies claim. A read of age A must have seen a state that was current at most A before
-// its call: if its value had been replaced by a write that returned before that, the age is wrong. Reads at
-// LevelBounded must have an age, within the bound that they asked for.
+// Bounded checks a history for bounded staleness. Each reply claims an age A: the state that it shows was current at
+// most A before the read was sent. The claim is wrong if a write that returned before then had already replaced the
+// value. Reads at LevelBounded must also claim an age, within the bound that they requested.
 //
 // Times are those of the history's clock, not of clocks in the cluster.
 func Bounded(h History) error {
@@ -34,7 +34,9 @@ func Bounded(h History) error {
 	return found.Err()
 }
 
-// checkAge checks that a value was still current at a moment.
+// checkAge checks the staleness that one read claims for one key: what it saw must still have been current at moment,
+// the time of its call minus its age. It adds a finding if a write that returned before moment had already replaced
+// that state. v are the key's acknowledged writes in log order. A value that none of them wrote is not checked.
 func checkAge(found *Findings, v *versions, l keyRead, moment time.Duration) {
 	if l.present {
 		seen, known := v.find(l)
@@ -47,6 +49,7 @@ func checkAge(found *Findings, v *versions, l keyRead, moment time.Duration) {
 		}
 		return
 	}
+	// The read found no key. After the last write that set the key before moment, a delete must explain that.
 	for i := len(v.all) - 1; i >= 0; i-- {
 		have := v.all[i]
 		if !have.present || have.Return >= moment {

@@ -6,9 +6,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Eventual checks what every read guarantees, even the weakest: it saw a value that had been written before. Then it
-// checks that replicas converge: last are reads at any level from any replica, made after all writes had ended, and
-// final are the final values of the keys; they must agree.
+// Eventual checks a history for eventual consistency. First, every read in h must have seen a value that some write may
+// have produced before the reply. Second, replicas must converge: each read in last must return its key's value in
+// final. The reads in last are made at any level and from any replica, after all writes have ended.
 func Eventual(h, last History, final map[string]string) error {
 	var found Findings
 	byKey := versionsOf(h)
@@ -31,7 +31,8 @@ func Eventual(h, last History, final map[string]string) error {
 	return found.Err()
 }
 
-// SameIndexes reports whether all replies in both histories reflect each shard at one index.
+// SameIndexes reports whether, for each shard, all operations of both histories were served at the same log index. The
+// simulator uses it to confirm that no shard changed between its final reads.
 func (h History) SameIndexes(other History) bool {
 	at := map[katakv.ShardID]katakv.Index{}
 	for _, ops := range []History{h, other} {
@@ -52,7 +53,9 @@ type possibleWrites struct {
 	values map[string]*Operation
 }
 
-// possibleWritesOf returns the writes of every key that may have taken effect.
+// possibleWritesOf returns, for every key of a history, the writes that were acknowledged or have an unknown outcome.
+// [Eventual] uses them to detect reads of values that were never written. A key that was only read gets an empty entry,
+// so that lookups need no nil check.
 func possibleWritesOf(h History) map[string]*possibleWrites {
 	byKey := map[string]*possibleWrites{}
 	for i := range h {
@@ -71,7 +74,8 @@ func possibleWritesOf(h History) map[string]*possibleWrites {
 	return byKey
 }
 
-// add adds the value that op may write to its i-th key.
+// add records the value that op may write to its i-th key, so that a read of that value counts as legal. APPEND and
+// INCRBY have no fixed value: [possibleWrites.allows] handles them.
 func (w *possibleWrites) add(op *Operation, i int) {
 	switch op.Kind {
 	case Set, SetNX, MSet:
@@ -80,6 +84,7 @@ func (w *possibleWrites) add(op *Operation, i int) {
 		w.values[op.Values[1]] = op
 	case Transaction:
 		op.onKey(op.Keys[i], func(step *Operation, at int) {
+			// A step has no times of its own, so it is recorded with those of its transaction.
 			whole := *op
 			whole.Kind, whole.Values = step.Kind, step.Values
 			w.add(&whole, at)
@@ -87,9 +92,10 @@ func (w *possibleWrites) add(op *Operation, i int) {
 	}
 }
 
-// allows reports whether the value that a read saw can have been written before its reply. For a key that only grows,
-// any length or number is possible up to the sum of all writes, added to the largest number that was written as a
-// whole.
+// allows reports whether some write can explain the value that a read saw. A value that a write stored literally is
+// legal if that write was sent before the read returned. Any other value must be a counter, or the length of an
+// appended string. It may be at most the largest number that was stored literally, plus all increments or appends that
+// were sent before the read returned.
 func (w *possibleWrites) allows(l keyRead) bool {
 	if op := w.values[l.value]; op != nil {
 		return op.Call <= l.Return

@@ -62,7 +62,9 @@ func (op *Operation) acknowledged() bool {
 	return op.Outcome == katakv.OutcomeApplied && op.Reply.Kind != ReplyError
 }
 
-// checkAppends divides the final value into tokens and checks them.
+// checkAppends checks that the APPENDs to one key were applied exactly once. Each appended a unique token, so splitting
+// the final value into tokens shows which took effect, and in which order. It reports tokens that are duplicated, lost,
+// or present although rejected, replies with a wrong length, and an order that contradicts real time.
 func checkAppends(found *Findings, key string, ops []*Operation, final string) {
 	byToken := map[string]*Operation{}
 	var tokens []string
@@ -109,7 +111,8 @@ func checkAppends(found *Findings, key string, ops []*Operation, final string) {
 	checkOrder(found, key, order)
 }
 
-// firstToken returns the operation whose token text begins with, nil if there is none.
+// firstToken returns the APPEND whose token (its unique value) is a prefix of text, or nil. lengths are the distinct
+// lengths of all tokens. No token is a prefix of another, so at most one matches.
 func firstToken(text string, lengths []int, byToken map[string]*Operation) *Operation {
 	for _, n := range lengths {
 		if n <= len(text) {
@@ -132,7 +135,9 @@ func mustBePrefixFree(key string, tokens []string) {
 	}
 }
 
-// checkCounter checks the final count and the counts in the replies.
+// checkCounter checks that the increments (INCRBY 1) of one key were applied exactly once. Acknowledged increments must
+// have distinct replies, in an order that agrees with real time. The final count must include all of them, and may
+// include those of unknown outcome.
 func checkCounter(found *Findings, key string, ops []*Operation, final string) {
 	var acknowledged []*Operation
 	unknown := 0
@@ -144,6 +149,7 @@ func checkCounter(found *Findings, key string, ops []*Operation, final string) {
 			unknown++
 		}
 	}
+	// Each reply is the count after its increment, so the replies give the order in which the increments took effect.
 	slices.SortStableFunc(acknowledged, func(a, b *Operation) int { return cmp.Compare(a.Reply.Int, b.Reply.Int) })
 	for i, op := range acknowledged {
 		if i > 0 && op.Reply.Int == acknowledged[i-1].Reply.Int {
@@ -168,8 +174,9 @@ func checkCounter(found *Findings, key string, ops []*Operation, final string) {
 	}
 }
 
-// checkOrder finds operations that took effect after another one although they had returned before it was called. It
-// only compares with the latest call among the earlier effects, which is enough.
+// checkOrder checks that order, the order in which writes to a key took effect, agrees with real time: a write that
+// returned before another was called must come first. Comparing each write with the latest call among its predecessors
+// is enough, and takes linear time.
 func checkOrder(found *Findings, key string, order []*Operation) {
 	var latest *Operation
 	for _, op := range order {

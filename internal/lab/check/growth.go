@@ -53,7 +53,8 @@ type measurement struct {
 	reply Reply
 }
 
-// addMeasurements adds what an operation's reply says about each of its keys.
+// addMeasurements files an operation under each of its keys, with the part of the reply that concerns that key, for
+// [Growth]. It skips EXISTS, whose reply is neither a length nor a counter's value.
 func addMeasurements(op *Operation, byKey map[string][]measurement) {
 	for i, key := range op.Keys {
 		seen := measurement{op, op.Reply}
@@ -70,7 +71,8 @@ func addMeasurements(op *Operation, byKey map[string][]measurement) {
 	}
 }
 
-// value returns the length or number of the key by this reply, and whether the reply contains it.
+// value returns the size of a growing key according to one reply: its number if counter is set, and otherwise its
+// length. It returns false if the reply does not show that size.
 func (s *measurement) value(counter bool) (int64, bool) {
 	switch {
 	case s.Outcome != katakv.OutcomeApplied || s.reply.Kind == ReplyError || s.Kind == Strlen && counter:
@@ -78,6 +80,7 @@ func (s *measurement) value(counter bool) (int64, bool) {
 	case s.reply.Kind == Int:
 		return s.reply.Int, true
 	case s.reply.Kind != Bulk:
+		// A nil reply: the key does not exist yet.
 		return 0, true
 	case counter:
 		n, err := strconv.ParseInt(s.reply.Bulk, 10, 64)
@@ -87,7 +90,8 @@ func (s *measurement) value(counter bool) (int64, bool) {
 	}
 }
 
-// growth returns by how much the operation makes the key grow, if it takes effect.
+// growth returns how much the operation adds to a key's length (APPEND) or number (INCRBY) if it takes effect. Checkers
+// sum it to bound the values that reads may see.
 func (op *Operation) growth() int64 {
 	switch op.Kind {
 	case Append:
@@ -104,13 +108,15 @@ func (op *Operation) growth() int64 {
 	return 0
 }
 
-// checkGrowth goes through the measurements twice in the order of time: by calls to check the least values, by returns
-// to check the largest.
+// checkGrowth checks the replies about one key that only grows: a counter, or the length of an appended string. It
+// makes two sweeps in time order, one for the lower bound of each reply and one for the upper bound.
 func checkGrowth(found *Findings, key string, all []measurement, counter bool) {
 	byCall, byReturn := all, slices.Clone(all)
 	slices.SortStableFunc(byCall, func(a, b measurement) int { return cmp.Compare(a.Call, b.Call) })
 	slices.SortStableFunc(byReturn, func(a, b measurement) int { return cmp.Compare(a.Return, b.Return) })
 
+	// Lower bound: a reply is at least the largest value that was returned before its call, plus its own growth. Less
+	// is a stale read or a lost write.
 	var most *measurement // the largest value among those that have returned
 	highest := int64(0)
 	ended := byReturn
@@ -127,6 +133,8 @@ func checkGrowth(found *Findings, key string, all []measurement, counter bool) {
 				op.Operation, most.Operation)
 		}
 	}
+	// Upper bound: a reply is at most the sum of all writes that were called before it returned. More means that a
+	// write was invented or applied twice.
 	possible := int64(0)
 	called := byCall
 	for i := range byReturn {

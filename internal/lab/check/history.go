@@ -135,8 +135,9 @@ func (op *Operation) IsRelevant() bool {
 	return op.Outcome == katakv.OutcomeApplied || op.Outcome == katakv.OutcomeUnknown && op.Kind.Writes()
 }
 
-// MustBeWellFormed stops the process if the recorder made a mistake: checking operations that did not happen is
-// useless.
+// MustBeWellFormed stops the process if the test client recorded the operation wrongly, since a verdict on such a
+// history would be meaningless. The number of values must fit the kind, and the call must not be after the return. An
+// operation that is checked for linearizability must have a return time exactly if its outcome is known.
 func (op *Operation) MustBeWellFormed() {
 	want := 0
 	switch op.Kind {

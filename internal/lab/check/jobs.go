@@ -83,8 +83,11 @@ func Jobs(all []JobEvent, left map[string][]string) error {
 	return found.Err()
 }
 
-// followJobs collects what is known of each job, and counts for each queue the takes that may have lost one.
+// followJobs groups the events of a job queue test by job: its put, take and finish. It reports jobs that were
+// delivered without a put, or delivered twice. lostTakes counts, for each queue, the takes of unknown outcome that may
+// have removed a job without a trace. Each of them can excuse one missing job.
 func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, lostTakes map[string]int) {
+	// The events are in no particular order, so all puts are collected first.
 	lives, lostTakes = make(map[string]*jobHistory), make(map[string]int)
 	for i := range all {
 		if h := &all[i]; h.Step == PutJob {
@@ -116,7 +119,10 @@ func followJobs(found *Findings, all []JobEvent) (lives map[string]*jobHistory, 
 	return lives, lostTakes
 }
 
-// check compares where a job remains at the end with what is known about it.
+// check verifies the fate of one job at the end of a job queue test. It reports a job that remains in two lists,
+// remains although it was consumed, exists although its put was rejected, or is lost. A missing job is excused by a
+// take of unknown outcome on its queue, and uses up one from lostTakes. A job may also be missing if its put or its
+// finish has an unknown outcome.
 func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int) {
 	consumed := l.finished != nil || l.taken != nil && !l.taken.ToOwnList
 	switch {
@@ -134,7 +140,9 @@ func (l *jobHistory) check(found *Findings, job string, lostTakes map[string]int
 	}
 }
 
-// checkTakeOrder compares each take with the jobs that were in the queue during all of it.
+// checkTakeOrder checks the order in which a job queue delivered its jobs. A take must not return a job while one that
+// precedes it is queued, nor return nothing while any job is queued. Only jobs that were certainly queued during the
+// take count, because concurrent operations may take effect in either order.
 func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistory) {
 	byQueue := make(map[string][]*jobHistory)
 	for _, job := range slices.Sorted(maps.Keys(lives)) {
@@ -163,8 +171,9 @@ func checkTakeOrder(found *Findings, all []JobEvent, lives map[string]*jobHistor
 	}
 }
 
-// wasQueuedDuring reports whether a job was in its queue from the beginning of a take to its end. A job that arrives
-// while a client waits is given to that client at once.
+// wasQueuedDuring reports whether the job was certainly available to a take, so that the take should not have skipped
+// it. Its put must have returned before the take was called, or before take.Until: a job that arrives while a client is
+// blocked is delivered at once. The job must also have stayed queued until the take returned.
 func (l *jobHistory) wasQueuedDuring(take *JobEvent) bool {
 	if l.put.Return >= max(take.Call, take.Until) {
 		return false

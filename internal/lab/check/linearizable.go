@@ -86,7 +86,9 @@ func Linearizable(h History, opts LinearizableOptions) Verdict {
 	return verdict
 }
 
-// search fills in the results. With one worker it starts no goroutine itself, and Porcupine only one at a time.
+// search runs the linearizability search for every group of keys, on up to workers goroutines, and stores each group's
+// result. Groups share no keys, so they are independent. With one worker it starts no goroutine itself, and Porcupine
+// only one at a time.
 func (v *Verdict) search(workers int) {
 	if workers <= 1 {
 		for i := range v.Groups {
@@ -106,7 +108,8 @@ func (v *Verdict) search(workers int) {
 	all.Wait()
 }
 
-// search searches one group for a legal order and records the result.
+// search lets the Porcupine checker look for a linearization of the operations on one group of keys, and records the
+// result. The search can take exponential time; after timeout the result is TimedOut, which proves nothing.
 func (g *GroupVerdict) search(timeout time.Duration) {
 	switch porcupine.CheckOperationsTimeout(model, g.group.history(), timeout) {
 	case porcupine.Ok:
@@ -118,7 +121,8 @@ func (g *GroupVerdict) search(timeout time.Duration) {
 	}
 }
 
-// Offending returns the groups that are not linearizable, or may not be.
+// Offending returns the groups of keys that failed the check: their history is not linearizable, or the search timed
+// out.
 func (v Verdict) Offending() []GroupVerdict {
 	var offending []GroupVerdict
 	for _, g := range v.Groups {
@@ -129,8 +133,8 @@ func (v Verdict) Offending() []GroupVerdict {
 	return offending
 }
 
-// Failed returns nil if every group is linearizable, and otherwise an error that names the other groups and shows for
-// the first few where the search got stuck.
+// Failed returns nil if the history of every group of keys is linearizable. Otherwise its error counts the groups that
+// are not, or whose search timed out, and shows for the first few where the search got stuck.
 func (v Verdict) Failed() error {
 	offending := v.Offending()
 	if len(offending) == 0 {
@@ -152,8 +156,8 @@ func (v Verdict) Failed() error {
 // maxShown is how many groups are explained or drawn. The first one usually says enough.
 const maxShown = 3
 
-// WriteHTML writes Porcupine's visualization of the first few offending groups as a self-contained page. It writes
-// nothing if there are none.
+// WriteHTML writes Porcupine's visualization of the first few groups of keys that failed the linearizability check, as
+// a self-contained page. It writes nothing if there are none.
 func (v Verdict) WriteHTML(w io.Writer) error {
 	offending := v.Offending()
 	if len(offending) == 0 {
@@ -163,6 +167,8 @@ func (v Verdict) WriteHTML(w io.Writer) error {
 	for _, g := range offending[:min(maxShown, len(offending))] {
 		histories = append(histories, g.group.history())
 	}
+	// The drawing needs the partial orders that only a verbose search records, so the search runs again. The groups are
+	// already separate: Partition ignores its input and returns them.
 	drawn := model
 	drawn.Partition = func([]porcupine.Operation) [][]porcupine.Operation { return histories }
 	_, info := porcupine.CheckOperationsVerbose(drawn, nil, v.timeout)

@@ -14,13 +14,15 @@ type execution struct {
 	values  []value // shared with the previous state until copied
 	copied  bool
 	changed bool // a key has another value now
-	useless bool // it overwrites a value that nothing depended on (rule 2)
+	useless bool // it overwrites an unread write of unknown outcome (rule 2 of model)
 }
 
 // read returns the value of the operation's i-th key and records that the operation depends on it.
 func (x *execution) read(i int) value { return x.readAt(x.at[i]) }
 
-// readAt is read by the key's position in the group.
+// readAt returns the value of a key in the linearizability model; at is the key's position in its group. It clears the
+// value's unread mark, since an operation now depends on it. The search skips orders that overwrite a write of unknown
+// outcome while it is still unread (rule 2 of [model]).
 func (x *execution) readAt(at int) value {
 	held := x.values[at]
 	if held.unread {
@@ -30,15 +32,19 @@ func (x *execution) readAt(at int) value {
 	return held
 }
 
-// write changes the operation's i-th key.
+// write sets or deletes the operation's i-th key in the linearizability model. It also records what the search needs to
+// skip pointless orders (rules 1 and 2 of [model]): whether the value changed, and whether it overwrote a write of
+// unknown outcome that no operation has read.
 func (x *execution) write(i int, text string, present bool) {
 	old := x.values[x.at[i]]
 	x.useless = x.useless || old.unread
 	x.changed = x.changed || old.text != text || old.present != present
-	// For an operation on several keys, this does not show whether anything depends on one of the others.
+	// Only single-key writes are marked unread. A multi-key write may be needed for one of its other keys.
 	x.put(x.at[i], value{text: text, present: present, unread: x.unknown() && len(x.at) == 1})
 }
 
+// put stores the value of one key in the model's next state. It copies the values on the first change, because they are
+// shared with the previous state, to which the search may backtrack.
 func (x *execution) put(at int, v value) {
 	if x.values[at] == v {
 		return
@@ -49,7 +55,8 @@ func (x *execution) put(at int, v value) {
 	x.values[at] = v
 }
 
-// execute applies the operation as Redis would, and returns Redis's reply.
+// execute is the sequential model of Redis for the linearizability check: it applies the operation to the model's
+// values, and returns the reply that Redis would give. The search compares that with the recorded reply.
 func (x *execution) execute() Reply {
 	switch x.Kind {
 	case Get:
@@ -94,8 +101,10 @@ func (x *execution) execute() Reply {
 	}
 }
 
-// set executes SET with its options.
+// set executes SET with NX, XX and GET in the linearizability model, and returns the reply that Redis would give.
 func (x *execution) set() Reply {
+	// Nothing depends on the old value here, so it is not read: a read would keep the search from skipping orders in
+	// which that value is overwritten unseen (rule 2 of model).
 	if x.Options == 0 || x.Options == WithGet && x.replyUnknown {
 		x.write(0, x.Values[0], true)
 		return Reply{Kind: OK}
@@ -115,6 +124,9 @@ func (x *execution) set() Reply {
 	}
 }
 
+// del executes DEL in the linearizability model, and returns the number of deleted keys. If any reply is accepted, it
+// deletes the keys without reading them: nothing then depends on their old values, which lets the search skip more
+// orders (rule 2 of [model]).
 func (x *execution) del() Reply {
 	if !x.replyUnknown {
 		return x.count(func(i int) { x.write(i, "", false) })
@@ -125,7 +137,8 @@ func (x *execution) del() Reply {
 	return Reply{}
 }
 
-// count counts the keys that are present, and calls present for each.
+// count returns the reply of EXISTS or DEL in the linearizability model: the number of the operation's keys that exist.
+// It calls present for each of them before it reads the next, so that DEL counts a repeated key only once.
 func (x *execution) count(present func(i int)) Reply {
 	reply := Reply{Kind: Int}
 	for i := range x.Keys {
@@ -137,7 +150,8 @@ func (x *execution) count(present func(i int)) Reply {
 	return reply
 }
 
-// incrBy executes INCRBY. It fails if the value is no integer or the sum overflows.
+// incrBy executes INCRBY in the linearizability model, and returns the reply that Redis would give. A missing key
+// counts as 0. The reply is an error if the value is no integer or the sum overflows.
 func (x *execution) incrBy() Reply {
 	n := int64(0)
 	if old := x.read(0); old.present {
@@ -154,7 +168,8 @@ func (x *execution) incrBy() Reply {
 	return Reply{Kind: Int, Int: n + x.Delta}
 }
 
-// append executes APPEND.
+// append executes APPEND in the linearizability model, and returns the reply that Redis would give: the new length, or
+// an error if the value would be too large.
 func (x *execution) append() Reply {
 	old := x.read(0)
 	length := len(old.text) + len(x.Values[0])
@@ -162,7 +177,7 @@ func (x *execution) append() Reply {
 	case length > katakv.MaxValueBytes:
 		return Reply{Kind: ReplyError}
 	case !x.replyUnknown && int64(length) != x.Reply.Int:
-		return Reply{Kind: Int, Int: int64(length)} // the reply does not match, so the long string is not needed
+		return Reply{Kind: Int, Int: int64(length)} // the search will reject this step: skip building the string
 	}
 	x.write(0, old.text+x.Values[0], true)
 	return Reply{Kind: Int, Int: int64(length)}

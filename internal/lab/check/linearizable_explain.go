@@ -28,7 +28,9 @@ func (g GroupVerdict) headline() string {
 	return fmt.Sprintf("keys %q: %s (%d operations, %d of unknown outcome)", shown, result, g.Operations, g.Indefinite)
 }
 
-// explain shows the end of the longest possible order and the operations that cannot follow it.
+// explain describes, for an error message, why the history of a group of keys is not linearizable. It shows the last
+// five operations of the longest legal order, the state after them, and the operations that cannot come next. After a
+// timeout it returns only the headline.
 func (g GroupVerdict) explain(timeout time.Duration) string {
 	if g.Result != NotLinear {
 		return g.headline()
@@ -46,9 +48,9 @@ func (g GroupVerdict) explain(timeout time.Duration) string {
 	return text.String()
 }
 
-// longest returns the longest legal order that the search found, as indexes of the inputs, and the state after it.
-// Porcupine returns orders in random sequence; of equally long ones the least is chosen, so that messages are
-// reproducible.
+// longest searches a non-linearizable group again, to explain the failure. It returns the longest legal order of
+// operations, as indexes of the group's inputs, and the model's state after that order. Porcupine returns orders in
+// random sequence, so the lexicographically least of the longest is chosen, which makes messages reproducible.
 func (g GroupVerdict) longest(timeout time.Duration) ([]int, *state) {
 	_, info := porcupine.CheckOperationsVerbose(model, g.group.history(), timeout)
 	var best []int
@@ -65,8 +67,9 @@ func (g GroupVerdict) longest(timeout time.Duration) ([]int, *state) {
 	return best, s
 }
 
-// stuck returns up to ten operations of known outcome of which one would have to follow an order: those called before
-// any of the remaining ones had returned.
+// stuck returns up to ten operations at which the linearizability search got stuck after order, its longest legal
+// order. They are the candidates for the next step: the remaining operations of known outcome that were called before
+// any of them had returned. Real time forbids any other to come next.
 func (g GroupVerdict) stuck(order []int) []*input {
 	var rest []*input
 	deadline := Never

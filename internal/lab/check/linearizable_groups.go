@@ -38,14 +38,17 @@ type input struct {
 	// replyUnknown means that any reply is accepted: the reply is unknown, or it covers more than this fragment.
 	replyUnknown bool
 
-	// Operations of unknown outcome that do the same are twins. rank numbers them in the order of their calls.
+	// Identical operations of unknown outcome are twins. twin identifies the set of twins. rank is the operation's
+	// position in that set, in the order of their calls.
 	twin, rank int
 }
 
 // unknown reports whether the operation may have happened at any time after its call, or never.
 func (in *input) unknown() bool { return in.Return == Never }
 
-// groupsOf divides a history into independent groups, sorted by their first keys.
+// groupsOf partitions a history into groups of keys that can be checked for linearizability independently, which keeps
+// each search small. Keys are in one group if multi-key operations connect them, directly or through other keys.
+// initial has the values before the history. The groups are sorted by their first keys.
 func groupsOf(h History, initial map[string]string) []*group {
 	var fragments []*input
 	ties := newKeyUnion()
@@ -77,7 +80,8 @@ func groupsOf(h History, initial map[string]string) []*group {
 	return groups
 }
 
-// finish computes the fields that follow from the inputs.
+// finish prepares a group of keys for the linearizability search, once all its operations have been added. It sorts the
+// operations, collects the keys and their initial values, and computes what the search needs to skip orders.
 func (g *group) finish(initial map[string]string) {
 	slices.SortStableFunc(g.inputs, func(a, b *input) int { return cmp.Compare(a.Call, b.Call) })
 	for _, in := range g.inputs {
@@ -89,6 +93,7 @@ func (g *group) finish(initial map[string]string) {
 		text, present := initial[key]
 		g.initial = append(g.initial, value{text: text, present: present})
 	}
+	// This removes operations, so it must precede the steps that count and number them.
 	g.dropUnseen()
 	g.findGrowth()
 	for _, in := range g.inputs {
@@ -100,7 +105,8 @@ func (g *group) finish(initial map[string]string) {
 	g.findTwins()
 }
 
-// locate finds the positions of the operation's keys in the group.
+// locate resolves the operation's keys to indexes into its group's sorted keys, so that the linearizability search
+// needs no lookups by name. For a transaction it also resolves the keys of the steps and the watched keys.
 func (in *input) locate() {
 	for _, key := range in.Keys {
 		in.at = append(in.at, in.home.position(key))
@@ -121,8 +127,9 @@ func (g *group) position(key string) int {
 	return at
 }
 
-// history returns the group in Porcupine's form. In the drawing each client has a row. An operation without a return
-// gets a row of its own, because it would cover everything that its client did later.
+// history converts the group's operations to the input of the Porcupine linearizability checker. ClientId only selects
+// the row in Porcupine's drawing. Each client has one row. An operation of unknown outcome gets a row of its own: it
+// never returns, so it would cover everything that its client did later.
 func (g *group) history() []porcupine.Operation {
 	rows := map[int]int{}
 	extra := 0
@@ -145,7 +152,9 @@ func (g *group) history() []porcupine.Operation {
 	return history
 }
 
-// split returns the fragments of an operation, one for each hash tag among its keys.
+// split divides a recorded operation into the fragments that the linearizability check treats as atomic: one for each
+// hash tag among its keys, with its share of the values and of the reply. Keys with different tags may be in different
+// shards. A transaction stays whole.
 func split(op *Operation) []*input {
 	unknown := op.Outcome == katakv.OutcomeUnknown
 	if op.Kind == Transaction {
@@ -154,6 +163,7 @@ func split(op *Operation) []*input {
 	if len(op.Keys) == 1 && op.Kind != MGet {
 		return []*input{{Operation: *op, replyUnknown: unknown}}
 	}
+	// A reply of the wrong length cannot be divided. The fragments get an error reply instead, which fails the check.
 	mangled := op.Reply.Kind == Array && len(op.Reply.Array) != len(op.Keys)
 	var fragments []*input
 	byTag := map[string]*input{}
@@ -185,8 +195,9 @@ func split(op *Operation) []*input {
 	return fragments
 }
 
-// divideCount gives each fragment of a DEL or EXISTS its share of the count. That is only possible if the count is zero
-// or the maximum. Otherwise any reply is accepted for a DEL, and an EXISTS is dropped.
+// divideCount divides the reply of a multi-key DEL or EXISTS, a single count, among the fragments that are checked
+// separately for linearizability. Each fragment's share is known only if the count is zero or the maximum. Otherwise a
+// DEL stays, since it changes keys, but any reply is accepted. An EXISTS then proves nothing, and is dropped.
 func divideCount(op *Operation, fragments []*input) []*input {
 	most := op.maxCount()
 	for _, fragment := range fragments {

@@ -65,23 +65,28 @@ func (g *group) start() *state {
 	}
 }
 
-// step reports whether an operation can happen next in this state, by its reply and the rules of model, and returns the
-// state after it.
+// step is the transition function of the linearizability model. It reports whether an operation can take effect next,
+// and returns the state after it. The model's reply must match the recorded one. To keep the search small, step also
+// rejects placements of an operation that cannot be needed, by the numbered rules of [model].
 func (s *state) step(in *input) (bool, any) {
 	if s == nil { // Porcupine asks for an initial state without naming the group
 		s = in.home.start()
 	}
+	// After the last operation of known outcome, one of unknown outcome is legal: it counts as never applied.
 	if in.unknown() && s.left == 0 {
 		return true, s
 	}
+	// Identical operations of unknown outcome (twins) are interchangeable, so only the order of their calls is tried.
 	if in.unknown() && s.taken[in.twin] != in.rank { // rule 3
 		return false, s
 	}
 	if in.home.grows && in.Kind == Append && !in.home.canGrow(len(s.values[0].text), in.Values[0], s.reads) {
-		return false, s // rule 4
+		return false, s // rule 4: the append contradicts a value or length that a reply shows
 	}
 	x := execution{input: in, values: s.values}
 	reply := x.execute()
+	// Besides a wrong reply, this rejects a write of unknown outcome that is overwritten unread (rule 2) or changes
+	// nothing (rule 1). Such a write can be placed at the end instead.
 	if !in.replyUnknown && !reply.equal(&in.Reply) || x.useless || in.unknown() && !x.changed {
 		return false, s
 	}
@@ -101,7 +106,8 @@ func (s *state) step(in *input) (bool, any) {
 	return true, next
 }
 
-// hashOf returns a hash of all values of a state.
+// hashOf hashes the values of a model state, so that the linearizability search can recognize states that it has
+// visited. It includes both flags: an absent key differs from an empty one, and unread affects which steps are legal.
 func hashOf(values []value) uint64 {
 	var sum uint64
 	for _, v := range values {

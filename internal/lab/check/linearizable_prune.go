@@ -5,15 +5,17 @@ import (
 	"strings"
 )
 
-// dropUnseen removes writes of unknown outcome whose values nobody saw, if that certainly makes no difference: every
-// other operation on their keys either returns the exact value, or overwrites it without depending on it. Then nothing
-// can happen between such a write and the next one, and an order is as good without it.
+// dropUnseen speeds up the linearizability search by removing writes of unknown outcome whose values no read returned.
+// Such a write can be treated as never applied, provided that every other operation on its keys either returns the
+// exact value or overwrites it blindly. Then no operation can depend on the write, and any legal order stays legal
+// without it.
 func (g *group) dropUnseen() {
 	type sight struct {
 		key string
 		value
 	}
 	seen := map[sight]bool{}
+	// inexact has the keys on whose value some operation depends without returning it, such as INCRBY or WATCH.
 	inexact := map[string]bool{}
 	see := func(key string, reply Reply) {
 		seen[sight{key, value{text: reply.Bulk, present: reply.Kind == Bulk}}] = true
@@ -63,8 +65,8 @@ func (g *group) dropUnseen() {
 	g.inputs = kept
 }
 
-// overwrites reports whether the operation replaces the values of its keys, and its reply says nothing about the old
-// ones.
+// overwrites reports whether the operation is a blind write: it replaces the values of its keys, and no recorded reply
+// reveals anything about the old ones. The linearizability check uses that to drop writes that nothing depends on.
 func (in *input) overwrites() bool {
 	switch in.Kind {
 	case Set:
@@ -77,7 +79,9 @@ func (in *input) overwrites() bool {
 	return false
 }
 
-// findTwins numbers operations of unknown outcome that do the same, in the order of their calls.
+// findTwins finds twins: identical operations of unknown outcome. It numbers each set of twins, and ranks its members
+// in the order of their calls. Twins are interchangeable, so the linearizability search tries them only in that order,
+// instead of in every permutation (rule 3 of [model]).
 func (g *group) findTwins() {
 	type family struct{ number, size int }
 	families := map[string]*family{}
@@ -85,6 +89,7 @@ func (g *group) findTwins() {
 		if !in.unknown() {
 			continue
 		}
+		// Transactions are compared by address, so separately recorded ones are never twins.
 		operation := fmt.Sprintf("%d %d %d %q %q %p", in.Kind, in.Options, in.Delta, in.Keys, in.Values, in.Multi)
 		if families[operation] == nil {
 			families[operation] = &family{number: len(families)}
@@ -95,8 +100,10 @@ func (g *group) findTwins() {
 	g.twins = len(families)
 }
 
-// findGrowth checks whether the group is a single key that is only appended to, with its length in every reply. If so,
-// each state begins with the values read before it, and the longest value read shows the order of the appends.
+// findGrowth detects a group that is a single append-only key: it has only APPEND, GET and STRLEN, and no error reply.
+// Every value of such a key is a prefix of all later ones, so the longest value read shows the order of the appends.
+// findGrowth records that value, the number of GETs and the largest length in any reply. With these, [group.canGrow]
+// lets the linearizability search skip other orders.
 func (g *group) findGrowth() {
 	if len(g.keys) != 1 {
 		return
@@ -123,8 +130,9 @@ func (g *group) findGrowth() {
 	g.grows, g.longest, g.reads, g.most = true, longest, reads, most
 }
 
-// canGrow reports whether a token can be appended to a key of n bytes, while some reads, and perhaps other definite
-// operations, are still to come.
+// canGrow prunes the linearizability search for an append-only key. It reports whether appending token to a value of n
+// bytes agrees with the longest value that was read, and with the largest length in any reply. reads is the number of
+// GETs that the search has not placed yet.
 func (g *group) canGrow(n int, token string, reads int) bool {
 	known := g.longest[min(n, len(g.longest)):]
 	switch {
@@ -133,6 +141,7 @@ func (g *group) canGrow(n int, token string, reads int) bool {
 	case len(token) <= len(known):
 		return strings.HasPrefix(known, token)
 	default:
+		// The value would outgrow the longest one that was read, so no GET can come after this append.
 		return reads == 0 && strings.HasPrefix(token, known)
 	}
 }

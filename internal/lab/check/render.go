@@ -45,7 +45,7 @@ func (op *Operation) String() string {
 	return line.String()
 }
 
-// describe returns the operation as a command.
+// describe returns the operation as a Redis command with quoted and shortened arguments, for the checkers' messages.
 func (op *Operation) describe() string {
 	if op.Kind == Transaction {
 		return op.Multi.String()
@@ -64,6 +64,7 @@ func (op *Operation) describe() string {
 	case CompareAndSet:
 		fmt.Fprintf(&line, " %s", Shorten(op.Values[1]))
 	}
+	// The names are in the order of the bits of SetOptions.
 	for i, name := range []string{"NX", "XX", "GET"} {
 		if op.Options&(1<<i) != 0 {
 			line.WriteString(" " + name)

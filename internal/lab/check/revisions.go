@@ -2,11 +2,12 @@ package check
 
 import "github.com/katakv/katakv"
 
-// Revisions checks the indexes that replies claim to reflect: a read that reflects a shard at an index must have seen
-// the result of the last write up to that index. Sessions rely on these indexes, so they must be exact.
+// Revisions checks the log index at which each read of a history claims to have been served: the read must have seen
+// the result of the last write up to that index, and no later one. Session guarantees rely on these indexes, so they
+// must be exact.
 //
-// Reads at LevelStrong may have gone through the log, between writes with the same index. Reads below that level have
-// not.
+// A read at LevelStrong may have gone through the log, between writes with the same index, so it need not see those.
+// Reads below that level have not.
 func Revisions(h History) error {
 	byKey := versionsOf(h)
 	var found Findings
@@ -21,10 +22,13 @@ func Revisions(h History) error {
 	return found.Err()
 }
 
-// checkRevision checks one key of a read that claims to reflect an index.
+// checkRevision checks one key of a read that claims to show its shard at log index at. v are the key's acknowledged
+// writes in log order. It adds a finding if the value was written after that index or already replaced by then, or if
+// the key is missing although no delete explains that. A value that no acknowledged write produced is not checked.
 func checkRevision(found *Findings, v *versions, l keyRead, at katakv.Index) {
 	limit := at // the last index whose writes the read must have seen
 	if l.Served.Level == katakv.LevelStrong {
+		// A strong read may be part of the entry at that index, and precede the entry's writes.
 		limit--
 	}
 	if !l.present {

@@ -37,7 +37,7 @@ func Sessions(h History) error {
 	return found.Err()
 }
 
-// minimum is the least index that a session must see, and the operation that requires it.
+// minimum is the lowest log index that a session's later reads must reflect, and the operation that requires it.
 type minimum struct {
 	index katakv.Index
 	by    *Operation
@@ -57,8 +57,9 @@ type session struct {
 	keys   map[string]*minimum
 }
 
-// checkSession checks the operations of one session in the order of their calls. An earlier one counts once it has
-// returned.
+// checkSession checks read-your-writes, monotonic reads and writes-follow-reads for the operations of one client
+// session. It visits them in the order of their calls. An earlier operation constrains a later one only if it returned
+// before that was called, so the operations of one pipeline do not constrain each other.
 func checkSession(found *Findings, ops []*Operation, byKey map[string]*versions) {
 	s := session{found, byKey, map[katakv.ShardID]*minimum{}, map[string]*minimum{}}
 	returned := slices.Clone(ops)
@@ -72,7 +73,9 @@ func checkSession(found *Findings, ops []*Operation, byKey map[string]*versions)
 	}
 }
 
-// recordReturned raises the minimums by an operation that has returned.
+// recordReturned records what a session has written or seen by a completed operation. It raises the lowest log index
+// that the session's later operations must reflect: for the shard, to the index of the reply, and for each key, to the
+// index of the version that was read or written.
 func (s *session) recordReturned(op *Operation) {
 	s.shard(op.Served.Shard).raise(op.Served.Index, op)
 	for _, l := range op.keyReads(s.byKey) {
@@ -104,7 +107,10 @@ func (s *session) key(key string) *minimum {
 	return s.keys[key]
 }
 
-// check checks the index of one reply, and the values in it, against what the session has seen.
+// check verifies the session guarantees for one operation. It must not be served at a lower log index than the session
+// has already seen of its shard, and a write that changed something must have a higher one. The values that it read
+// must not be older than those seen before. Operations at levels weaker than LevelSession, or without an index, are
+// exempt.
 func (s *session) check(op *Operation) {
 	least := s.shard(op.Served.Shard)
 	switch {
@@ -122,7 +128,9 @@ func (s *session) check(op *Operation) {
 	}
 }
 
-// checkKeyRead checks the value of one key against what the session has seen of that key.
+// checkKeyRead checks read-your-writes and monotonic reads for one key of a read. The value must not be an older
+// version than the session has written or seen of that key. A missing key is legal only if a delete may have followed
+// that version.
 func (s *session) checkKeyRead(l keyRead) {
 	least, v := s.key(l.key), s.byKey[l.key]
 	if least.index == 0 {

@@ -8,7 +8,9 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// stepInputs returns the steps of a transaction with their replies, prepared for the search.
+// stepInputs returns the commands of a MULTI transaction as inputs of the linearizability search, each with its element
+// of EXEC's reply. If there is no complete reply, as after a timeout or a failed WATCH, their replies are marked as
+// unknown.
 func (op *Operation) stepInputs() []*input {
 	stepInputs := make([]*input, len(op.Multi.Steps))
 	for i := range stepInputs {
@@ -21,7 +23,9 @@ func (op *Operation) stepInputs() []*input {
 	return stepInputs
 }
 
-// transaction executes the steps, each on the results of those before it.
+// transaction executes MULTI ... EXEC atomically in the linearizability model, and returns the reply that Redis would
+// give. That is nil if a watched key no longer has its value, and an error if a step is one that every shard rejects;
+// nothing changes in these cases. Otherwise each step runs on the results of those before it.
 func (x *execution) transaction() Reply {
 	for i, at := range x.watched {
 		want := &x.Multi.Watched[i]
@@ -34,6 +38,7 @@ func (x *execution) transaction() Reply {
 	}
 	reply := Reply{Kind: Array}
 	for _, step := range x.steps {
+		// Passing copied along lets all steps share one copy of the previous state's values.
 		y := execution{input: step, values: x.values, copied: x.copied}
 		reply.Array = append(reply.Array, y.execute())
 		x.values, x.copied = y.values, y.copied
@@ -42,7 +47,9 @@ func (x *execution) transaction() Reply {
 	return reply
 }
 
-// onKey calls f for every step that uses a key, in order, with the key's position in the step.
+// onKey calls f for every command (step) of a transaction that uses key, in order, with the key's position among the
+// step's keys. f gets a copy of the step with its element of EXEC's reply, if that is known, so that checkers can treat
+// it like a single operation.
 func (op *Operation) onKey(key string, f func(step *Operation, at int)) {
 	for i := range op.Multi.Steps {
 		step := op.Multi.Steps[i]
@@ -57,7 +64,9 @@ func (op *Operation) onKey(key string, f func(step *Operation, at int)) {
 	}
 }
 
-// valueAfterSteps is valueAfter for a transaction: the last step that wrote the key determines the value.
+// valueAfterSteps returns the value of a transaction's i-th key after the transaction, and whether the transaction
+// wrote the key. The last step that wrote the key determines the value. A reply that is no array means that the
+// transaction was aborted, and wrote nothing.
 func (op *Operation) valueAfterSteps(i int) (value string, present, wrote bool) {
 	if op.Reply.Kind != Array {
 		return "", false, false

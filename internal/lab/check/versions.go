@@ -29,7 +29,9 @@ type version struct {
 	present bool
 }
 
-// versionsOf gathers the versions of every key of a history.
+// versionsOf reconstructs the successive values of every key from a history's acknowledged writes, sorted by the log
+// index in their replies. The checkers of weaker read levels use them to tell how stale a read was. Writes of unknown
+// outcome or without an index cannot be ordered, and are listed as uncertain.
 func versionsOf(h History) map[string]*versions {
 	byKey := map[string]*versions{}
 	of := func(key string) *versions {
@@ -61,11 +63,14 @@ func versionsOf(h History) map[string]*versions {
 	return byKey
 }
 
-// valueAfter returns the value of the operation's i-th key after an acknowledged write, and whether the write changed
-// the key.
+// valueAfter derives, from an acknowledged write and its reply, the value of its i-th key afterwards. wrote is false if
+// the reply shows that the write had no effect, such as SET NX on an existing key. For INCRBY and APPEND the value is
+// the number in the reply: a string's length identifies its version.
 func (op *Operation) valueAfter(i int) (value string, present, wrote bool) {
 	switch op.Kind {
 	case Set:
+		// With GET, the reply is the old value. It shows whether the key existed, and so whether NX or XX allowed the
+		// write.
 		old := op.Reply.Kind == Bulk
 		switch {
 		case op.Options == IfPresent|WithGet:
@@ -112,7 +117,9 @@ type keyRead struct {
 	present bool
 }
 
-// keyReads returns the values in the reply to a read, by key.
+// keyReads returns what a successful GET or MGET saw of each key, for the checkers of weaker read levels, and nil for
+// other operations. The value of a key that is appended to is replaced by its length: APPEND replies only with the
+// length, so the key's versions are known by that.
 func (op *Operation) keyReads(byKey map[string]*versions) []keyRead {
 	if op.Kind.Writes() || op.Outcome != katakv.OutcomeApplied {
 		return nil
@@ -137,7 +144,8 @@ func (op *Operation) keyReads(byKey map[string]*versions) []keyRead {
 	return all
 }
 
-// find returns the version that a read saw, if the value identifies it.
+// find returns the acknowledged write whose value a read saw. It returns false if the read found no key, or a value
+// that no acknowledged write produced, such as that of a write of unknown outcome.
 func (v *versions) find(l keyRead) (version, bool) {
 	if !l.present {
 		return version{}, false
@@ -150,7 +158,8 @@ func (v *versions) find(l keyRead) (version, bool) {
 	return version{}, false
 }
 
-// after returns the first version after an index.
+// after returns the key's first acknowledged write with a log index greater than index: the one that replaced the value
+// at index. It returns false if there is none.
 func (v *versions) after(index katakv.Index) (version, bool) {
 	at, _ := slices.BinarySearchFunc(v.all, index, func(have version, index katakv.Index) int {
 		return cmp.Compare(have.index, index+1)
@@ -161,8 +170,9 @@ func (v *versions) after(index katakv.Index) (version, bool) {
 	return v.all[at], true
 }
 
-// mayBeAbsent reports whether a key that had a value at an index may have been deleted at that index or later, before
-// the reply to a read.
+// mayBeAbsent reports whether a delete can explain that the read l found no key, although the key had a value at log
+// index from. The delete must have been sent before the read returned. It must either be acknowledged at that index or
+// later, or be uncertain, since an uncertain write may take effect at any index.
 func (v *versions) mayBeAbsent(from katakv.Index, l keyRead) bool {
 	for _, have := range v.all {
 		if have.index >= from && !have.present && have.Call <= l.Return {

@@ -15,7 +15,8 @@ type Pulse struct {
 	}
 }
 
-// Beat records a success.
+// Beat records a successful write at now. It keeps the longest gap between two successes, which measures the write
+// outage of the group.
 func (p *Pulse) Beat(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

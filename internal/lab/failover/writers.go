@@ -55,9 +55,9 @@ type Pace struct {
 	Rest time.Duration
 	// Limit replaces AttemptLimit if writes may take longer although there is a leader; zero keeps AttemptLimit.
 	Limit time.Duration
-	// Stay keeps each writer at the node of its number, even while that node does not answer. Otherwise writers switch
-	// nodes, and after some faults all writers of a group may use the same one: if that is cut off, the gap is theirs
-	// and not the group's.
+	// Stay pins each writer to the node of its number, even while that node does not answer. Otherwise writers switch
+	// nodes, and after some faults all writers of a group may use the same one. If that node is partitioned, they would
+	// measure their own outage instead of the group's.
 	Stay bool
 }
 
@@ -84,7 +84,8 @@ type writer struct {
 	acked, failed atomic.Int64
 }
 
-// Start starts a writer for each key. They write through the nodes at addrs.
+// Start starts the clients that measure write outages: one writer for each key, which writes through the nodes at addrs
+// until Halt. Writers of the same group, such as a shard, share one record of the gaps between successful writes.
 func Start(addrs []string, keys []Key, pace Pace, dial Dial) *Writers {
 	least := cmp.Or(pace.Limit, AttemptLimit)
 	ws := &Writers{dial: dial, addrs: addrs, pace: pace, pulses: map[int]*Pulse{}, stop: make(chan struct{})}
@@ -92,6 +93,7 @@ func Start(addrs []string, keys []Key, pace Pace, dial Dial) *Writers {
 		if ws.pulses[key.Group] == nil {
 			ws.pulses[key.Group] = &Pulse{}
 		}
+		// Timeouts are spread from least to twice that, so that the writers do not all retry at the same moment.
 		limit := least + least*time.Duration(i)/time.Duration(len(keys))
 		ws.writers = append(ws.writers, &writer{writers: ws, key: key, number: i, limit: limit})
 	}
@@ -121,12 +123,14 @@ func (ws *Writers) sum(count func(*writer) *atomic.Int64) int64 {
 	return sum
 }
 
-// Trial waits until all writers succeed, calls strike, waits until all succeed again, and returns the longest gap of
-// the groups in struck. It fails if ctx ends first.
+// Trial measures one failover. It waits until all writers succeed, calls strike to inject the fault, and waits until
+// all succeed again. It returns the longest time without a successful write in any of the groups in struck, those that
+// the fault affects. It fails if ctx ends first.
 func (ws *Writers) Trial(ctx context.Context, struck []int, strike func() error) (time.Duration, error) {
 	if err := ws.Progress(ctx); err != nil {
 		return 0, fmt.Errorf("before: %w", err)
 	}
+	// Called for its side effect: it resets the gaps from before the fault.
 	ws.Longest()
 	if err := strike(); err != nil {
 		return 0, err
@@ -160,8 +164,8 @@ func (ws *Writers) Longest() (longest time.Duration) {
 	return longest
 }
 
-// Worst returns the group with the longest gap since the last call of Gaps, Longest or Trial, and how long ago that gap
-// ended.
+// Worst returns the group with the longest gap between two successful writes, that gap, and how long ago it ended. It
+// covers the time since the last call of Gaps, Longest or Trial, and unlike these resets nothing.
 func (ws *Writers) Worst() (group int, gap, ago time.Duration) {
 	for id, pulse := range ws.pulses {
 		if longest, ended := pulse.Longest(); longest > gap {
@@ -171,7 +175,8 @@ func (ws *Writers) Worst() (group int, gap, ago time.Duration) {
 	return group, gap, ago
 }
 
-// Progress waits until every writer has had minProgress more acknowledgements.
+// Progress waits until every writer has had minProgress more writes acknowledged, which shows that the store is
+// available before a fault, or has recovered after it. It fails if ctx ends first.
 func (ws *Writers) Progress(ctx context.Context) error {
 	want := make([]int64, len(ws.writers))
 	for i, w := range ws.writers {
@@ -192,7 +197,9 @@ func (ws *Writers) Progress(ctx context.Context) error {
 	return nil
 }
 
-// run writes until Halt. It connects to the next node when its connection breaks.
+// run is the loop of one client that measures write outages: it writes its key again and again until Halt. When a dial
+// fails or the connection breaks it moves to the next node, or with Pace.Stay redials the same one. After a rejected
+// write it pauses briefly and keeps the connection.
 func (w *writer) run() {
 	var conn Conn
 	defer func() {
@@ -243,7 +250,8 @@ func (w *writer) connect(addr string) Conn {
 	return conn
 }
 
-// attempt writes once and reports whether the write was acknowledged.
+// attempt writes once, within the writer's timeout, and reports whether the write was acknowledged. A success ends the
+// current gap in the writes of the key's group.
 func (w *writer) attempt(conn Conn) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), w.limit)
 	defer cancel()

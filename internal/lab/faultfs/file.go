@@ -27,8 +27,9 @@ var _ interface {
 	fs.FileLseeker
 } = (*file)(nil)
 
-// newFile wraps a file that the library has opened. It returns the flags for the reply to the open, which make reads
-// and writes bypass the page cache.
+// newFile wraps a backing file that go-fuse has opened, so that faults can be injected into its operations. It also
+// returns FOPEN_DIRECT_IO for the reply to the open: reads and writes then bypass the kernel's page cache, which would
+// hide them from the faults.
 func newFile(n *node, handle fs.FileHandle) (fs.FileHandle, uint32, syscall.Errno) {
 	inner, ok := handle.(*fs.LoopbackFile)
 	if !ok {
@@ -41,7 +42,8 @@ func newFile(n *node, handle fs.FileHandle) (fs.FileHandle, uint32, syscall.Errn
 	return &file{node: n, inner: inner, number: number}, fuse.FOPEN_DIRECT_IO, 0
 }
 
-// Read reads from the file.
+// Read serves a FUSE read from the backing file, unless an injected fault makes it fail. It updates the counters that
+// tests inspect.
 func (f *file) Read(_ context.Context, buffer []byte, at int64) (fuse.ReadResult, syscall.Errno) {
 	f.node.state.count(func(c *Counters) { c.Reads++ })
 	if errno := f.node.state.beforeRead(f.node); errno != 0 {
@@ -55,7 +57,8 @@ func (f *file) Read(_ context.Context, buffer []byte, at int64) (fuse.ReadResult
 	return fuse.ReadResultData(buffer[:n]), 0
 }
 
-// Write writes to the file.
+// Write serves a FUSE write. Injected faults may delay it, make it fail, or shorten it as on a full disk. The
+// overwritten data is saved, so that a failed sync can undo the write.
 func (f *file) Write(ctx context.Context, data []byte, at int64) (uint32, syscall.Errno) {
 	f.node.state.count(func(c *Counters) { c.Writes++ })
 	allowed, errno := f.node.state.beforeWrite(ctx, f.node, len(data))
@@ -73,7 +76,9 @@ func (f *file) Write(ctx context.Context, data []byte, at int64) (uint32, syscal
 // dataOnly is FUSE_FSYNC_FDATASYNC of the kernel's fuse.h.
 const dataOnly = 1
 
-// sync is fsync, or fdatasync with the flag dataOnly.
+// sync serves fsync, or fdatasync with the flag dataOnly, under the injected faults. A sync that fails with
+// Faults.DropUnsynced first undoes the writes since the last successful sync, as a kernel loses dirty pages after a
+// write error. Without a fault, the backing file is synced.
 func (f *file) sync(ctx context.Context, flags uint32) syscall.Errno {
 	f.node.state.count(func(c *Counters) { c.Syncs++ })
 	drop, errno := f.node.state.beforeSync(ctx, f.node)
@@ -112,11 +117,13 @@ func (f *file) Lseek(ctx context.Context, at uint64, whence uint32) (uint64, sys
 	return f.inner.Lseek(ctx, at, whence)
 }
 
-// Allocate allocates space for the file, or executes another mode of fallocate.
+// Allocate serves fallocate on the backing file, unless the simulated disk is full or read-only. A failed sync can undo
+// the growth of the file.
 func (f *file) Allocate(ctx context.Context, at, size uint64, mode uint32) syscall.Errno {
 	if errno := f.node.state.beforeAllocate(f.node, int64(size)); errno != 0 {
 		return errno
 	}
+	// Changes by other modes, such as punching a hole, cannot be undone, so the whole file then counts as synced.
 	if mode&^allocateKeepSize != 0 { // the mode changes existing data
 		defer f.node.unsynced.markSynced()
 	}
@@ -128,7 +135,9 @@ func (f *file) Allocate(ctx context.Context, at, size uint64, mode uint32) sysca
 	}))
 }
 
-// setattr changes a size, a mode, an owner or times. Data beyond a smaller size is lost at once.
+// setattr changes the size, mode, owner or times of an open backing file. It keeps the undo record for failed syncs
+// consistent with the size. Growth can be undone like a write. A truncation loses the data at once and cannot be
+// undone, so the whole file then counts as synced.
 func (f *file) setattr(ctx context.Context, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	change := func() error {
 		if errno := f.inner.Setattr(ctx, in, out); errno != 0 {

@@ -58,8 +58,9 @@ func Available() error {
 	return f.Close()
 }
 
-// Mount mounts the directory backing at mountpoint; both must exist. It first removes what a killed process has left
-// mounted there.
+// Mount mounts a fault-injecting FUSE file system at mountpoint, which stores its files in the directory backing. Both
+// must exist. It first removes what a killed process has left mounted there. A goroutine serves the mount until
+// Unmount.
 func Mount(backing, mountpoint string, options Options) (*FS, error) {
 	dir, err := filepath.Abs(mountpoint)
 	if err != nil {
@@ -83,8 +84,9 @@ func Mount(backing, mountpoint string, options Options) (*FS, error) {
 	return f, nil
 }
 
-// mount mounts the file system and returns a server that is ready to serve. The library's own mount would leave the
-// descriptor open in processes started later, and a dead mount would then hang instead of failing.
+// mount mounts the fault-injecting FUSE file system over the directory backing, and returns a server that is ready to
+// serve. It opens /dev/fuse itself, with O_CLOEXEC. go-fuse's own mount would leak that descriptor to child processes,
+// and a mount whose server has died would then hang instead of failing.
 func (f *FS) mount(backing string) (*fuse.Server, error) {
 	inner, err := fs.NewLoopbackRoot(backing)
 	if err != nil {
@@ -100,6 +102,7 @@ func (f *FS) mount(backing string) (*fuse.Server, error) {
 	if err := mountFUSE(filepath.Base(backing), f.dir, data); err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
+	// Attributes, reads and writes are neither cached nor passed through by the kernel, which would bypass the faults.
 	names, attributes := nameTimeout, time.Duration(0)
 	raw := fs.NewNodeFS(root, &fs.Options{EntryTimeout: &names, AttrTimeout: &attributes, NullPermissions: true})
 	server, err := fuse.NewServer(raw, fmt.Sprintf("/dev/fd/%d", fd), &fuse.MountOptions{
@@ -115,11 +118,12 @@ func (f *FS) mount(backing string) (*fuse.Server, error) {
 	return server, nil
 }
 
-// preventPollHang asks once whether files can be polled, so that the kernel remembers that they cannot. It uses a
-// system call that Go's scheduler knows of. Package os also asks when it opens a file, but blocks a processor meanwhile
-// that the answer may need.
+// preventPollHang avoids a deadlock when this process opens files on its own FUSE mount. Package os registers each file
+// with epoll, in a system call that Go's scheduler does not know of. The kernel forwards that as a poll request, whose
+// handler may need the scheduler slot (P) that the call blocks. So this function polls one file first, with an ordinary
+// system call. The kernel remembers that polling is unsupported, and never asks again.
 func preventPollHang(dir string) error {
-	// a file of the library
+	// go-fuse provides this virtual file for the purpose.
 	fd, err := unix.Open(filepath.Join(dir, ".go-fuse-epoll-hack"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -135,7 +139,8 @@ func (f *FS) Unmount() error {
 	return f.err
 }
 
-// unmount does the work of Unmount.
+// unmount removes the FUSE mount within a bounded time. It clears the faults first, because a hanging sync keeps the
+// mount busy. It retries while the mount is busy, and after unmountTimeout detaches it by force and returns an error.
 func (f *FS) unmount() error {
 	f.Clear()
 	err := unix.Unmount(f.dir, 0)
@@ -157,7 +162,8 @@ func (f *FS) unmount() error {
 	return err
 }
 
-// SweepStale unmounts file systems of this package at or below dir whose process has ended.
+// SweepStale cleans up after killed test runs: it unmounts this package's FUSE file systems at or below dir whose
+// serving process has ended.
 func SweepStale(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -178,6 +184,7 @@ func SweepStale(dir string) error {
 		if at != dir && !strings.HasPrefix(at, strings.TrimSuffix(dir, "/")+"/") {
 			continue
 		}
+		// A FUSE mount without a server fails with ENOTCONN. Any other mount may belong to a running test.
 		var stat unix.Statfs_t
 		if err := unix.Statfs(at, &stat); !errors.Is(err, unix.ENOTCONN) {
 			continue

@@ -64,7 +64,8 @@ func backingFlags(flags uint32) uint32 {
 	return flags &^ openDirect
 }
 
-// Open opens a file.
+// Open serves a FUSE open: it opens the backing file, and wraps it for fault injection. Opening for writing or
+// truncation fails while the simulated disk is read-only.
 func (n *node) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if flags&unix.O_ACCMODE != unix.O_RDONLY || flags&unix.O_TRUNC != 0 {
 		if errno := n.state.beforeChange(n, false); errno != 0 {
@@ -76,12 +77,14 @@ func (n *node) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, s
 		return nil, 0, errno
 	}
 	if flags&unix.O_TRUNC != 0 {
+		// A truncation cannot be undone, so a failed sync must not restore the data from before it.
 		n.unsynced.markSynced()
 	}
 	return newFile(n, handle)
 }
 
-// Create creates a file and opens it.
+// Create serves a FUSE create: it creates and opens the backing file, and wraps it for fault injection. It fails while
+// the simulated disk is read-only or full.
 func (n *node) Create(
 	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
 ) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
@@ -136,7 +139,8 @@ type entries interface {
 	fs.FileSeekdirer
 }
 
-// OpendirHandle opens a directory.
+// OpendirHandle serves a FUSE opendir. It wraps the backing directory's handle, so that injected faults also apply to
+// syncs of the directory.
 func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	handle, fuseFlags, errno := n.LoopbackNode.OpendirHandle(ctx, flags)
 	if errno != 0 {
@@ -149,7 +153,8 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 	return &directory{entries: list, node: n}, fuseFlags, 0
 }
 
-// Fsyncdir syncs a directory. DropUnsynced has no effect on it, since names are never lost.
+// Fsyncdir serves an fsync of a directory: injected faults may delay it or make it fail, and otherwise it syncs the
+// backing directory. DropUnsynced has no effect on it, since this file system never loses directory entries.
 func (d *directory) Fsyncdir(ctx context.Context, _ uint32) syscall.Errno {
 	d.node.state.count(func(c *Counters) { c.DirSyncs++ })
 	if _, errno := d.node.state.beforeSync(ctx, d.node); errno != 0 {
@@ -163,7 +168,8 @@ func (d *directory) Fsyncdir(ctx context.Context, _ uint32) syscall.Errno {
 	return fs.ToErrno(unix.Fsync(int(f.Fd())))
 }
 
-// Statfs returns the free space.
+// Statfs serves a FUSE statfs from the backing file system. With the faults Full and ShowFull it caps the free space at
+// what the simulated disk has left, so that a program can notice that the disk is filling up.
 func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	errno := n.LoopbackNode.Statfs(ctx, out)
 	faults := n.state.get()
@@ -175,13 +181,14 @@ func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	return 0
 }
 
-// Setattr changes a size, a mode, an owner or times.
+// Setattr serves a FUSE change of size, mode, owner or times. It fails while the simulated disk is read-only.
 func (n *node) Setattr(ctx context.Context, handle fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	if errno := n.state.beforeChange(n, false); errno != 0 {
 		return errno
 	}
 	f, open := handle.(*file)
 	if !open {
+		// Without an open file the old size is not saved, so a failed sync cannot undo this change or earlier writes.
 		if _, sized := in.GetSize(); sized {
 			n.unsynced.markSynced()
 		}

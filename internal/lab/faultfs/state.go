@@ -31,6 +31,7 @@ func newState(seed uint64) *state {
 	return s
 }
 
+// set replaces the injected faults, and wakes hanging syncs so that they continue under the new ones.
 func (s *state) set(faults Faults) {
 	faults.Within = strings.Trim(faults.Within, "/")
 	s.mu.Lock()
@@ -65,7 +66,8 @@ func (s *state) appliesTo(n *node) bool {
 	return within == "" || n.under(within)
 }
 
-// beforeSync applies the faults to a sync, including delays. drop means that the sync must lose the unsynced data.
+// beforeSync injects the configured faults into a sync of the file or directory n: it hangs, delays, and then decides
+// whether the sync fails with errno. drop means that the caller must also undo the file's unsynced writes.
 func (s *state) beforeSync(ctx context.Context, n *node) (drop bool, errno syscall.Errno) {
 	if errno := s.stall(ctx, n); errno != 0 {
 		return false, errno
@@ -77,6 +79,7 @@ func (s *state) beforeSync(ctx context.Context, n *node) (drop bool, errno sysca
 	if errno := pause(ctx, nil, s.draw(faults.SyncDelay, faults.SyncJitter)); errno != 0 {
 		return false, errno
 	}
+	// The faults are read again, since a test may have replaced them during the delay.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -90,7 +93,8 @@ func (s *state) beforeSync(ctx context.Context, n *node) (drop bool, errno sysca
 	return false, 0
 }
 
-// stall waits while syncs of n hang. It returns EINTR if the caller is killed meanwhile.
+// stall blocks a sync of the file or directory n for as long as the fault StallSyncs applies to it, like a hung disk.
+// It checks again whenever the faults are replaced. It returns EINTR if the calling process is killed meanwhile.
 func (s *state) stall(ctx context.Context, n *node) syscall.Errno {
 	for {
 		if !s.appliesTo(n) {
@@ -113,7 +117,8 @@ func (s *state) stall(ctx context.Context, n *node) syscall.Errno {
 	}
 }
 
-// beforeWrite applies the faults to a write, and returns how many bytes to write.
+// beforeWrite injects the configured faults into a write to the file n: a delay, then EIO, EROFS or ENOSPC. It returns
+// how many bytes may be written, which is less than requested for the write that fills the simulated disk.
 func (s *state) beforeWrite(ctx context.Context, n *node, bytes int) (allowed int, errno syscall.Errno) {
 	if !s.appliesTo(n) {
 		return bytes, 0
@@ -132,7 +137,8 @@ func (s *state) beforeWrite(ctx context.Context, n *node, bytes int) (allowed in
 	return int(taken), errno
 }
 
-// beforeAllocate applies the faults to an allocation of space.
+// beforeAllocate injects the configured faults into an fallocate of the file n. It charges bytes to the simulated
+// disk's free space, and returns ENOSPC if they do not all fit, or EROFS if the disk is read-only.
 func (s *state) beforeAllocate(n *node, bytes int64) syscall.Errno {
 	if !s.appliesTo(n) {
 		return 0
@@ -148,7 +154,9 @@ func (s *state) beforeAllocate(n *node, bytes int64) syscall.Errno {
 	return errno
 }
 
-// takeLocked takes up to bytes from the space that is left.
+// takeLocked charges a write or allocation to the simulated disk's free space, and returns how many of its bytes fit.
+// It returns EROFS if the disk is read-only, and ENOSPC if no space is left. Without the fault Full, space is
+// unlimited.
 func (s *state) takeLocked(bytes int64) (int64, syscall.Errno) {
 	f := &s.mu.faults
 	switch {
@@ -166,7 +174,8 @@ func (s *state) takeLocked(bytes int64) (int64, syscall.Errno) {
 	return taken, 0
 }
 
-// beforeRead applies the faults to a read.
+// beforeRead injects the fault FailReads into a read of the file n: it returns EIO if the read must fail, and counts
+// the failure.
 func (s *state) beforeRead(n *node) syscall.Errno {
 	if !s.appliesTo(n) {
 		return 0
@@ -180,7 +189,9 @@ func (s *state) beforeRead(n *node) syscall.Errno {
 	return 0
 }
 
-// beforeChange applies the faults to a change of names or attributes. grows means that it may need another block.
+// beforeChange injects the configured faults into a metadata operation on n, such as a create, rename or unlink. It
+// returns EROFS if the simulated disk is read-only. grows means that the operation may need another block. Only such
+// operations get ENOSPC, so that files can still be deleted from a full disk.
 func (s *state) beforeChange(n *node, grows bool) syscall.Errno {
 	if !s.appliesTo(n) {
 		return 0
@@ -221,9 +232,8 @@ func (s *state) draw(delay, jitter time.Duration) time.Duration {
 // killCheck is the time between two checks whether an interrupted caller was killed.
 const killCheck = 20 * time.Millisecond
 
-// pause waits until changed is closed or, if that is nil, for d. Go's runtime sends signals to its own threads, each of
-// which interrupts the request that the thread waits for. A real sync or write never fails with EINTR, so only a killed
-// caller gets that.
+// pause blocks a FUSE request to simulate a slow or hung disk: until changed is closed or, if changed is nil, for d. It
+// returns EINTR if the requesting process is killed meanwhile.
 func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) syscall.Errno {
 	var due <-chan time.Time
 	if changed == nil {
@@ -243,6 +253,8 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) syscal
 		case <-due:
 			return 0
 		case <-interrupted:
+			// Any signal interrupts the request, and Go's runtime sends signals to its own threads. A real sync or
+			// write never fails with EINTR, so the wait continues. ctx fires only once, so a kill must be polled for.
 			interrupted = nil
 			ticker := time.NewTicker(killCheck)
 			defer ticker.Stop()
@@ -255,7 +267,9 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) syscal
 	}
 }
 
-// killed reports whether the thread that sent a request has been killed.
+// killed reports whether the thread that sent a FUSE request has a pending SIGKILL, according to the signal masks in
+// /proc. A request that a fault delays must then return, or the process could not exit. A caller that is unknown or
+// gone counts as killed.
 func killed(ctx context.Context) bool {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {

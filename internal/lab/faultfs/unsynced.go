@@ -42,7 +42,8 @@ type extent struct {
 	data []byte
 }
 
-// write writes to a file and saves the overwritten data.
+// write writes data to the backing file fd at offset at. It first saves the file's size and the bytes that it
+// overwrites, so that a simulated sync failure can undo the write.
 func (u *unsynced) write(fd int, data []byte, at int64) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -59,7 +60,8 @@ func (u *unsynced) write(fd int, data []byte, at int64) (int, error) {
 	return n, err
 }
 
-// grow extends a file by calling f.
+// grow calls f, which extends the file fd. It first saves the file's size, so that a simulated sync failure can undo
+// the growth.
 func (u *unsynced) grow(fd int, f func() error) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -79,7 +81,9 @@ func (e *unsyncedWrites) saveSize(fd int) error {
 	return err
 }
 
-// saveOld records the data that is about to be overwritten.
+// saveOld saves the n bytes at offset at that a write is about to overwrite, so that a simulated sync failure can
+// restore them. Bytes beyond the synced size need no copy, since truncation undoes them. At most UnsyncedBytes are
+// kept.
 func (e *unsyncedWrites) saveOld(fd int, at int64, n int) error {
 	n = int(min(int64(n), max(e.size-at, 0)))
 	if n == 0 {
@@ -112,7 +116,8 @@ func (u *unsynced) markSynced() {
 	u.mu.unsyncedWrites = unsyncedWrites{}
 }
 
-// drop undoes all writes since the last sync, and returns how many bytes they had.
+// drop simulates the data loss of a failed sync: it restores the backing file's content and size as of the last
+// successful sync. It returns how many written bytes were undone.
 func (u *unsynced) drop(fd int) (uint64, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -125,6 +130,7 @@ func (u *unsynced) drop(fd int) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	// Newest first, so that a range that was overwritten several times ends up with its oldest content.
 	for i := len(e.old) - 1; i >= 0 && err == nil; i-- {
 		_, err = f.WriteAt(e.old[i].data, e.old[i].at)
 	}

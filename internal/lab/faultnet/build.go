@@ -20,7 +20,7 @@ const (
 	namespaceDir = "/run/netns"
 )
 
-// switchNamespace returns the name of the namespace with the far ends of all cables.
+// switchNamespace returns the name of the namespace with the far ends of all cables (veth pairs).
 func switchNamespace(name string) string { return name + "-sw" }
 
 // hostLink returns the name of the host's end of its cable.
@@ -29,7 +29,9 @@ func hostLink(name string) string { return name + "-h" }
 // Namespace returns the name of a node's namespace, as in `ip netns exec NAME`.
 func (n *Network) Namespace(node int) string { return fmt.Sprintf("%s-%d", n.name, node) }
 
-// build creates the namespaces, the cables, and the bridge if there is one.
+// build creates the test network with the `ip` tool: a network namespace for each node, and a switch namespace that
+// joins them. Each node and the host are connected to the switch namespace by a veth pair. Finally it assigns the
+// addresses.
 func (n *Network) build(ctx context.Context, options Options) error {
 	spaces := []string{switchNamespace(n.name)}
 	for node := 1; node <= n.nodes; node++ {
@@ -48,7 +50,7 @@ func (n *Network) build(ctx context.Context, options Options) error {
 		return err
 	}
 	for node := 1; node <= n.nodes; node++ {
-		// Without a route to anywhere else.
+		// The node gets no default route, so it can reach only this network.
 		end := endScript("eth0", options.Switched) + "link set lo up\n"
 		if err := batch(ctx, n.Namespace(node), end); err != nil {
 			return err
@@ -57,7 +59,9 @@ func (n *Network) build(ctx context.Context, options Options) error {
 	return n.address(ctx, options)
 }
 
-// wire creates the nodes' cables, and joins them in the switch namespace.
+// wire creates a veth pair from each node's namespace to port pN of the switch namespace; the host's port p0 exists
+// already. It joins all ports with a kernel bridge, unless switched is set: then this process forwards the frames
+// itself, so that it can delay and reorder them. "addrgenmode none" keeps the interfaces from getting IPv6 addresses.
 func (n *Network) wire(ctx context.Context, switched bool) error {
 	var script strings.Builder
 	if !switched {
@@ -87,8 +91,9 @@ func endScript(link string, switched bool) string {
 	return script
 }
 
-// address chooses the subnet and assigns the addresses. The lock is held until the host has its address, so that other
-// runs see that the subnet is taken.
+// address chooses the test network's subnet, unless options has one, and assigns the IP addresses of the host and the
+// nodes. It holds a machine-wide lock until the host has its address: the resulting route shows concurrent runs that
+// the subnet is taken.
 func (n *Network) address(ctx context.Context, options Options) error {
 	unlock, err := lockSubnets()
 	if err != nil {
@@ -137,7 +142,8 @@ func run(cmd *exec.Cmd) error {
 	return nil
 }
 
-// remove removes everything that belongs to the network with a name, whichever process created it.
+// remove deletes the host's interface and the namespaces of the test network with the given name, whichever process
+// created them. It continues after errors, so that as little as possible is left behind.
 func remove(name string) error {
 	ctx := context.Background() // the removal must not be interrupted
 	var failed error
@@ -156,7 +162,8 @@ func remove(name string) error {
 	return failed
 }
 
-// namespaces returns the names of all namespaces of the machine.
+// namespaces returns the names of the machine's named network namespaces, as `ip netns list` does. Their directory does
+// not exist before the first one is created.
 func namespaces() ([]string, error) {
 	entries, err := os.ReadDir(namespaceDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -169,7 +176,8 @@ func namespaces() ([]string, error) {
 	return names, nil
 }
 
-// networkOf returns the name of the network to which a namespace belongs, "" if it belongs to none.
+// networkOf returns the name of the test network to which a network namespace belongs, for cleanup. Such namespaces are
+// named NETWORK-N for node N, and NETWORK-sw for the switch. It returns "" for other names.
 func networkOf(space string) string {
 	dash := strings.LastIndexByte(space, '-')
 	if dash < 0 {
@@ -181,7 +189,8 @@ func networkOf(space string) string {
 	return space[:dash]
 }
 
-// SweepStale removes networks with names made by New whose process has ended.
+// SweepStale cleans up after killed test runs: it removes the networks whose creating process has ended. It recognizes
+// only the names that New generates, which contain the process id.
 func SweepStale(ctx context.Context) error {
 	spaces, err := namespaces()
 	if err != nil {
@@ -195,6 +204,7 @@ func SweepStale(ctx context.Context) error {
 		if !ok || err != nil || !strings.HasPrefix(name, namePrefix) {
 			continue
 		}
+		// Signal 0 only tests whether the process exists.
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) && ctx.Err() == nil {
 			failed = errors.Join(failed, remove(name))
 		}

@@ -38,7 +38,9 @@ type port struct {
 	links  []*link // to each port, by node; nil to itself
 }
 
-// newCrossbar starts a switch.
+// newCrossbar starts the test network's user-space Ethernet switch, which can delay, drop, duplicate and reorder
+// frames. It opens a packet socket on the port of each node and of the host. One goroutine reads each port, and one
+// delivers the delayed frames of each direction between two ports.
 func newCrossbar(n *Network, seed uint64) (*crossbar, error) {
 	x := &crossbar{stopped: make(chan struct{})}
 	for node := Host; node <= n.nodes; node++ {
@@ -53,6 +55,7 @@ func newCrossbar(n *Network, seed uint64) (*crossbar, error) {
 		from.links = make([]*link, len(x.ports))
 		for _, to := range x.ports {
 			if to != from {
+				// Each direction has its own generator, so that its faults do not depend on the traffic of other links.
 				random := rand.New(rand.NewPCG(seed, uint64(from.node)<<32|uint64(to.node)))
 				l := newLink(to.socket, random, x.stopped)
 				from.links[to.node] = l
@@ -75,7 +78,8 @@ func (x *crossbar) stop() {
 	x.group.Wait()
 }
 
-// heal ends the faults of all links. Delayed frames still arrive late.
+// heal ends the injected delay, loss, duplication and reordering on all links of the switch. Frames that are already
+// queued still arrive late.
 func (x *crossbar) heal() {
 	for _, from := range x.ports {
 		for _, l := range from.links {
@@ -86,7 +90,9 @@ func (x *crossbar) heal() {
 	}
 }
 
-// forward passes on the frames that arrive at a port, until its socket is closed.
+// forward is the receive loop of one port of the test switch. It reads Ethernet frames until the socket is closed, and
+// passes each to the link towards its destination MAC address, or to all links for a broadcast. The links inject the
+// faults.
 func (p *port) forward() {
 	frame := make([]byte, frameBytes)
 	for {
@@ -97,6 +103,7 @@ func (p *port) forward() {
 		if err != nil {
 			return
 		}
+		// After the kernel's offload header comes the Ethernet header of 14 bytes. Its first 6 are the destination.
 		if n < offloadBytes+14 {
 			continue
 		}

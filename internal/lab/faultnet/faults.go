@@ -20,7 +20,9 @@ func newFaults() faults {
 	return faults{cut: map[direction]bool{}, loss: map[int]int{}, reset: map[int][]int{}}
 }
 
-// change changes the faults and updates the firewalls whose rules differ.
+// change calls the given function to edit the test network's desired faults, and then installs the resulting nftables
+// rules in each node whose rules differ. If that fails for a node, the others are still updated, and the next call
+// tries that node again.
 func (n *Network) change(change func(*faults)) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,7 +59,8 @@ func (f *faults) cutBoth(a, b int) {
 	}
 }
 
-// CutOneWay drops everything from one node to another.
+// CutOneWay injects an asymmetric partition: it drops all packets from one node to another, either of which may be
+// Host. The opposite direction is unaffected.
 func (n *Network) CutOneWay(from, to int) error {
 	if err := n.valid(true, from, to); err != nil {
 		return err
@@ -69,7 +72,8 @@ func (n *Network) CutOneWay(from, to int) error {
 	})
 }
 
-// Mend undoes Cut, CutOneWay, Isolate, IsolateAll and Partition between a and b.
+// Mend restores the link between a and b in both directions. It undoes Cut, CutOneWay, Isolate, IsolateAll and
+// Partition for that pair only.
 func (n *Network) Mend(a, b int) error {
 	if err := n.valid(true, a, b); err != nil {
 		return err
@@ -83,7 +87,7 @@ func (n *Network) Mend(a, b int) error {
 // Isolate cuts a node off from all other nodes, but not from Host, where the clients are.
 func (n *Network) Isolate(node int) error { return n.Partition(node) }
 
-// IsolateAll cuts a node off from all other nodes and from Host.
+// IsolateAll partitions a node from all other nodes and from Host, where the clients run.
 func (n *Network) IsolateAll(node int) error {
 	if err := n.valid(false, node); err != nil {
 		return err
@@ -95,7 +99,8 @@ func (n *Network) IsolateAll(node int) error {
 	})
 }
 
-// Partition cuts every node of a group off from every other node. It leaves other cuts as they are.
+// Partition injects a network partition between the nodes in group and all other nodes. Links within each side, links
+// to Host (the clients) and earlier cuts stay as they are.
 func (n *Network) Partition(group ...int) error {
 	if err := n.valid(false, group...); err != nil {
 		return err

@@ -36,6 +36,7 @@ func (n *Network) rules(node int, f *faults) string {
 	ends, resets := f.reset[node]
 	if resets && len(ends) == 0 {
 		for end := Host; end <= n.nodes; end++ {
+			// The capacity limit keeps append from writing into the slice that f holds.
 			ends = append(ends[:len(ends):len(ends)], end)
 		}
 	}
@@ -44,6 +45,7 @@ func (n *Network) rules(node int, f *faults) string {
 		reset[i] = n.Addr(end).String()
 	}
 	var b strings.Builder
+	// Declaring the table first lets the delete succeed even if the table does not exist yet.
 	fmt.Fprintf(&b, "table inet %s\ndelete table inet %[1]s\ntable inet %[1]s {\n", table)
 	writeSet(&b, "cut_in", cutIn)
 	writeSet(&b, "cut_out", cutOut)

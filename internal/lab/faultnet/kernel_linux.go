@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// within calls f in a namespace.
+// within calls f inside the named network namespace, so that the sockets and processes that f creates belong to it. A
+// namespace is a property of the OS thread, so the goroutine is locked to its thread until that has switched back.
 func within(space string, f func() error) error {
 	runtime.LockOSThread() // until the thread is back in its own namespace
 	here, err := os.Open("/proc/thread-self/ns/net")
@@ -41,7 +42,9 @@ func enter(space string) error {
 	return unix.Setns(int(there.Fd()), unix.CLONE_NEWNET)
 }
 
-// openPort opens a socket that reads and writes the frames of an interface.
+// openPort opens a raw packet socket on the interface name in the network namespace space. The test switch reads and
+// writes one port's Ethernet frames through it. The socket keeps its namespace after the thread has left. It is
+// non-blocking, so that Go's poller handles it and Close interrupts a Read.
 func openPort(space, name string) (socket *os.File, err error) {
 	err = within(space, func() error {
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -57,7 +60,9 @@ func openPort(space, name string) (socket *os.File, err error) {
 	return socket, err
 }
 
-// bindPort binds a packet socket to an interface, so that it receives all frames that arrive there.
+// bindPort binds a packet socket of the test switch to an interface, so that it receives all frames that arrive there.
+// Frames carry the kernel's offload header (see offloadBytes). Outgoing frames are ignored, so that the switch never
+// forwards what was sent out of this port. Large buffers absorb bursts.
 func bindPort(fd int, name string) error {
 	request, err := unix.NewIfreq(name)
 	if err != nil {

@@ -24,6 +24,7 @@ const ReorderDelay = 5 * time.Millisecond
 // queueFrames is how many frames a link can hold. More are lost, as in a real switch.
 const queueFrames = 2048
 
+// check rejects link faults with a probability outside 0 to 1, including NaN, or with a negative delay.
 func (l Link) check() error {
 	for _, p := range []float64{l.Loss, l.Duplicate, l.Reorder} {
 		if !(p >= 0 && p <= 1) {
@@ -36,7 +37,8 @@ func (l Link) check() error {
 	return nil
 }
 
-// SetLink sets what the switch does with frames from one node to another. It fails without Options.Switched.
+// SetLink sets the delay, loss, duplication and reordering that the test switch injects into frames from one node to
+// another. It fails without Options.Switched, since a kernel bridge cannot inject them.
 func (n *Network) SetLink(from, to int, link Link) error {
 	if err := n.valid(true, from, to); err != nil {
 		return err
@@ -51,7 +53,8 @@ func (n *Network) SetLink(from, to int, link Link) error {
 	return nil
 }
 
-// SetLinks is SetLink for all directions between nodes, including Host if host is set.
+// SetLinks sets the same injected delay, loss, duplication and reordering for all links between nodes, in both
+// directions. With host it includes the links of Host, where the clients run. It fails without Options.Switched.
 func (n *Network) SetLinks(link Link, host bool) error {
 	if err := n.switched(link); err != nil {
 		return err
@@ -78,7 +81,8 @@ type Counters struct {
 	Forwarded, Lost, Duplicated, Reordered, Overflowed uint64
 }
 
-// Counters returns the counts so far; all are zero with a bridge.
+// Counters returns how many frames the test switch has forwarded, lost, duplicated and reordered so far, over all
+// links. All are zero with a kernel bridge.
 func (n *Network) Counters() Counters {
 	var sum Counters
 	if n.crossbar == nil {
@@ -148,12 +152,13 @@ func (l *link) send(frame []byte) {
 	}
 }
 
-// take decides what happens to a frame that arrives now, and reports whether the caller must write it.
+// take applies the link's injected faults to a frame that arrives at now: it drops the frame, or queues it with a
+// delay, and perhaps twice. It returns true if the frame needs none of that, and the caller must write it at once.
 func (l *link) take(frame []byte, now time.Time) (pass bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c, r := &l.mu.counters, l.mu.random
-	// Always the same number of random numbers for each frame, so that later frames do not depend on the settings.
+	// Each frame draws five random numbers whatever the settings are, so that a seed gives later frames the same ones.
 	lost, twice, late := r.Float64() < l.mu.link.Loss, r.Float64() < l.mu.link.Duplicate,
 		r.Float64() < l.mu.link.Reorder
 	jitter, hold := time.Duration(r.Float64()*float64(l.mu.link.Jitter)),
@@ -169,11 +174,12 @@ func (l *link) take(frame []byte, now time.Time) (pass bool) {
 		c.Reordered++
 		due = due.Add(hold)
 	case due.Before(l.mu.last):
+		// Jitter alone must not reorder frames, so this one waits for its predecessor.
 		due = l.mu.last
 	default:
 		l.mu.last = due
 	}
-	// Only one of the two goroutines may write at a time: this one only while the other has nothing to write.
+	// The caller may write only while deliver has nothing queued or in progress, or this frame could overtake others.
 	pass = !due.After(now) && len(l.mu.queue) == 0 && !l.mu.busy && !twice
 	if !pass {
 		l.queueLocked(frame, due)
@@ -185,7 +191,8 @@ func (l *link) take(frame []byte, now time.Time) (pass bool) {
 	return pass
 }
 
-// queueLocked adds a copy of a frame to the queue.
+// queueLocked inserts a copy of a delayed frame into the link's queue, which is sorted by due time and then by arrival.
+// If the queue is full, the frame is lost, as in a real switch.
 func (l *link) queueLocked(frame []byte, due time.Time) {
 	if len(l.mu.queue) >= queueFrames {
 		l.mu.counters.Overflowed++
@@ -196,6 +203,7 @@ func (l *link) queueLocked(frame []byte, due time.Time) {
 		at--
 	}
 	l.mu.queue = slices.Insert(l.mu.queue, at, delayed{due: due, frame: slices.Clone(frame)})
+	// deliver sleeps until the first frame is due, so only a new first frame must wake it.
 	if at == 0 {
 		select {
 		case l.wake <- struct{}{}:
@@ -204,7 +212,8 @@ func (l *link) queueLocked(frame []byte, due time.Time) {
 	}
 }
 
-// deliver writes each frame when it is due, until the switch stops.
+// deliver is the goroutine of one link of the test switch. It writes each delayed frame to the destination port when it
+// is due, until the switch stops. A write error is ignored: the frame is lost, as on a real network.
 func (l *link) deliver() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -228,7 +237,9 @@ func (l *link) deliver() {
 	}
 }
 
-// next returns a frame that is due, or the time until the next one, zero if there is none.
+// next removes and returns the link's first delayed frame if it is due. Otherwise it returns the time until then, or
+// zero if the queue is empty. The link counts as busy until the following call, so that a new frame cannot overtake the
+// one that deliver is still writing.
 func (l *link) next() (frame []byte, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,6 +40,8 @@ type Options struct {
 // fifteen.
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,12}$`)
 
+// check validates the options of a test network: the number of nodes, a name short enough for interface names, and an
+// IPv4 /24 subnet if one is given.
 func (o *Options) check() error {
 	switch {
 	case o.Nodes < 1 || o.Nodes > MaxNodes:
@@ -90,8 +92,8 @@ func Available(ctx context.Context) error {
 	return nil
 }
 
-// New creates a network. It first removes what a killed run with the same name has left. If it fails, it leaves
-// nothing.
+// New creates a virtual network for fault injection, with one network namespace for each node. It first removes what a
+// killed run with the same name has left. If it fails, it leaves nothing behind.
 func New(ctx context.Context, options Options) (*Network, error) {
 	if options.Name == "" {
 		options.Name = fmt.Sprintf("%s%d-%d", namePrefix, os.Getpid(), made.Add(1))

@@ -31,7 +31,8 @@ var subnetPools = []netip.Prefix{
 	netip.MustParsePrefix("192.168.0.0/16"),
 }
 
-// lockSubnets waits until no other process is choosing a subnet.
+// lockSubnets takes a machine-wide file lock, so that concurrent test runs do not choose the same subnet. It blocks
+// until the lock is free. Closing the file releases the lock, so a killed process leaves none behind.
 func lockSubnets() (unlock func(), err error) {
 	f, err := os.OpenFile(subnetLock, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -43,7 +44,8 @@ func lockSubnets() (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// freeSubnet returns a subnet to which this machine has no route, except the default route.
+// freeSubnet chooses the subnet of a new test network: a private /24 to which this machine has no route, except the
+// default route. So it collides neither with a real local network nor with another test run.
 func freeSubnet() (netip.Prefix, error) {
 	table, err := os.ReadFile(routeTable)
 	if err != nil {
@@ -56,7 +58,8 @@ func freeSubnet() (netip.Prefix, error) {
 	return chooseSubnet(taken)
 }
 
-// chooseSubnet returns the first subnet that overlaps with none of taken.
+// chooseSubnet returns the first /24 of subnetPools that overlaps none of taken, the machine's routes. It becomes the
+// subnet of a new test network.
 func chooseSubnet(taken []netip.Prefix) (netip.Prefix, error) {
 	for _, pool := range subnetPools {
 		for third := range 256 {
@@ -80,8 +83,8 @@ func overlaps(subnet netip.Prefix, taken []netip.Prefix) bool {
 	return false
 }
 
-// parseRoutes returns the kernel's routes except the default ones. The numbers are hexadecimal, in the machine's byte
-// order:
+// parseRoutes returns the destinations in the text of /proc/net/route, which a test network's subnet must avoid. It
+// omits default routes (mask 0), which overlap every subnet. The numbers are hexadecimal, in the machine's byte order:
 //
 //	Iface  Destination  Gateway   Flags RefCnt Use Metric Mask     ...
 //	eth0   000200C0     00000000  0001  0      0   0      00FFFFFF
