@@ -41,7 +41,8 @@ type Subject struct {
 	Life time.Duration
 }
 
-// New creates an authority.
+// New creates a self-signed certificate authority (CA) for a cluster's TLS. It can sign certificates of nodes and
+// clients, but no intermediate CAs.
 func New(name string, now time.Time) (Pair, error) {
 	return create(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-slack), NotAfter: now.Add(rootLife),
@@ -50,7 +51,9 @@ func New(name string, now time.Time) (Pair, error) {
 	}, nil, nil)
 }
 
-// Issue creates a certificate that is signed by the authority.
+// Issue creates a key and a TLS certificate for a node or a client, signed by the CA p. It fails if the certificate
+// would outlive the CA. Every certificate allows client authentication, since nodes also dial each other. Only a node's
+// allows server authentication, which distinguishes nodes from clients.
 func (p Pair) Issue(s Subject, now time.Time) (Pair, error) {
 	parent, key, err := p.parse()
 	if err != nil {
@@ -82,7 +85,8 @@ func (p Pair) Issue(s Subject, now time.Time) (Pair, error) {
 	return create(template, parent, key)
 }
 
-// create makes a key and a certificate for it. Without a parent the certificate signs itself.
+// create generates an ECDSA key and a certificate for it from the template, signed by the CA parent with its key
+// signer, and returns both in PEM. If parent is nil, the certificate is self-signed, as that of a new CA is.
 func create(template, parent *x509.Certificate, signer *ecdsa.PrivateKey) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -105,7 +109,8 @@ func create(template, parent *x509.Certificate, signer *ecdsa.PrivateKey) (Pair,
 	}, nil
 }
 
-// parse decodes an authority that New has created.
+// parse decodes the certificate and private key of a CA that New has created, so that Issue can sign with them. It
+// rejects a certificate that is not a CA's, and a key that does not belong to the certificate.
 func (p Pair) parse() (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	cert, _ := pem.Decode(p.Cert)
 	key, _ := pem.Decode(p.Key)

@@ -16,7 +16,7 @@ import (
 // guarantees to other nodes must be measured with it. It costs a system call.
 func Boot() time.Duration {
 	var ts unix.Timespec
-	// The call never blocks. A raw call leaves out the notice to Go's scheduler, which costs more than the call itself.
+	// The call never blocks. A raw call skips notifying Go's scheduler, which would cost more than the call itself.
 	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, bootClock, uintptr(unsafe.Pointer(&ts)), 0)
 	invariant.Check(errno == 0, "read CLOCK_BOOTTIME: %v", errno)
 	return time.Duration(ts.Nano())
@@ -50,11 +50,15 @@ var lastReference atomic.Pointer[referencePoint]
 // back by exactly the length of the suspend.
 func BootByNow() time.Duration { return BootAt(time.Now()) }
 
-// BootAt is [BootByNow] for callers that have just read [Wall].
+// BootAt returns the time of [Boot], the clock for leases that includes suspends, for a caller that has just read now
+// from [Wall]. It mostly avoids the system call, by adding the elapsed monotonic time to a cached reference point.
+// [BootByNow] describes its accuracy.
 func BootAt(now time.Time) time.Duration {
 	if a := lastReference.Load(); a != nil {
 		passed := now.Sub(a.taken)
 		moved := lead(now) - a.lead
+		// A suspend stops the monotonic clock but not the wall clock. So if the offset between them has changed, the
+		// machine may have been suspended, and the boot clock must be read again.
 		if passed < referenceLife && moved < referenceTolerance && moved > -referenceTolerance {
 			return a.boot + passed
 		}

@@ -20,7 +20,9 @@ type sigevent struct {
 	_      [56]byte // begins with sigev_notify, where zero is SIGEV_SIGNAL
 }
 
-// NewWatchdog returns a disarmed watchdog.
+// NewWatchdog creates a disarmed kernel timer that kills this process with SIGKILL when it expires, even if the process
+// hangs. It fails in process 1, as in a container without an init process, because the kernel does not deliver the
+// timer's SIGKILL to that process.
 func NewWatchdog() (*Watchdog, error) {
 	if unix.Getpid() == 1 {
 		return nil, errors.New("a timer cannot kill process 1: give the container an init process or a liveness probe")

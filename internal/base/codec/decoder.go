@@ -18,9 +18,9 @@ type Decoder struct {
 // Fail marks the input as invalid. Callers use it for the rules of their own format.
 func (d *Decoder) Fail() { d.Data, d.Failed = nil, true }
 
-// Uvarint reads an unsigned varint of at most limit.
+// Uvarint reads an unsigned varint. If it is malformed or above limit, the decoder fails and the result is zero.
 func (d *Decoder) Uvarint(limit uint64) uint64 {
-	if len(d.Data) > 0 && d.Data[0] <= maxOneByte && uint64(d.Data[0]) <= limit { // the usual case
+	if len(d.Data) > 0 && d.Data[0] <= maxOneByte && uint64(d.Data[0]) <= limit { // fast path: one byte
 		n := uint64(d.Data[0])
 		d.Data = d.Data[1:]
 		return n
@@ -37,7 +37,8 @@ func (d *Decoder) Uvarint(limit uint64) uint64 {
 // Uint64 reads an unsigned varint of any value.
 func (d *Decoder) Uint64() uint64 { return d.Uvarint(math.MaxUint64) }
 
-// Varint reads a signed varint from -limit to limit.
+// Varint reads a signed varint. If it is malformed or outside -limit to limit, the decoder fails and the result is
+// zero.
 func (d *Decoder) Varint(limit int64) int64 {
 	n := d.Int64()
 	if n < -limit || n > limit {
@@ -83,7 +84,8 @@ func (d *Decoder) Take(n uint64) []byte {
 // Bytes reads a length and that many bytes, which alias the input as in [Decoder.Take].
 func (d *Decoder) Bytes() []byte { return d.BytesUpTo(math.MaxInt) }
 
-// BytesUpTo is like [Decoder.Bytes] for a length of at most limit.
+// BytesUpTo reads a varint length and that many bytes, which alias the input. If the length is above limit or the input
+// is truncated, the decoder fails and the result is nil.
 func (d *Decoder) BytesUpTo(limit int) []byte {
 	n, size := binary.Uvarint(d.Data)
 	if size <= 0 || n > uint64(limit) {

@@ -33,8 +33,10 @@ var reservations struct {
 	local sync.Map // the ports, where there is no abstract namespace
 }
 
-// claim returns false if another cluster has reserved the port. A socket in Linux's abstract namespace says so, which
-// leaves no file behind. Other systems have none, and reserve ports only within this process.
+// claim reserves a TCP port number until this process ends, so that local test clusters do not choose the same ports.
+// It returns false if the port is already reserved. On Linux the reservation is a listening socket in the abstract
+// namespace, named after the port, which other processes see and which leaves no file behind. Other systems have no
+// such namespace, and reserve ports only within this process.
 func claim(port int) bool {
 	if runtime.GOOS != "linux" {
 		_, taken := reservations.local.LoadOrStore(port, true)
@@ -50,8 +52,9 @@ func claim(port int) bool {
 	return true
 }
 
-// Reserve returns ports on which no process listens. They are random, from below the range that the kernel gives to
-// outgoing connections: a connection could take a port of that range while its node is down.
+// Reserve returns count free loopback ports for the servers of a local cluster, and reserves them against other callers
+// until this process ends. The ports are random, and below the kernel's ephemeral range: an outgoing connection could
+// take a port of that range while its node is down.
 func Reserve(count int) ([]int, error) {
 	width := ephemeralStart() - firstPort
 	if width <= portAttempts {
@@ -70,7 +73,8 @@ func Reserve(count int) ([]int, error) {
 	return nil, errors.New("found too few free ports on 127.0.0.1")
 }
 
-// ephemeralStart returns the first port that the kernel gives to outgoing connections.
+// ephemeralStart returns the first port of the range that the kernel gives to outgoing connections, so that Reserve can
+// stay below it. If the range cannot be read, as on other systems than Linux, it returns Linux's default.
 func ephemeralStart() int {
 	data, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	if err != nil {

@@ -49,7 +49,8 @@ func (g *Group) After(delay time.Duration, f func()) {
 // Stopped returns a channel that is closed when the goroutines should end.
 func (g *Group) Stopped() <-chan struct{} { return g.stopped }
 
-// Signal tells all goroutines to end, without waiting for them. It may be called repeatedly.
+// Signal asks all goroutines to end, by closing the channel of Stopped, and keeps new ones from starting. It does not
+// wait for them. It may be called repeatedly.
 func (g *Group) Signal() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

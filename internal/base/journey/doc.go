@@ -8,7 +8,7 @@
 // measured: when it forwarded the request, and when it got the answer. They are put in the middle, and [Step.Margin]
 // says by how much their times may be wrong.
 //
-// Usually nobody has asked for a journey. Then *Journey and *Leg are nil, and all methods do nothing.
+// Most requests are not traced. Then *Journey and *Leg are nil, and all methods do nothing.
 //
 // # Concurrency
 //

@@ -27,7 +27,9 @@ const (
 	fieldCode   = "code"
 )
 
-// Fields appends the properties of a step to dst: at least its time, node, role and kind. Margins are rounded up.
+// Fields appends the properties of a trace step to dst as named values, for machine-readable output such as RESP, JSON
+// and OpenTelemetry. Time, node, role and kind are always present, and other numbers only if they are not zero. The
+// margin of error is rounded up to microseconds, so that it is never understated.
 func (s *Step) Fields(dst []Field) []Field {
 	number := func(name string, n uint64) {
 		if n != 0 {
@@ -49,7 +51,8 @@ func (s *Step) Fields(dst []Field) []Field {
 	return dst
 }
 
-// Set sets the property in a field that [Step.Fields] has written. It ignores fields that this version does not know.
+// Set stores one named value in a trace step. It is the inverse of [Step.Fields], for clients that decode a trace from
+// a reply. It ignores unknown names, which a newer server may send.
 func (s *Step) Set(f Field) {
 	switch f.Name {
 	case FieldAt:

@@ -16,7 +16,7 @@ const MaxSteps = 128
 type Journey struct {
 	start   time.Duration
 	begun   bool
-	ended   bool // the caller may have it
+	ended   bool // the caller may be reading it, so it must not change
 	steps   []Step
 	dropped int // steps beyond MaxSteps
 }
@@ -52,7 +52,7 @@ func (j *Journey) RecordBeginning(s Step) {
 	}
 }
 
-// End adds the last step. Nothing changes the journey after that, whoever still works for the request.
+// End adds the last step. Steps that arrive later, from work that is still running for the request, are ignored.
 func (j *Journey) End(now time.Duration, s Step) {
 	if j != nil {
 		j.Record(now, s)
@@ -60,8 +60,8 @@ func (j *Journey) End(now time.Duration, s Step) {
 	}
 }
 
-// Resume takes back the end: the caller has asked for several things, one after the other. It returns false if the
-// journey has no end yet.
+// Resume reopens an ended trace and removes its final step, so that a request that runs as several consecutive batches
+// has one trace. It returns false if the journey is nil or has not ended.
 func (j *Journey) Resume() bool {
 	if j == nil || !j.ended {
 		return false
@@ -73,7 +73,8 @@ func (j *Journey) Resume() bool {
 // lastSteps is the number of places that are kept for the end of a journey: Committed and Answered.
 const lastSteps = 2
 
-// add appends a step.
+// add appends a step to the trace, unless the trace has ended. Steps beyond MaxSteps are only counted. The last places
+// are reserved for the final steps, so that even a truncated trace shows how the request ended.
 func (j *Journey) add(s Step) {
 	isLast := s.Kind == Answered || s.Kind == Committed
 	switch {
@@ -101,7 +102,8 @@ func (j *Journey) Last() Step {
 	return j.steps[len(j.steps)-1]
 }
 
-// Report returns the steps sorted by time. The journey must not be used after that.
+// Report returns the finished trace, with its steps sorted by time: steps of cores and other nodes were added only when
+// their answers arrived. The journey must not be used afterwards. A nil journey has an empty report.
 func (j *Journey) Report() Report {
 	if j == nil {
 		return Report{}

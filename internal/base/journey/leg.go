@@ -45,7 +45,8 @@ func (l *Leg) Begin(now time.Duration) {
 	}
 }
 
-// Record adds a step. The next Stamp sets its time, since a core only learns the time after the work is done.
+// Record adds a trace step without a time. The next Stamp sets it, since a core reads no clock and learns the time only
+// after the work is done. Steps beyond maxLegSteps are only counted. The leg is nil if the request is not traced.
 func (l *Leg) Record(s Step) {
 	switch {
 	case l == nil:
@@ -56,7 +57,8 @@ func (l *Leg) Record(s Step) {
 	}
 }
 
-// Stamp sets the time of all steps that were added since the previous call.
+// Stamp sets the time of all trace steps that were recorded since the previous call, relative to the start of the leg.
+// Steps are recorded without a time, because a core reads no clock. The leg is nil if the request is not traced.
 func (l *Leg) Stamp(now time.Duration) {
 	if l == nil {
 		return
@@ -67,7 +69,8 @@ func (l *Leg) Stamp(now time.Duration) {
 	}
 }
 
-// Has reports whether the leg has a step of that kind for the replica.
+// Has reports whether the leg already has a trace step of that kind for the replica, so that callers can avoid
+// recording an event twice. The leg is nil if the request is not traced.
 func (l *Leg) Has(k Kind, replica katakv.ReplicaID) bool {
 	if l == nil {
 		return false
@@ -88,8 +91,9 @@ func (l *Leg) Last() Step {
 	return l.steps[len(l.steps)-1]
 }
 
-// Join adds the steps of a core of the same node to the journey; its clock shows the same time. complete fills in what
-// the replica does not know, such as node ids. The leg ends with this call.
+// Join merges the steps that a core of this node has recorded into the request's trace. The core's clock agrees with
+// the router's, so times are only shifted to the start of the journey, and capped at now. complete fills in what the
+// replica does not know, such as node ids. The leg ends with this call.
 func (l *Leg) Join(now time.Duration, complete func(*Step)) {
 	if l == nil {
 		return
@@ -106,8 +110,10 @@ func (l *Leg) Join(now time.Duration, complete func(*Step)) {
 	j.drop(l.dropped)
 }
 
-// JoinReport adds the steps of another node to the journey. They happened between the start of the leg and now. How
-// long the request and the answer took over the network is unknown, so the steps are put in the middle.
+// JoinReport merges the steps that another node has recorded for a forwarded request into the request's trace. The
+// clocks of two nodes cannot be compared. It is only known that the steps happened between the start of the leg and
+// now. So they are centered in that interval, as if the network delay were equal in both directions, and the possible
+// error is added to each step's Margin.
 func (l *Leg) JoinReport(now time.Duration, report Report) {
 	if l == nil || len(report.Steps) == 0 {
 		return

@@ -14,11 +14,11 @@ type Kind uint8
 const (
 	Received  Kind = 1 + iota // from the client, or from Peer, which forwards it
 	Routed                    // to Shard, which Peer leads as far as is known
-	Waiting                   // for a leader, or for the next try
+	Waiting                   // for a leader, or for a retry
 	Forwarded                 // to Peer
-	Heard                     // the answer of Peer to the forward
+	Heard                     // Peer's answer to the forwarded request has arrived
 	Queued                    // for the core of this node
-	Refused                   // by Peer, with Code: there may be another try
+	Refused                   // by Peer, with Code: a retry may follow
 	Expired                   // no answer in time
 	Answered                  // to the client, or to Peer
 )
@@ -29,7 +29,7 @@ const (
 	ParticipantRecalled                            // an earlier attempt was committed
 	ParticipantConflict                            // another transaction has locked a key, and goes first
 	ParticipantChanged                             // a watched key has another revision
-	ParticipantRefused                             // somebody has aborted the transaction
+	ParticipantRefused                             // the transaction was already aborted
 	Committed                                      // the transaction
 )
 
@@ -38,17 +38,17 @@ const (
 	Taken       Kind = 32 + iota // up by the core, in a pass that found it queued
 	Proposed                     // as the entry Index of Term, and handed to the log
 	Sent                         // the entry, to Peer
-	Durable                      // on Peer's disk, as the leader hears it
+	Durable                      // on Peer's disk, timed when the leader learns of it
 	Quorum                       // a majority has the entry Index on disk: it is committed
 	Applied                      // the entry Index, to the state
-	QuorumAsked                  // by a leader: do I still lead?
-	LeaderAsked                  // by a follower, of Peer: how far is the shard?
+	QuorumAsked                  // by a leader, to confirm its leadership
+	LeaderAsked                  // by a follower, of Peer, for the read index
 	Confirmed                    // by a quorum: this replica leads, and the shard is at Index
-	Leased                       // the same, by a lease, without asking anybody
-	Told                         // by the leader: the shard is at Index
+	Leased                       // like Confirmed, but by the lease, without any message
+	Told                         // by the leader: the read index is Index
 	Behind                       // waits until Index is applied here
 	Read                         // from the state, with Index applied
-	TooSlow                      // this replica gives the read up, to the leader
+	TooSlow                      // this replica passes the read on to the leader
 	lastOfReplica
 )
 
@@ -112,7 +112,7 @@ func ParseKind(name string) Kind {
 	return 0
 }
 
-// Role is the role of whoever did a step.
+// Role is the role in which a node performed a step.
 type Role uint8
 
 // The roles. Their numbers never change meaning.

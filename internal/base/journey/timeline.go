@@ -11,7 +11,7 @@ import (
 	"github.com/katakv/katakv"
 )
 
-// Timeline draws a report for people. Each step has a line and each node a column, which shows who waits for whom.
+// Timeline renders a request trace as a text sequence diagram, with a line for each step and a column for each node.
 //
 //	    at ms       +ms   n1  n2  n3
 //	    0.000             ●   │   │   router    received from the client
@@ -43,7 +43,7 @@ type timeline struct {
 	margin time.Duration // the largest
 }
 
-// lanesOf returns the ids of all nodes that took part, sorted.
+// lanesOf returns the sorted ids of all nodes that appear in a trace. Each gets a column in the diagram of Timeline.
 func lanesOf(steps []Step) []katakv.NodeID {
 	var lanes []katakv.NodeID
 	for i := range steps {
@@ -57,7 +57,8 @@ func lanesOf(steps []Step) []katakv.NodeID {
 	return slices.Compact(lanes)
 }
 
-// shardsWidth returns the width of the longest name of a shard, or zero unless there are several shards.
+// shardsWidth returns the width of the shard column in the diagram of Timeline: that of the longest shard name. It
+// returns zero, which omits the column, unless the trace involves several shards.
 func shardsWidth(steps []Step) int {
 	var first katakv.ShardID
 	width, several := 0, false
@@ -77,10 +78,10 @@ func shardsWidth(steps []Step) int {
 	return width
 }
 
-// gap is the space between two lanes, and after the last one.
+// gap is the space between the columns of two nodes, and after the last one.
 const gap = 3
 
-// width returns the width of a lane: that of its mark or of the longest name, and the gap.
+// width returns the width of a node's column: that of its mark or of the longest node name, and the gap.
 func (t *timeline) width() int {
 	longest := t.lanes[len(t.lanes)-1].String()
 	return max(gap+1, len(longest)+2)
@@ -94,7 +95,9 @@ func (t *timeline) head() {
 	fmt.Fprintf(&t.out, "  %8s  %8s   %s\n", "at ms", "+ms", strings.TrimRight(names, " "))
 }
 
-// step draws the line of a step. before is the time of the step before it.
+// step writes the line of one trace step in the diagram: its time, the time since the previous step (before), the node
+// columns, role, shard and description. A tilde marks a time that was measured on another node and is only approximate.
+// The largest such error is kept for the footer.
 func (t *timeline) step(s *Step, before time.Duration) {
 	mark, later := " ", ""
 	if s.Margin > 0 {
@@ -107,7 +110,8 @@ func (t *timeline) step(s *Step, before time.Duration) {
 		mark, milliseconds(s.At), later, t.lane(s), s.Role, t.shard(s), s.Text())
 }
 
-// shard returns the column for the shard of a step.
+// shard returns the padded shard column of a step's line in the diagram. It is blank for a step that concerns the whole
+// request, and empty if the diagram has no such column.
 func (t *timeline) shard(s *Step) string {
 	switch {
 	case t.shards == 0:
@@ -118,7 +122,8 @@ func (t *timeline) shard(s *Step) string {
 	return pad(s.Shard.String(), t.shards+2)
 }
 
-// lane draws the lanes of a step: a mark for the node that did it, and an arrow if something was sent.
+// lane draws the node columns of a step's line in the sequence diagram: a vertical line for each node, a dot for
+// the node that performed the step, and an arrow if the step involves a message to or from another node.
 func (t *timeline) lane(s *Step) string {
 	width := t.width()
 	row := []rune(strings.Repeat("│"+strings.Repeat(" ", width-1), len(t.lanes)))
@@ -133,7 +138,9 @@ func (t *timeline) lane(s *Step) string {
 	return string(row)
 }
 
-// drawArrow draws an arrow between two lanes, in the direction in which the step's message went.
+// drawArrow draws the arrow for a step's message into a row of the sequence diagram. at is the position of the node
+// that recorded the step, and other is that of its peer. The arrow points to the peer for a step that sends a request,
+// and from the peer for a step that records an answer. Other steps get none.
 func drawArrow(row []rune, at, other int, k Kind) {
 	from, to := at, other
 	switch k {
@@ -156,6 +163,8 @@ func drawArrow(row []rune, at, other int, k Kind) {
 	}
 }
 
+// foot writes the notes below the diagram: the largest error of the times that other nodes have measured, and the
+// number of steps that did not fit into the trace.
 func (t *timeline) foot(r Report) {
 	if t.margin > 0 {
 		fmt.Fprintf(&t.out, "~ timed on another node: accurate to within %s ms\n",

@@ -32,7 +32,9 @@ const (
 // letters has the letter of each class, from Generic on.
 const letters = "g$lshzxetdKEmn"
 
-// Parse reads the letters of notify-keyspace-events.
+// Parse converts the value of Redis's parameter notify-keyspace-events, such as "KEA", into a set of classes. Each
+// letter enables one class or channel, and its position in letters is its bit. As in Redis, A stands for all event
+// classes except key misses and new keys.
 func Parse(text string) (Classes, error) {
 	var c Classes
 	for _, letter := range text {
@@ -50,7 +52,8 @@ func Parse(text string) (Classes, error) {
 	return c, nil
 }
 
-// String returns the letters as CONFIG GET shows them.
+// String returns the set as the letters of notify-keyspace-events, as CONFIG GET shows them. If it has all classes that
+// A stands for, A replaces their letters.
 func (c Classes) String() string {
 	var b strings.Builder
 	if c&all == all {

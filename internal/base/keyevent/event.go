@@ -14,7 +14,9 @@ type Event struct {
 	Key      []byte
 }
 
-// Publish calls publish with the message for each of the enabled channels.
+// Publish emits a change of a key as Redis's keyspace notifications, by calling publish for each enabled channel. The
+// keyspace channel is named after the key, and its message is the event's name. The keyevent channel is named after the
+// event, and its message is the key.
 func (e *Event) Publish(channels Classes, publish func(channel, message []byte)) {
 	database := strconv.Itoa(int(e.Database % slot.Single)) // clients know slot.Single as database 0
 	if channels&Keyspace != 0 {

@@ -45,7 +45,9 @@ func New(out io.Writer, notice func(dropped uint64) []byte) *Writer {
 	return &Writer{out: out, notice: notice}
 }
 
-// Write queues a copy of one line, and never fails. It waits only if the queue was empty, within maxWaitPerSecond.
+// Write queues a copy of one log line, and never fails. If the queue was empty, it waits briefly until the line is
+// written, so that the last lines before a crash are not lost. Such waits are limited to maxWaitPerSecond, so that a
+// stalled destination cannot block the node.
 func (w *Writer) Write(line []byte) (int, error) {
 	start := clock.Monotonic()
 	if drained, limit := w.push(slices.Clone(line), start); limit > 0 {
@@ -70,7 +72,9 @@ func (w *Writer) Flush() {
 // Dropped returns the number of lines that were lost to a full queue or a write error.
 func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
 
-// push queues a line, and returns how long the caller may wait for drained.
+// push queues a log line, and drops the oldest lines if the queue is full. If no goroutine is draining the queue, it
+// starts one. It then returns a channel that is closed once the queue is empty, and how long the caller may wait for
+// that: the rest of this second's budget. If a goroutine is already draining, the caller does not wait.
 func (w *Writer) push(line []byte, now time.Duration) (drained <-chan struct{}, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -97,7 +101,9 @@ func (w *Writer) popLocked() []byte {
 	return line
 }
 
-// drain writes lines one at a time, so that they stay whole in a pipe that other processes share.
+// drain writes the queued log lines to the destination until the queue is empty. If lines were dropped, it first writes
+// a notice with their number. Each line has its own write, so that it is not interleaved with the output of other
+// processes that share a pipe.
 func (w *Writer) drain() {
 	for line, ok := w.next(); ok; line, ok = w.next() {
 		if n := w.Dropped() - w.reported; n > 0 && w.notice != nil {
@@ -111,7 +117,9 @@ func (w *Writer) drain() {
 	}
 }
 
-// next removes the oldest line. If there is none, the draining goroutine must end.
+// next removes the oldest log line from the queue, for the draining goroutine. If there is none, it wakes all waiters
+// and returns false, and the goroutine must end. That happens under the same lock as push, so a new line either is seen
+// here or starts a new goroutine.
 func (w *Writer) next() (line []byte, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,7 +8,8 @@ type Limiter struct {
 	next           time.Duration // when the next chunk may go
 }
 
-// Delay returns how long to wait before sending n bytes.
+// Delay reserves the time for sending n bytes, and returns how long to wait before sending them. Idle time earns no
+// credit, so there are no bursts.
 func (l *Limiter) Delay(now time.Duration, n int) time.Duration {
 	start := max(l.next, now)
 	l.next = start + time.Duration(n)*time.Second/time.Duration(l.BytesPerSecond)

@@ -37,8 +37,9 @@ func Count() uint64 {
 	return 0
 }
 
-// Recover stops a panic, logs and counts it, and calls failed unless that is nil. It must be deferred directly. where
-// names the component or command for the log.
+// Recover keeps a panic in one request from stopping the node. It stops the panic, logs and counts it, and calls failed
+// unless that is nil. It must be deferred directly. where names the component or command for the log. Until [Contain]
+// is called it does nothing, so that tests see every panic.
 func Recover(where string, failed func()) {
 	if active.Load() == nil {
 		return
@@ -51,7 +52,8 @@ func Recover(where string, failed func()) {
 	}
 }
 
-// Report logs and counts a panic that the calling deferred function has recovered. Without [Contain] it panics again.
+// Report logs and counts a panic that the calling deferred function has recovered. After the first loggedPanics it logs
+// only a sample, so that a retrying client cannot fill the disk. Without [Contain], as in tests, it panics again.
 func Report(where string, cause any) {
 	r := active.Load()
 	if r == nil {
@@ -62,7 +64,9 @@ func Report(where string, cause any) {
 	}
 }
 
-// Fatal makes a panic end the process, even if a caller would recover it. It must be deferred directly.
+// Fatal makes a panic end the process, even if a caller would recover it. Code that changes state which requests share
+// defers it, because that state cannot be trusted after a panic. It must be deferred directly. Until [Contain] is
+// called it does nothing, since this package then recovers no panics.
 func Fatal() {
 	if active.Load() == nil {
 		return
@@ -70,6 +74,6 @@ func Fatal() {
 	if cause := recover(); cause != nil {
 		text := fmt.Sprintf("%v\n\n%s", cause, debug.Stack())
 		go func() { panic(text) }() // out of reach of every recover, including that of net/http
-		select {}
+		select {}                   // this goroutine must not continue while the process dies
 	}
 }

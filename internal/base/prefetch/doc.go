@@ -1,4 +1,4 @@
-// Package prefetch asks the processor to load memory into its cache, without waiting for it.
+// Package prefetch asks the CPU to load memory into its cache, without waiting for it.
 //
 // A search in a large hash table mostly waits for memory, once for each pointer that it follows. If many keys are
 // searched, their waits can overlap: prefetch the first step for all of them, then the second, and only then search.

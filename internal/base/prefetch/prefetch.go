@@ -3,13 +3,13 @@ package prefetch
 import "unsafe"
 
 const (
-	// Group is how many searches to prefetch at a time. Larger groups gain nothing: a processor loads only a few dozen
+	// Group is how many searches to prefetch at a time. Larger groups gain nothing: a CPU loads only a few dozen
 	// cache lines at once.
 	Group = 32
 
 	lineBytes = 64
 
-	// mostBytes is how much of a slice is prefetched. The processor itself loads ahead of a longer copy.
+	// mostBytes is how much of a slice is prefetched. The CPU itself prefetches ahead of a longer copy.
 	mostBytes = 3 * lineBytes
 )
 

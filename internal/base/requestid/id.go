@@ -35,8 +35,9 @@ func (id ID) format(prefix string) string {
 	return string(strconv.AppendUint(text, id.number, 10))
 }
 
-// Parse returns the name of the sequence, which aliases id, and the number of the request. ok is false for an ordinary
-// request id.
+// Parse splits a request id of the form "~seq~name~number" into the name of the client's sequence, which aliases id,
+// and the number of the request in it. Shards use them to store only the latest reply of each sequence. ok is false for
+// any other id, which is then treated as an ordinary request id.
 func Parse(id []byte) (name []byte, number uint64, ok bool) {
 	rest, ok := bytes.CutPrefix(id, []byte(prefix))
 	if !ok {
@@ -44,7 +45,7 @@ func Parse(id []byte) (name []byte, number uint64, ok bool) {
 	}
 	name, digits, _ := bytes.Cut(rest, []byte{separator})
 	if len(name) < MinNameBytes || len(name) > maxNameBytes ||
-		len(digits) == 0 || len(digits) > maxDigits || digits[0] == '0' { // different ids must not share a number
+		len(digits) == 0 || len(digits) > maxDigits || digits[0] == '0' { // "07" and "7" must not be the same request
 		return nil, 0, false
 	}
 	for _, digit := range digits {

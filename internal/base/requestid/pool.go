@@ -15,7 +15,9 @@ type Pool struct {
 // The names of all clients must have the same length, or end with a delimiter, because a counter is appended.
 func NewPool(client string) *Pool { return &Pool{client: client} }
 
-// Acquire returns the id for a new request.
+// Acquire returns the request id for a new request. A sequence has at most one request in flight. So Acquire takes the
+// next number of the most recently released sequence, and creates a sequence only if all are busy. That keeps the
+// number of sequences low, for each of which shards store a record.
 func (p *Pool) Acquire() ID {
 	if len(p.idle) == 0 {
 		p.created++

@@ -33,11 +33,14 @@ func (b *buffer) consume(n int) {
 	}
 }
 
-// space returns at least minBytes of free memory after the unread bytes.
+// space returns at least minBytes of free memory after the unread bytes, for the next read from the socket. To make
+// that much, it moves the unread bytes to the front of the buffer or allocates a larger one.
 func (b *buffer) space(minBytes int) []byte {
 	checkSpace(minBytes)
 	if b.read == len(b.data) {
 		b.data, b.read = b.data[:0], 0
+		// An empty buffer can be replaced without copying: by a larger one if reads have been filling it, or by a
+		// smaller one if a long line has inflated it.
 		if cap(b.data) < b.want || cap(b.data) > max(maxBufferBytes, minBytes) {
 			b.data = nil
 		}
@@ -58,7 +61,8 @@ func (b *buffer) space(minBytes int) []byte {
 	return b.data[len(b.data):cap(b.data)]
 }
 
-// commit adds the n bytes that were written into the last space.
+// commit adds the n bytes that were read into the memory from space. If they have filled the buffer, more input is
+// probably waiting, so the next allocation is doubled.
 func (b *buffer) commit(n int) {
 	b.data = b.data[:len(b.data)+n]
 	if n > 0 && len(b.data) == cap(b.data) {
@@ -67,7 +71,8 @@ func (b *buffer) commit(n int) {
 }
 
 // line returns the first unread line without its "\n", and does not consume it. ok is false if the first limit bytes
-// have no line end. Then more bytes are needed, or, if limit bytes are there, the line is too long.
+// have no line end. In that case the line is too long if limit bytes are buffered, and otherwise incomplete. The search
+// resumes where the previous call stopped, so a line that arrives in small chunks is scanned only once.
 func (b *buffer) line(limit int) (line []byte, ok bool) {
 	unread := b.unread()
 	if len(unread) > limit {
@@ -94,9 +99,9 @@ func checkCommit(n, space int) {
 	}
 }
 
-// reserve grows the capacity of data, which holds only received bytes, to fit at least n more. It allocates target
-// bytes at once if that is at most twice what was received. So the cost of copying stays linear, and a declared length
-// alone allocates nothing.
+// reserve returns data, the received bytes of a command or reply, with capacity for n more bytes, and for at least one.
+// target is the expected final size. The capacity grows toward target, but at most doubles. So the cost of
+// copying stays linear, and a peer cannot make the parser allocate memory by only declaring a large length.
 func reserve(data []byte, n, target int) []byte {
 	free := cap(data) - len(data)
 	if free > 0 && free >= n {

@@ -32,7 +32,7 @@ func unexpected(want, got byte) *ProtocolError {
 }
 
 // ForeignError says that the other side uses another protocol, like a browser, a health check or a client with TLS.
-// None of its bytes were taken as a command. Answer the error and close the connection: a web page may try to send
+// None of its bytes were run as a command. Answer the error and close the connection: a web page may try to send
 // commands in the body of a request.
 //
 // If a client gets this error, it has connected to the wrong port.
@@ -43,7 +43,7 @@ type ForeignError struct {
 	Server bool
 }
 
-// Error says what came and what was expected.
+// Error names the protocol that was received and the one that was expected.
 func (e *ForeignError) Error() string {
 	if e.Server {
 		return "this port speaks " + e.Protocol + ", not the Redis protocol"

@@ -3,15 +3,18 @@ package resp
 // minArgBytes is the least that an argument occupies on the wire: "$0\r\n\r\n".
 const minArgBytes = 6
 
-// whole parses the command at the start of b if all its bytes are there and no limit is exceeded. Otherwise it returns
-// nil and consumes nothing, and the slower path, which can resume, finds out why. It runs once for each command, so its
-// work is linear in the bytes received.
+// whole is the parser's fast path. It parses and consumes the RESP array at the start of b, the unread input,
+// if all its bytes have arrived and no limit is exceeded. Otherwise it returns nil and consumes nothing, and the
+// incremental parser takes over and reports any error. It runs once for each command, so its work is linear in the
+// bytes received.
 func (p *Parser) whole(b []byte) [][]byte {
 	count, at, ok := parseLength(b, 1)
+	// The last test keeps a large declared count from allocating memory before the arguments have arrived.
 	if !ok || count < 1 || count > p.limits.MaxArgs || count > len(b)/minArgBytes {
 		return nil
 	}
-	// At first the arguments point into the buffer. Once their total size is known they are copied.
+	// The arguments first point into the read buffer, which will be reused. Once their total size is known, they are
+	// copied into one block.
 	args := p.shared.args(count)
 	total := 0
 	for i := range args {
@@ -61,7 +64,7 @@ type shared struct {
 // Arena is reusable memory for the arguments of small commands. See [Parser.Lend].
 type Arena struct {
 	shared
-	// lastInput is how many bytes waited when it was lent last.
+	// lastInput is how many unread bytes the parser had when the arena was last lent.
 	lastInput int
 }
 
@@ -72,9 +75,10 @@ const (
 	usualArgBytes = 12
 )
 
-// Lend makes the parser allocate the arguments of the next commands from an arena, as far as they fit, until Lend is
-// called with another arena or nil. Lend the same arena again only once nothing refers to those arguments any more. It
-// then grows to fit as much input as the last time.
+// Lend makes the parser allocate the arguments of the next commands from a reusable arena, as far as they fit, so that
+// a pipeline of small reads needs no allocation. That lasts until Lend is called with another arena or nil. Lend the
+// same arena again only once nothing refers to those arguments any more. It then grows to fit as much input as was
+// waiting the last time, up to maxArenaBytes.
 func (p *Parser) Lend(arena *Arena) {
 	p.shared = shared{}
 	if arena == nil {
@@ -96,9 +100,10 @@ func (s *shared) args(count int) [][]byte {
 	return make([][]byte, count)
 }
 
-// take returns memory for the bytes of a command, after args was called for it. The command took wire bytes of the
-// buffer, and left more bytes follow. If these seem to be similar small commands, take allocates memory for all of them
-// together.
+// take returns an empty slice with capacity for the argument bytes of a parsed command, from the preallocated memory if
+// it fits. It also marks the count slice headers that args has returned as used. wire is the command's encoded size,
+// and left is the size of the buffered input after it. If that suggests a pipeline of similar small commands, take
+// preallocates memory for several of them, which saves two allocations for each.
 func (s *shared) take(count, bytes, wire, left int) []byte {
 	if count <= len(s.slices) {
 		s.slices = s.slices[count:]
@@ -112,7 +117,7 @@ func (s *shared) take(count, bytes, wire, left int) []byte {
 	alike := min(left/wire, sharedCommands)
 	switch {
 	case left == 0:
-		*s = shared{} // the connection may wait for long
+		*s = shared{} // an idle connection must not retain the memory
 	case alike > 1 && count <= maxSharedArgs && bytes <= maxSharedBytes:
 		if len(s.slices) < count {
 			s.slices = make([][]byte, alike*count)

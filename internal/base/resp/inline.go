@@ -5,7 +5,9 @@ import "bytes"
 // tlsHandshake is the first byte of a TLS connection (RFC 8446, section 5.1). No command starts with it.
 const tlsHandshake = 0x16
 
-// inline reads a command typed as a line, as with telnet. No arguments and no error: the line was empty.
+// inline parses an inline command: a line of words, as typed in telnet. All input that does not begin with '*' arrives
+// here, so this is also where TLS and HTTP clients are recognized and rejected. An empty line returns no arguments and
+// no error.
 func (p *Parser) inline() ([][]byte, error) {
 	if p.in.unread()[0] == tlsHandshake {
 		return nil, &ForeignError{Protocol: "TLS"}
@@ -20,6 +22,7 @@ func (p *Parser) inline() ([][]byte, error) {
 	p.in.consume(len(line) + 1)
 	args, ok := SplitLine(bytes.TrimSuffix(line, []byte("\r")))
 	switch {
+	// Otherwise a web page could make a browser send commands in the body of an HTTP request.
 	case isHTTP(args):
 		return nil, &ForeignError{Protocol: "HTTP"}
 	case !ok:
@@ -33,7 +36,8 @@ func (p *Parser) inline() ([][]byte, error) {
 	return args, nil
 }
 
-// checkInline applies the limits of sizes, which may be below what a line can hold.
+// checkInline applies the size limits for one argument and for a whole command to an inline command. The line length is
+// bounded already, but the parser's limits may be lower, as they are before a client has authenticated.
 func (p *Parser) checkInline(args [][]byte) error {
 	total := 0
 	for i, arg := range args {
@@ -54,9 +58,9 @@ var httpMethods = map[string]bool{
 	"TRACE": true, "PATCH": true, "PRI": true,
 }
 
-// isHTTP reports whether an inline command is the request line, or the Host header, of HTTP. POST and "Host:"
-// are no commands and therefore enough, as in Redis; the others must end in a version, which no command of that
-// name does.
+// isHTTP reports whether an inline command is the request line or the Host header of HTTP, so that the connection can
+// be closed before a request body is run as commands. POST and "Host:" are not Redis commands, so they suffice alone,
+// as in Redis. Other methods, such as GET, count only if the line ends in an HTTP version.
 func isHTTP(args [][]byte) bool {
 	if len(args) == 0 {
 		return false
@@ -67,11 +71,12 @@ func isHTTP(args [][]byte) bool {
 	return len(args) == 3 && bytes.HasPrefix(args[2], []byte("HTTP/")) && httpMethods[string(args[0])]
 }
 
-// SplitLine splits a line at white space. A part in double quotes may hold white space and the escapes \n \r \t
-// \b \a \xHH and \ before any other byte; a part in single quotes only \'. A closing quote ends the argument. ok
-// is false, and the arguments are those before the fault, when a quote is not closed or something follows it.
+// SplitLine splits a line into arguments at white space, with Redis's quoting rules for inline commands and
+// configuration files. Text in double quotes may hold white space and the escapes \n \r \t \b \a \xHH, and \ before any
+// other byte. Text in single quotes has only the escape \'. A closing quote ends the argument. ok is false if a quote
+// is not closed or is not followed by white space. args then has the arguments before the error.
 func SplitLine(line []byte) (args [][]byte, ok bool) {
-	// One block for all: unescaping never lengthens.
+	// One allocation holds all arguments, because unescaping never lengthens them.
 	data := make([]byte, 0, len(line))
 	for {
 		line = bytes.TrimLeft(line, whiteSpace)
@@ -89,7 +94,9 @@ func SplitLine(line []byte) (args [][]byte, ok bool) {
 
 const whiteSpace = " \t\n\v\f\r"
 
-// splitArg appends the first argument of line to data and returns what follows it.
+// splitArg appends the first argument of an inline command line to data, without quotes and escapes, and returns the
+// rest of the line. As in Redis, a quote may open in the middle of an argument, but the closing quote must end it. ok
+// is false if it does not, or is missing.
 func splitArg(data, line []byte) (extended, rest []byte, ok bool) {
 	for i, c := range line {
 		switch c {
@@ -108,8 +115,9 @@ func splitArg(data, line []byte) (extended, rest []byte, ok bool) {
 	return data, nil, true
 }
 
-// unquote appends the quoted text at the start of line, whose opening quote is gone, and returns what follows
-// the closing one.
+// unquote appends the unescaped content of a quoted argument to data, and returns what follows the closing quote. line
+// begins after the opening quote. As in Redis, double quotes allow all backslash escapes, and single quotes only \'. ok
+// is false if the quote is not closed.
 func unquote(data, line []byte, quote byte) (extended, rest []byte, ok bool) {
 	for i := 0; i < len(line); i++ {
 		c := line[i]
@@ -130,7 +138,8 @@ func unquote(data, line []byte, quote byte) (extended, rest []byte, ok bool) {
 	return data, nil, false
 }
 
-// unescape returns the byte that an escape stands for, and its length without the backslash.
+// unescape decodes a backslash escape in a double-quoted argument. b begins after the backslash. It returns the byte
+// and how many bytes of b it has used. As in Redis, an unknown escape or a malformed \xHH stands for its first byte.
 func unescape(b []byte) (value byte, used int) {
 	switch b[0] {
 	case 'n':

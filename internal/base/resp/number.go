@@ -3,8 +3,9 @@ package resp
 // maxDigits is the longest decimal number of which every value fits an int64.
 const maxDigits = 18
 
-// parseInteger reads a decimal integer as strictly as Redis does: no plus sign, no leading zero, no space, no
-// "-0". Numbers of more than 19 digits, or beyond an int64, are not ok.
+// parseInteger parses a decimal integer of the Redis protocol as strictly as Redis does: no plus sign, no leading zero,
+// no space, no "-0". ok is false for a number beyond an int64. At most 19 digits are accepted, which cannot overflow
+// the uint64 that accumulates them.
 func parseInteger(b []byte) (n int64, ok bool) {
 	negative := len(b) > 0 && b[0] == '-'
 	if negative {
@@ -33,11 +34,13 @@ func parseInteger(b []byte) (n int64, ok bool) {
 // maxLengthDigits is the most digits that parseLength accepts. Such numbers fit into an int on any platform.
 const maxLengthDigits = 9
 
-// parseLength reads "digits\r\n" at b[at:], and returns the number and the position after it. It is for the fast path:
-// for anything unusual ok is false.
+// parseLength parses the "digits\r\n" of a RESP array or bulk string header at b[at:], and returns the number and the
+// position after it. It serves the parser's fast path. ok is false for anything unusual, such as a sign, a leading
+// zero, too many digits or an incomplete line, and the incremental parser then handles the input.
 func parseLength(b []byte, at int) (n, next int, ok bool) {
 	start := at
 	for ; at < len(b); at++ {
+		// Bytes below '0' wrap around, so one comparison rejects all non-digits.
 		c := b[at] - '0'
 		if c > 9 {
 			break

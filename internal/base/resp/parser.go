@@ -57,8 +57,10 @@ func (p *Parser) Space(minBytes int) []byte {
 	return space
 }
 
-// directSpace returns memory after the received bytes of a large argument, so that the rest need not be copied from the
-// buffer. It returns nil if that is impossible or not worth it.
+// directSpace returns memory in the command's own data into which the socket can be read directly, so that the rest of
+// a large argument is not copied through the read buffer. The memory ends with the argument, since the bytes after it
+// must be parsed. It returns nil if the command is being discarded, if buffered bytes must be consumed first, or if too
+// little has arrived or is missing to be worth a separate read.
 func (p *Parser) directSpace(minBytes int) []byte {
 	received := len(p.data)
 	if !p.inBulk || p.refused != nil || len(p.in.unread()) > 0 ||
@@ -73,7 +75,9 @@ func (p *Parser) directSpace(minBytes int) []byte {
 	return p.data[received:end]
 }
 
-// Commit adds the first n bytes of the last [Parser.Space] to the input.
+// Commit adds the first n bytes of the last [Parser.Space] to the input, after the caller has read them from the
+// socket. If that memory was part of a large argument, the bytes are already in their final place, and only need to be
+// counted.
 func (p *Parser) Commit(n int) {
 	checkCommit(n, p.spaceBytes)
 	p.spaceBytes = 0
@@ -102,7 +106,8 @@ func (p *Parser) Next() ([][]byte, error) {
 	return args, err
 }
 
-// isFinal reports whether the stream cannot be parsed any further after err.
+// isFinal reports whether the connection's input cannot be parsed any further after err. The parser can continue only
+// after incomplete input, and after an oversized command, which it has skipped.
 func isFinal(err error) bool {
 	if errors.Is(err, ErrIncomplete) {
 		return false
@@ -120,7 +125,9 @@ func (p *Parser) HeldBytes() int { return cap(p.in.data) + cap(p.data) + 8*cap(p
 // PendingBytes returns the number of bytes that were received and not returned as commands.
 func (p *Parser) PendingBytes() int { return len(p.in.unread()) + len(p.data) }
 
-// next returns the next command. It tries the fast path first, and otherwise parses one argument after the other.
+// next parses the next command from the buffered input. Between commands, it handles an inline command, or tries the
+// fast path for a RESP array that has arrived completely. Otherwise it parses one argument after the other, and keeps
+// its state in p, so that it can resume after [ErrIncomplete]. The first loop skips empty commands.
 func (p *Parser) next() ([][]byte, error) {
 	for p.argsLeft == 0 {
 		unread := p.in.unread()
@@ -149,7 +156,9 @@ func (p *Parser) next() ([][]byte, error) {
 	return p.endCommand()
 }
 
-// header reads a line such as "$128\r\n" whose first byte is kind; name is for errors.
+// header consumes the header line of a RESP array or bulk string, such as "$128\r\n", and returns its number. kind is
+// the expected first byte, and name is Redis's word for it in errors. It returns [ErrIncomplete] until the line has
+// arrived. A line that is too long for any number is an error, so that a client cannot make the buffer grow.
 func (p *Parser) header(kind byte, name string) (int64, error) {
 	if unread := p.in.unread(); len(unread) > 0 && unread[0] != kind {
 		return 0, unexpected(kind, unread[0])
@@ -172,7 +181,9 @@ func (p *Parser) header(kind byte, name string) (int64, error) {
 	return n, nil
 }
 
-// beginCommand reads "*<count>\r\n".
+// beginCommand parses the array header "*<count>\r\n" of a command. A command with more than MaxArgs arguments is
+// skipped, and the connection stays usable. If even its smallest possible encoding exceeds MaxSkipBytes, that is a
+// protocol error.
 func (p *Parser) beginCommand() error {
 	count, err := p.header('*', "multibulk")
 	if err != nil {
@@ -190,7 +201,9 @@ func (p *Parser) beginCommand() error {
 	return nil
 }
 
-// argument reads the rest of the current argument. It returns nil once the argument is complete.
+// argument continues to parse the current bulk string of a command. It moves the bytes that have arrived from the read
+// buffer to p.data, or drops them if the command is being skipped as too large. It returns nil once the argument is
+// complete, and [ErrIncomplete] if more input is needed.
 func (p *Parser) argument() error {
 	if !p.inBulk {
 		if err := p.beginBulk(); err != nil {
@@ -209,7 +222,8 @@ func (p *Parser) argument() error {
 	if p.bulkLeft > 0 || len(end) < 2 {
 		return ErrIncomplete
 	}
-	// Redis ignores these two bytes. Then a wrong length would turn the rest of a value into commands.
+	// Redis skips these two bytes unchecked. They are checked here, because a wrong length would otherwise turn the
+	// rest of a value into commands.
 	if end[0] != '\r' || end[1] != '\n' {
 		return protocolErrorf("expected a line end after the bulk")
 	}
@@ -222,7 +236,9 @@ func (p *Parser) argument() error {
 	return nil
 }
 
-// beginBulk reads "$<length>\r\n" and decides whether the command is kept, discarded or an error.
+// beginBulk parses the header "$<length>\r\n" of an argument, and checks the size limits before any of its bytes are
+// stored. If the argument or the command is too large, the rest of the command is skipped, so that the client gets an
+// error and keeps its connection. Beyond MaxSkipBytes it is a protocol error, which closes the connection.
 func (p *Parser) beginBulk() error {
 	length, err := p.header('$', "bulk")
 	if err != nil {
@@ -256,11 +272,12 @@ func (p *Parser) refuse(why TooLargeError) {
 	p.marks = p.marks[:0]
 }
 
-// fewArgs is the most remaining arguments for which target estimates their sizes.
+// fewArgs is the most remaining arguments for which [Parser.target] estimates their sizes.
 const fewArgs = 8
 
-// target estimates the size of data when the command is complete. If many arguments are missing it returns the limit,
-// so that data grows geometrically.
+// target estimates the total size of the current command's arguments, so that p.data can be allocated with
+// little copying or waste. It adds the rest of the current argument and a small guess for each later one. If many
+// arguments are missing it returns the limit, so that p.data grows geometrically.
 func (p *Parser) target() int {
 	const argGuessBytes = 64
 	later := p.argsLeft - 1
@@ -270,7 +287,9 @@ func (p *Parser) target() int {
 	return len(p.data) + p.bulkLeft + later*argGuessBytes
 }
 
-// endCommand returns the complete command, and prepares the parser for the next one.
+// endCommand finishes a command that was parsed incrementally, and resets the parser for the next one. It slices the
+// received bytes into arguments at the recorded end offsets (marks), without spare capacity, so that an append to one
+// argument cannot overwrite the next. For a command that was skipped as too large it returns the [TooLargeError].
 func (p *Parser) endCommand() ([][]byte, error) {
 	data, marks, refused, bytes := p.data, p.marks, p.refused, p.bytes
 	p.data, p.marks, p.refused = nil, marks[:0], nil
@@ -279,6 +298,7 @@ func (p *Parser) endCommand() ([][]byte, error) {
 		p.marks = nil
 	}
 	if refused != nil {
+		// The size of the whole command is known only now.
 		if refused.Arg < 0 {
 			refused.Bytes = bytes
 		}

@@ -72,7 +72,9 @@ func (p *ReplyParser) Next() (Value, error) {
 	return value, err
 }
 
-// begin checks whether the first bytes belong to another protocol.
+// begin checks whether the first bytes from the server are TLS or HTTP, so that a client that has connected to the
+// wrong port gets a clear error. It returns [ErrIncomplete] while the bytes could still become "HTTP/". Once the check
+// has passed, it does nothing.
 func (p *ReplyParser) begin() error {
 	if p.begun {
 		return nil
@@ -102,7 +104,8 @@ func (p *ReplyParser) Pending() bool {
 	return len(p.stack) > 0 || p.bulkKind != 0 || p.attrs != nil || len(p.in.unread()) > 0
 }
 
-// next returns the next complete reply. Attributes and elements on the way are put on the stack.
+// next parses items from the buffered input until a top-level reply is complete, and returns it. Unfinished arrays and
+// maps are kept on p.stack instead of the call stack, so that parsing can resume after [ErrIncomplete].
 func (p *ReplyParser) next() (Value, error) {
 	for {
 		value, opened, err := p.item()
@@ -113,13 +116,16 @@ func (p *ReplyParser) next() (Value, error) {
 			continue
 		}
 		if value, ok := p.attach(value); ok {
+			// The limits apply to each reply separately.
 			p.elements, p.bytes = 0, 0
 			return value, nil
 		}
 	}
 }
 
-// item reads one value without elements, or opens an aggregate.
+// item parses the next RESP item of a reply. It returns a complete value, or sets opened if it has read the header of
+// an aggregate or of attributes, whose elements follow. If an earlier call stopped within a bulk string (p.bulkKind is
+// set), item resumes there instead of reading a header.
 func (p *ReplyParser) item() (value Value, opened bool, err error) {
 	if p.bulkKind == 0 {
 		line, err := p.line()
@@ -147,8 +153,8 @@ func (p *ReplyParser) item() (value Value, opened bool, err error) {
 	return p.withAttributes(value), false, nil
 }
 
-// line reads and consumes a line, and returns it without its end. It has at least one byte, and is valid until the next
-// Space.
+// line consumes the next line of a reply, and returns it without "\r\n". The line has at least its type byte, and is
+// valid until the next Space. A line can carry a value, so it counts toward the size limits like a bulk string.
 func (p *ReplyParser) line() ([]byte, error) {
 	limit := min(p.limits.MaxBulkBytes, p.limits.MaxReplyBytes-p.bytes) + 3 // The kind and the line end.
 	unread := p.in.unread()
@@ -180,7 +186,9 @@ var aggregateKinds = [256]Kind{'*': KindArray, '%': KindMap, '~': KindSet, '>': 
 // firstElems is the most elements for which memory is allocated before they have arrived.
 const firstElems = 16
 
-// open begins an aggregate.
+// open handles the header of a RESP array, map, set, push or attribute list ('|'). kind is its type byte, and text is
+// its count. Normally it pushes the aggregate on the stack and returns opened, because elements follow. A null array or
+// an empty aggregate is returned as a complete value. Attributes are never a value: they annotate the next one.
 func (p *ReplyParser) open(kind byte, text []byte) (value Value, opened bool, err error) {
 	count, ok := parseInteger(text)
 	if ok && count == -1 && kind == '*' {
@@ -212,13 +220,15 @@ func (p *ReplyParser) open(kind byte, text []byte) (value Value, opened bool, er
 	if n == 0 {
 		return value, false, nil
 	}
+	// A declared count alone must not allocate much memory.
 	value.Elems = make([]Value, 0, min(n, firstElems))
 	p.stack = append(p.stack, aggregate{value: value, left: n})
 	return Value{}, true, nil
 }
 
-// attach adds a complete value to the aggregate that it belongs to. If that completes the reply, ok is true and it
-// returns the reply.
+// attach adds a complete value to the innermost unfinished aggregate. If that completes the aggregate, it is added to
+// its own parent in turn. Once the outermost value is complete, attach returns it with ok set. A completed list of
+// RESP3 attributes is not an element of its parent: it is saved for the next value.
 func (p *ReplyParser) attach(value Value) (reply Value, ok bool) {
 	for len(p.stack) > 0 {
 		top := &p.stack[len(p.stack)-1]

@@ -10,7 +10,8 @@ import (
 // text.
 func isBulkKind(kind byte) bool { return kind == '$' || kind == '!' || kind == '=' }
 
-// beginBulk reads the length of a bulk string; null is true for "$-1".
+// beginBulk parses the length in the header of a bulk string, bulk error or verbatim string, and checks the size limits
+// before any of its bytes are stored. null is true for "$-1", the null of RESP2, which has no body.
 func (p *ReplyParser) beginBulk(kind byte, text []byte) (null bool, err error) {
 	length, ok := parseInteger(text)
 	if ok && length == -1 && kind == '$' {
@@ -26,7 +27,9 @@ func (p *ReplyParser) beginBulk(kind byte, text []byte) (null bool, err error) {
 	return false, nil
 }
 
-// bulk reads the rest of the current bulk string.
+// bulk continues to read the body of the current length-prefixed value, and returns [ErrIncomplete] until all of it and
+// its "\r\n" have arrived. The type byte of the header determines the result: a bulk string, an error ('!'), or a
+// verbatim string ('='), whose prefix, such as "txt:", becomes the Format.
 func (p *ReplyParser) bulk() (Value, error) {
 	if unread := p.in.unread(); p.bulkLeft > 0 && len(unread) > 0 {
 		chunk := unread[:min(p.bulkLeft, len(unread))]
@@ -62,7 +65,8 @@ func (p *ReplyParser) bulk() (Value, error) {
 	return value, nil
 }
 
-// scalar reads a value of one line.
+// scalar parses a RESP value that consists of one line: a simple string, error, integer, null, boolean, double or big
+// number. kind is its type byte. text is the rest of the line, and is copied, because it points into the read buffer.
 func scalar(kind byte, text []byte) (Value, error) {
 	switch kind {
 	case '+', '-':
@@ -102,7 +106,7 @@ func scalar(kind byte, text []byte) (Value, error) {
 	return Value{}, protocolErrorf("invalid kind of reply: '\\x%02x'", kind)
 }
 
-// double parses a floating-point number.
+// double parses the text of a RESP3 double: a decimal number, or one of the protocol's names for infinity and NaN.
 func double(text []byte) (Value, error) {
 	value := Value{Kind: KindDouble}
 	switch string(text) {
@@ -113,7 +117,8 @@ func double(text []byte) (Value, error) {
 	case "nan", "-nan":
 		value.Double = math.NaN()
 	default:
-		// The standard library also reads hexadecimal, underscores and other names of infinity.
+		// ParseFloat also accepts hexadecimal, underscores and other names of infinity, which RESP does not. The Trim
+		// leaves something exactly if the text has a character that is not part of a decimal number.
 		number, err := strconv.ParseFloat(string(text), 64)
 		if err != nil || len(bytes.Trim(text, "0123456789+-.eE")) > 0 {
 			return Value{}, protocolErrorf("invalid double in reply")

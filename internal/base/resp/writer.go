@@ -122,9 +122,11 @@ func (w *Writer) SetHeader(n int) { w.header('~', '*', n, 1) }
 // PushHeader begins a push message of n elements, the first of which is its kind. In RESP2 it is an array.
 func (w *Writer) PushHeader(n int) { w.header('>', '*', n, 1) }
 
-// header begins an aggregate. In RESP2 each of its n elements counts as perElement replies.
+// header writes the header of an aggregate with n elements. kind3 and kind2 are its type bytes in RESP3 and RESP2.
+// RESP2 has only arrays, so there each element counts as perElement replies: two for a pair of a map.
 func (w *Writer) header(kind3, kind2 byte, n, perElement int) {
 	if n < 0 {
+		// Check is called only on failure, because its arguments would be allocated for every reply.
 		invariant.Check(false, "aggregate of %d replies", n)
 	}
 	if w.protocol == Protocol2 {
@@ -170,6 +172,7 @@ func (w *Writer) DoubleText(text string) {
 	w.line(',', text)
 }
 
+// appendDouble appends the shortest text that parses back to f, with RESP's spelling of infinity and NaN.
 func appendDouble(dst []byte, f float64) []byte {
 	switch {
 	case math.IsNaN(f):

@@ -32,7 +32,9 @@ func (c Cluster) myID(r *control.Request) {
 
 func (c Cluster) keySlot(r *control.Request) { r.W.Int(int64(slot.Of(r.Args[2]))) }
 
-// Info is CLUSTER INFO. A slot counts as ok while its shard takes writes.
+// Info answers CLUSTER INFO, which clients and health checks use to see whether the cluster is available. A slot counts
+// as ok while its shard accepts writes, and the state is ok only if all slots are. A node that has not joined a cluster
+// reports "fail". The counters of Redis's cluster bus are always zero.
 func (c Cluster) Info(r *control.Request) {
 	state, nodes, size, assigned, ok := "fail", 0, 0, 0, 0
 	epoch := katakv.Epoch(0)
@@ -86,12 +88,13 @@ type slotsEntry struct {
 	nodes []*viewNode
 }
 
-// Slots is CLUSTER SLOTS for a client of the named library. It writes an entry for each shard. Adjacent ranges are not
-// joined, because they may have different followers.
+// Slots answers CLUSTER SLOTS, from which cluster clients learn where to send each key. library is the name of the
+// client's Redis library. The reply has an entry for each shard. Adjacent ranges are not joined, because they may have
+// different followers.
 func (c Cluster) Slots(r *control.Request, library string) {
 	entries := c.view(r.Topology).slotsEntries()
 	// node-redis with useReplicas fails if a node is both master and replica: it closes its connection to the master
-	// when it finds the same node as a replica, and then gives up. So it is not told of followers.
+	// when it finds the same node as a replica, and then gives up. So its reply lists only leaders.
 	oneRole := strings.HasPrefix(library, "node-redis")
 	r.W.ArrayHeader(len(entries))
 	for _, e := range entries {
@@ -107,13 +110,14 @@ func (c Cluster) Slots(r *control.Request, library string) {
 	}
 }
 
-// slotsEntries returns the entries of CLUSTER SLOTS, adapted to what clients expect:
+// slotsEntries returns the entries of CLUSTER SLOTS. Here a node leads some shards and follows in others, which never
+// happens in Redis, so the entries are adapted to what clients expect:
 //
-//   - Some keep the role in which they see a node first. So each leader has an entry of its own before any follower
-//     is named, with one slot.
-//   - redis-rb keeps asking followers that do not answer. So these are left out, as in Redis.
+//   - Some clients keep the role in which they first see a node. So the list begins with a one-slot entry for each
+//     leader, which names no follower.
+//   - redis-rb keeps sending to followers that do not answer. So unreachable followers are omitted, as in Redis.
 //   - redis-py assumes that a master has equally many replicas for each slot, and some clients fetch the map again
-//     when a replica is missing. So the leader is repeated in place of missing ones.
+//     when a replica is missing. So a leader's entries are padded to equal length by repeating the leader.
 func (v *view) slotsEntries() []slotsEntry {
 	var alone, entries []slotsEntry
 	most := make(map[*viewNode]int) // largest number of nodes in an entry of the leader
@@ -125,6 +129,8 @@ func (v *view) slotsEntries() []slotsEntry {
 		}
 		slots := *s.Slots
 		if most[leader] == 0 {
+			// The leader's first shard gives up its first slot for the one-slot entry. Every entry of the leader will
+			// have at least two nodes: a master and one replica.
 			most[leader] = 2
 			alone = append(alone, slotsEntry{slot.Range{First: slots.First, Last: slots.First}, []*viewNode{leader}})
 			if slots.First++; slots.First > slots.Last {
@@ -159,8 +165,9 @@ func writeSlotsNode(w *resp.Writer, n *viewNode) {
 	w.MapHeader(0)
 }
 
-// shards writes one entry for each node that leads: all its ranges, the node itself, and its followers in any of
-// them. An entry for each shard of the map would be more exact, but clients identify a shard by its master.
+// shards answers CLUSTER SHARDS. It writes one entry for each node: the slot ranges that the node leads, the node
+// itself as master, and its followers in any of those ranges as replicas. An entry for each shard of the cluster map
+// would be more exact, but clients identify a shard by its master.
 func (c Cluster) shards(r *control.Request) {
 	v := c.view(r.Topology)
 	r.W.ArrayHeader(len(v.nodes))
@@ -191,7 +198,8 @@ func (c Cluster) shards(r *control.Request) {
 	}
 }
 
-// writeShardNode writes a node of CLUSTER SHARDS.
+// writeShardNode writes the map that describes one node in the reply of CLUSTER SHARDS. The field hostname is present
+// only if the node advertises a name instead of an IP address. The replication offset is always zero.
 func writeShardNode(w *resp.Writer, n *viewNode, role string) {
 	name := n.hostname()
 	fields := 7
@@ -271,7 +279,8 @@ func (n *viewNode) line(flags, master string, epoch uint64) string {
 	return b.String()
 }
 
-// links is CLUSTER LINKS, with the fields that are known here.
+// links answers CLUSTER LINKS. It lists this node's open outgoing connections to other members, with the bytes queued
+// on each. Redis's other fields are not tracked, and are omitted.
 func (c Cluster) links(r *control.Request) {
 	v := c.view(r.Topology)
 	links := slices.DeleteFunc(slices.Clone(c.Backend.Peers()),
@@ -285,8 +294,8 @@ func (c Cluster) links(r *control.Request) {
 	}
 }
 
-// failureReports is CLUSTER COUNT-FAILURE-REPORTS node-id. Nodes do not exchange such reports, so only this
-// node's own counts.
+// failureReports answers CLUSTER COUNT-FAILURE-REPORTS node-id. Unlike in Redis, nodes do not exchange failure reports.
+// So the reply is 1 if this node's own failure detector suspects the named node, and otherwise 0.
 func (c Cluster) failureReports(r *control.Request) {
 	n := c.view(r.Topology).named(r, r.Args[2])
 	if n == nil {

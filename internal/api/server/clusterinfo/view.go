@@ -29,14 +29,15 @@ type Backend interface {
 // Peer is another node, as seen from this one.
 type Peer struct {
 	Node katakv.NodeID
-	// Suspected says that this node receives no messages from it.
+	// Suspected is set if the local node receives no messages from the peer.
 	Suspected bool
 	// Connected says that this node has an open connection for sending to it. QueuedBytes wait to be sent.
 	Connected   bool
 	QueuedBytes int
 }
 
-// Replicas returns the cluster ports of the reachable nodes that follow this one in any shard.
+// Replicas returns the cluster-port addresses of the nodes that INFO and ROLE list as this node's replicas: the
+// reachable followers of all shards that this node leads.
 func (c Cluster) Replicas(topology *router.Topology) (addresses []string) {
 	v := c.view(topology)
 	if self := v.find(topology.Self); self != nil {
@@ -60,15 +61,17 @@ type viewNode struct {
 	id   string // 40 hexadecimal digits.
 	host string
 	port int
-	// unreachable says that this node receives no messages from it.
+	// unreachable is set if the local node receives no messages from this node.
 	unreachable bool
 	// slots are the ranges that the node leads, ascending. Adjacent ranges are joined.
 	slots []slot.Range
-	// followers are the nodes that follow this one in any shard, by id.
+	// followers are the followers of all shards that this node leads, sorted by id.
 	followers []katakv.NodeID
 }
 
-// view describes the topology, which must have a cluster map.
+// view translates the topology into Redis Cluster's model, for the CLUSTER subcommands: each node becomes a master that
+// owns the slots of the shards it leads, and the followers of those shards become its replicas. The topology must have
+// a cluster map.
 func (c Cluster) view(topology *router.Topology) *view {
 	v := &view{topology: topology, nodes: make([]viewNode, len(topology.Map.Nodes))}
 	for i := range topology.Map.Nodes {
@@ -83,6 +86,7 @@ func (c Cluster) view(topology *router.Topology) *view {
 	}
 	for i := range topology.Map.Shards {
 		s := &topology.Map.Shards[i]
+		// The meta shard has no slots, and clients do not see it.
 		if n := v.find(topology.Leaders[i]); n != nil && s.Slots != nil {
 			n.slots = append(n.slots, *s.Slots)
 			n.followers = append(n.followers, followers(s, n.node.ID)...)
@@ -91,6 +95,7 @@ func (c Cluster) view(topology *router.Topology) *view {
 	for i := range v.nodes {
 		n := &v.nodes[i]
 		n.slots = joinRanges(n.slots)
+		// A node that follows in several of this leader's shards is listed once.
 		slices.Sort(n.followers)
 		n.followers = slices.Compact(n.followers)
 	}
@@ -107,7 +112,7 @@ func (v *view) find(id katakv.NodeID) *viewNode {
 	return nil
 }
 
-// reachable returns those of the nodes that this one receives messages from.
+// reachable returns the nodes with the given ids, without those that the local failure detector suspects.
 func (v *view) reachable(ids []katakv.NodeID) []*viewNode {
 	var found []*viewNode
 	for _, id := range ids {

@@ -50,7 +50,8 @@ func commandList(r *control.Request) {
 	r.W.StringSet(names...)
 }
 
-// commandFilter reads the options of COMMAND LIST.
+// commandFilter parses the options of COMMAND LIST into a predicate that selects the commands to list: by module, ACL
+// category or glob pattern. Without options it selects all. ok is false for a syntax error.
 func commandFilter(args [][]byte) (keep func(*command.Spec) bool, ok bool) {
 	if len(args) == 0 {
 		return func(*command.Spec) bool { return true }, true
@@ -70,7 +71,8 @@ func commandFilter(args [][]byte) (keep func(*command.Spec) bool, ok bool) {
 	return nil, false
 }
 
-// Lookup finds a command by its full name, "get" or "config|get".
+// Lookup finds a command by its full name, such as "get" or "config|get". A subcommand that is in the table only to be
+// rejected as unsupported is not found.
 func Lookup(name []byte) (*command.Spec, bool) {
 	container, sub, divided := bytes.Cut(name, []byte("|"))
 	s, ok := command.Lookup(container)
@@ -83,7 +85,8 @@ func Lookup(name []byte) (*command.Spec, bool) {
 	return s, ok
 }
 
-// commandInfo is COMMAND INFO. It writes null for unknown names.
+// commandInfo answers COMMAND INFO [name ...] with the arity, flags and key positions of each named command, or of all
+// commands if none is named. It writes null for unknown names.
 func commandInfo(r *control.Request) {
 	if len(r.Args) == 2 {
 		commandAll(r)
@@ -99,7 +102,8 @@ func commandInfo(r *control.Request) {
 	}
 }
 
-// commandDocs is COMMAND DOCS. It leaves out unknown names.
+// commandDocs answers COMMAND DOCS [name ...] with the documentation of the named commands, or of all commands if none
+// is named. It omits unknown names.
 func commandDocs(r *control.Request) {
 	specs := command.All()
 	if len(r.Args) > 2 {
@@ -116,6 +120,8 @@ func commandDocs(r *control.Request) {
 	}
 }
 
+// commandGetKeys answers COMMAND GETKEYS command [argument ...] with the arguments that are keys. Cluster clients use
+// it to route commands whose key positions they cannot work out themselves.
 func commandGetKeys(r *control.Request) {
 	_, keys, refusal := keysOf(r.Args[2:])
 	if refusal != "" {
@@ -128,7 +134,8 @@ func commandGetKeys(r *control.Request) {
 	}
 }
 
-// keysOf returns the keys of a whole command. If it has none or is wrong, refusal is the error.
+// keysOf returns the spec and the keys of a command, given its name and arguments, for COMMAND GETKEYS and
+// GETKEYSANDFLAGS. If the command is unknown, malformed or has no keys, refusal is Redis's error message.
 func keysOf(args [][]byte) (spec *command.Spec, keys [][]byte, refusal string) {
 	spec, ok := command.Lookup(args[0])
 	if ok && spec.Container() && len(args) > 1 {
@@ -142,13 +149,16 @@ func keysOf(args [][]byte) (spec *command.Spec, keys [][]byte, refusal string) {
 	case spec.CheckArity(args) != nil:
 		return nil, nil, "Invalid number of arguments specified for command"
 	}
+	// A script may declare zero keys. For any other command, finding none means that the arguments are malformed.
 	if keys = spec.Keys(args); len(keys) == 0 && !spec.Flags.Has(command.SpecScript) {
 		return nil, nil, "Invalid arguments specified for command"
 	}
 	return spec, keys, ""
 }
 
-// writeSpec writes one entry of COMMAND's reply: the ten fields of Redis 7.
+// writeSpec describes one command in the reply of COMMAND or COMMAND INFO, from which cluster clients learn where its
+// keys are. It writes the ten fields of Redis 7: name, arity, flags, first key, last key, key step, ACL categories,
+// tips, key specifications and subcommands.
 func writeSpec(w *resp.Writer, s *command.Spec) {
 	w.ArrayHeader(10)
 	w.BulkString(s.FullName())
@@ -168,7 +178,8 @@ func writeSpec(w *resp.Writer, s *command.Spec) {
 	}
 }
 
-// writeDocs writes one pair of COMMAND DOCS's reply.
+// writeDocs writes one command's entry in the map that COMMAND DOCS returns: the name, then a map with its
+// documentation. That map has four fixed fields, followed by the arguments and subcommands if there are any.
 func writeDocs(w *resp.Writer, s *command.Spec) {
 	subcommands, arguments := offered(s), arguments(s.Syntax)
 	fields := 4
@@ -197,7 +208,8 @@ func writeDocs(w *resp.Writer, s *command.Spec) {
 	}
 }
 
-// writeArgument writes an entry of the arguments in COMMAND DOCS. Brackets mark it as optional.
+// writeArgument describes one argument of a command in the reply of COMMAND DOCS. argument is an element of the
+// command's syntax string, in brackets if it is optional. The syntax has no types, so every argument is a "string".
 func writeArgument(w *resp.Writer, argument string) {
 	name, optional := strings.CutPrefix(argument, "[")
 	fields := 2
@@ -214,10 +226,12 @@ func writeArgument(w *resp.Writer, argument string) {
 	}
 }
 
-// arguments splits a syntax at spaces outside of brackets.
+// arguments splits a command's syntax string, such as "key [EX seconds]", into the arguments that COMMAND DOCS lists.
+// It splits at spaces outside of brackets, so an optional group stays one argument.
 func arguments(syntax string) []string {
 	var words []string
 	depth, start := 0, 0
+	// The added space ends the last argument.
 	for i, c := range syntax + " " {
 		switch {
 		case c == '[':
@@ -246,7 +260,9 @@ func writeSimpleSet(w *resp.Writer, words []string) {
 	}
 }
 
-// commandGetKeysAndFlags is COMMAND GETKEYSANDFLAGS command [argument ...].
+// commandGetKeysAndFlags answers COMMAND GETKEYSANDFLAGS command [argument ...] with each key of that command and its
+// access flags, such as "RW" and "update". The first key may have different flags than the others, as the source and
+// the destination of COPY do.
 func commandGetKeysAndFlags(r *control.Request) {
 	spec, keys, refusal := keysOf(r.Args[2:])
 	if refusal != "" {
@@ -263,7 +279,8 @@ func commandGetKeysAndFlags(r *control.Request) {
 	}
 }
 
-// Help is the HELP subcommand: it lists the other ones.
+// Help answers the HELP subcommand of any container command, such as CONFIG HELP. It lists the syntax and summary of
+// each supported subcommand, as Redis does with one status line each.
 func Help(r *control.Request) {
 	container, _ := command.Lookup(r.Args[0])
 	lines := []string{container.Name + " <subcommand> [<arg> ...]. Subcommands are:"}

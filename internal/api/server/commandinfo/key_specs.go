@@ -31,17 +31,20 @@ func afterKeyword(word string, from int) keySearch {
 	return keySearch{kind: "keyword", keyword: word, fields: []searchField{{"startfrom", from}}}
 }
 
-// keyRange finds keys at fixed positions. last counts from the first key, or from the end if it is negative. If limit
-// is not 0, only that fraction of the arguments are keys.
+// keyRange describes keys at fixed positions, step arguments apart. last counts from the first key, or from the end if
+// it is negative. If limit is not 0, only the first 1/limit of the remaining arguments are keys.
 func keyRange(last, step, limit int) keySearch {
 	return keySearch{kind: "range", fields: []searchField{{"lastkey", last}, {"keystep", step}, {"limit", limit}}}
 }
 
-// keyCount finds the keys that follow their number.
+// keyCount describes keys that are preceded by their count (numkeys), as in EVAL.
 func keyCount(step int) keySearch {
 	return keySearch{kind: "keynum", fields: []searchField{{"keynumidx", 0}, {"firstkey", 1}, {"keystep", step}}}
 }
 
+// keySpecs derives the Redis 7 key specifications of a command from its row in the command table. COMMAND INFO reports
+// them, so that clients can find a command's keys. A specification has one set of access flags, so a command whose
+// first key is accessed differently from the others gets two.
 func keySpecs(s *command.Spec) []keySpec {
 	first, others := s.KeyAccess()
 	switch from, to, step := s.RoutingRange(); {
@@ -52,6 +55,8 @@ func keySpecs(s *command.Spec) []keySpec {
 	case s.Movable():
 		return movableKeySpecs(s, first, others)
 	}
+	// A positive LastKey is an argument position, whereas a specification counts from its own first key. A negative one
+	// counts from the end in both.
 	last := s.LastKey
 	if last > 0 {
 		last -= s.FirstKey
@@ -68,7 +73,9 @@ func keySpecs(s *command.Spec) []keySpec {
 	}
 }
 
-// movableKeySpecs is keySpecs for commands whose keys have no fixed positions.
+// movableKeySpecs returns the key specifications that COMMAND INFO reports for a command whose keys have no fixed
+// positions: they follow a keyword or a count. first and others are the access flags of the first key and of the rest.
+// The specifications imitate Redis's, including the type "unknown" for keys that clients cannot locate.
 func movableKeySpecs(s *command.Spec, first, others []string) []keySpec {
 	one, unknown := keyRange(0, 1, 0), keySearch{kind: "unknown"}
 	fixed := keySpec{first, atIndex(s.FirstKey), one}
@@ -76,6 +83,7 @@ func movableKeySpecs(s *command.Spec, first, others []string) []keySpec {
 	case s.StreamsAt > 0: // keys are the first half of what follows
 		return []keySpec{{first, afterKeyword("STREAMS", s.StreamsAt), keyRange(-1, 1, 2)}}
 	case s.Name == "migrate":
+		// The search for KEYS runs backwards from the last argument but one. It may miss keys, hence "incomplete".
 		access := append(slices.Clone(others), "incomplete")
 		return []keySpec{fixed, {access, afterKeyword("KEYS", -2), keyRange(-1, 1, 0)}}
 	case s.FirstKey == 0:
@@ -86,12 +94,13 @@ func movableKeySpecs(s *command.Spec, first, others []string) []keySpec {
 		return []keySpec{
 			fixed, {others, afterKeyword("STORE", s.StoreAt), one}, {others, afterKeyword("STOREDIST", s.StoreAt), one},
 		}
-	case s.Flags.Has(command.SpecWrite): // the other keys depend on what the command reads
+	case s.Flags.Has(command.SpecWrite): // SORT: the keys that BY and GET read, then the STORE destination
 		return []keySpec{fixed, {first, unknown, unknown}, {others, unknown, unknown}}
 	}
 	return []keySpec{fixed, {first, unknown, unknown}}
 }
 
+// writeKeySpecs writes the key specifications of a command in the format of COMMAND INFO.
 func writeKeySpecs(w *resp.Writer, specs []keySpec) {
 	w.SetHeader(len(specs))
 	for _, s := range specs {
@@ -103,6 +112,8 @@ func writeKeySpecs(w *resp.Writer, specs []keySpec) {
 	}
 }
 
+// write writes the search as one pair of a key specification in COMMAND INFO. name is "begin_search" or "find_keys",
+// and the value is a map with the type of the search and its parameters ("spec").
 func (s *keySearch) write(w *resp.Writer, name string) {
 	w.BulkString(name)
 	w.MapHeader(2)

@@ -12,8 +12,9 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// WriteReply encodes a reply in the writer's protocol. It never gets a [command.ReplyPublishing]: its messages are
-// taken out before.
+// WriteReply encodes a command's reply for a client, in the RESP version of the writer. topology supplies the leader's
+// address for MOVED errors. The reply must not be a [command.ReplyPublishing]: callers extract a script's pub/sub
+// messages first.
 func WriteReply(w *resp.Writer, topology *router.Topology, reply *command.Reply) {
 	switch reply.Kind {
 	case command.ReplyNil:
@@ -70,7 +71,9 @@ func writeElements(w *resp.Writer, topology *router.Topology, array []command.Re
 	}
 }
 
-// writePairs writes pairs: nested with an array for each pair, else as one flat array.
+// writePairs writes an array whose elements form pairs, such as members and scores. If nested is set, each pair is an
+// array of its own. Otherwise the reply is one flat array. Redis uses both shapes, depending on the command and the
+// RESP version.
 func writePairs(w *resp.Writer, topology *router.Topology, array []command.Reply, nested bool) {
 	if nested {
 		w.ArrayHeader(len(array) / 2)
@@ -85,7 +88,7 @@ func writePairs(w *resp.Writer, topology *router.Topology, array []command.Reply
 	}
 }
 
-// WriteNilArray writes the absence of an array.
+// WriteNilArray writes a null array. RESP2 encodes it differently from a null string, while RESP3 has only one null.
 func WriteNilArray(w *resp.Writer) {
 	if w.Protocol() == resp.Protocol2 {
 		w.Raw([]byte("*-1\r\n"))

@@ -57,7 +57,8 @@ func (r *Request) Failed(err *katakv.Error) bool {
 	return err != nil
 }
 
-// CheckLevel reports whether all nodes support the command. If not, it writes the error.
+// CheckLevel reports whether the cluster's feature level allows the request's command, which means that all nodes
+// understand it. If not, or if this node has not joined a cluster, it writes the error reply.
 func (r *Request) CheckLevel() bool {
 	switch m := r.Topology.Map; {
 	case m == nil:

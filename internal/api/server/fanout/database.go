@@ -80,7 +80,9 @@ const (
 // listings holds a token for each KEYS command that is being answered.
 var listings = make(chan struct{}, maxListings)
 
-// slotsOf returns the slots that may hold keys of the present database that match the pattern; nil matches all keys.
+// slotsOf returns the slots that may hold keys of the selected database that match a glob pattern, so that commands
+// such as KEYS query only those shards. A nil pattern matches all keys. Only database 0 is sharded: every other
+// database has a single slot. A pattern can also determine the slot, for example by a hash tag.
 func (d Database) slotsOf(pattern []byte) slot.Range {
 	if db := d.Number; db != 0 {
 		home := slot.In(db, nil)
@@ -92,7 +94,9 @@ func (d Database) slotsOf(pattern []byte) slot.Range {
 	return slot.All
 }
 
-// shardRanges divides slots by shard. With LocalOnly, led leaves out the shards that this node does not lead.
+// shardRanges divides a range of slots into one range for each shard. If both onlyLed and LocalOnly are set, it omits
+// the shards that other nodes lead: a cluster client sends a command such as DBSIZE to every master, and combines the
+// replies itself.
 func (d Database) shardRanges(slots slot.Range, led bool) (ranges []slot.Range) {
 	for first := int(slots.First); first <= int(slots.Last); {
 		shard, leader := d.Topology.ShardAt(katakv.Slot(first))
@@ -105,7 +109,9 @@ func (d Database) shardRanges(slots slot.Range, led bool) (ranges []slot.Range) 
 	return ranges
 }
 
-// Forward runs operations on the database. They are sent to the shards' leaders, also on the cluster port.
+// Forward runs operations on the database as one batch, waits for them, and returns the calls with their replies. An
+// operation whose shard another node leads is forwarded there. It is never answered with MOVED, not even on the cluster
+// port.
 func (d Database) Forward(operations ...command.Operation) []router.Call {
 	calls := make([]router.Call, len(operations))
 	for i, op := range operations {
@@ -123,6 +129,7 @@ func (d Database) forwardPage(op command.Operation) (keyspace.KeyPage, *katakv.E
 	return pageOf(&d.Forward(op)[0].Reply)
 }
 
+// pageOf decodes a shard's reply to a range operation, such as counting or listing keys, or returns its error.
 func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 	if reply.Kind == command.ReplyError {
 		return keyspace.KeyPage{}, reply.Err
@@ -134,9 +141,9 @@ func pageOf(reply *command.Reply) (keyspace.KeyPage, *katakv.Error) {
 	return page, nil
 }
 
-// forwardAll runs an operation for each slot range, atOnce at a time, and passes the resulting pages to take. A shard
-// may be split meanwhile and answer for fewer slots: the rest is then asked for again. It stops after the first error,
-// and returns the number of answers.
+// forwardAll is the scatter-gather loop of commands such as DBSIZE, KEYS and FLUSHDB. It runs an operation for each
+// slot range, atOnce ranges per batch, and passes each resulting page to take. It stops after the first batch with an
+// error. answers counts the successful replies, so that a caller can detect partial success.
 func (d Database) forwardAll(
 	ranges []slot.Range, atOnce int, operationFor func(slot.Range) command.Operation, take func(keyspace.KeyPage),
 ) (answers int, failed *katakv.Error) {
@@ -155,6 +162,7 @@ func (d Database) forwardAll(
 			}
 			answers++
 			take(page)
+			// The shard may have been split meanwhile, and have answered for fewer slots. The rest is requested again.
 			if page.Next <= uint64(now[i].Last) {
 				ranges = append(ranges, slot.Range{First: katakv.Slot(page.Next), Last: now[i].Last})
 			}
@@ -163,6 +171,7 @@ func (d Database) forwardAll(
 	return answers, failed
 }
 
+// dbSize answers DBSIZE with the sum of the shards' key counts.
 func (d Database) dbSize(r *control.Request) {
 	total := int64(0)
 	_, err := d.forwardAll(d.shardRanges(d.slotsOf(nil), true), shardsAtOnce, keyspace.CountRange,
@@ -172,6 +181,8 @@ func (d Database) dbSize(r *control.Request) {
 	}
 }
 
+// keys answers KEYS pattern. It collects all matching keys in memory before it replies, so it fails if they exceed
+// keyspace.MaxListedBytes, and waits while maxListings other KEYS commands are running.
 func (d Database) keys(r *control.Request) {
 	select {
 	case listings <- struct{}{}:
@@ -185,6 +196,7 @@ func (d Database) keys(r *control.Request) {
 	operationFor := func(fragment slot.Range) command.Operation {
 		return keyspace.ListRange(fragment, r.Args[1], left, math.MaxInt)
 	}
+	// One shard at a time, so that each is limited to the bytes that the previous ones have left.
 	_, err := d.forwardAll(d.shardRanges(d.slotsOf(r.Args[1]), true), 1, operationFor, func(p keyspace.KeyPage) {
 		lists, total, left = append(lists, p.Keys), total+p.Count, left-len(p.Keys)
 	})
@@ -193,7 +205,8 @@ func (d Database) keys(r *control.Request) {
 	}
 }
 
-// writeKeys writes an array of keys. It sends full buffers on the way, so that a long list is not in memory twice.
+// writeKeys writes the total keys in lists as one array reply. It flushes the output buffer to the client whenever that
+// is full, so that a long list is not in memory twice. It stops if the connection has failed.
 func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.KeyList) {
 	r.W.ArrayHeader(int(total))
 	for _, list := range lists {
@@ -206,12 +219,16 @@ func (d Database) writeKeys(r *control.Request, total int64, lists ...keyspace.K
 	}
 }
 
+// scan answers SCAN cursor [option ...] with the next cursor and a page of keys. An internal cursor is a slot number
+// followed by a key hash, so the server keeps no state between calls.
 func (d Database) scan(r *control.Request) {
 	o, err := keyspace.ParseScan(r.Args)
 	if r.Failed(err) {
 		return
 	}
-	if home := d.slotsOf(nil).First; home != 0 { // the database has one slot, and its cursors leave out the slot number
+	// A database other than 0 has a single slot, and its clients get cursors without the slot number. That number is
+	// put back here. A cursor that already has one was not issued for this database, and ends the scan.
+	if home := d.slotsOf(nil).First; home != 0 {
 		if o.Cursor >= keyspace.ScanCursor(1, 0) {
 			o.Cursor = keyspace.ScanEnd
 		} else {
@@ -226,7 +243,9 @@ func (d Database) scan(r *control.Request) {
 	}
 }
 
-// scanPage collects a page of keys from one shard after the other.
+// scanPage collects one page of keys for SCAN or RANDOMKEY, from the cursor on, querying the shards in slot order. It
+// stops once it has o.Count keys or a full output buffer, or has sent requests to maxScanShards shards. So a page may
+// be empty although the scan has not ended. page.Next is the next cursor, or keyspace.ScanEnd.
 func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *katakv.Error) {
 	slots, wanted := d.slotsOf(o.Pattern), o.Count
 	o.Cursor = max(o.Cursor, keyspace.ScanCursor(int(slots.First), 0))
@@ -240,6 +259,8 @@ func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 		}
 		o.Cursor, o.Count = max(o.Cursor, keyspace.ScanCursor(int(ranges[0].First), 0)), wanted-int(page.Count)
 		found, err := d.forwardPage(o.ScanRange(ranges[0].Last, true))
+		// The first request limits how many keys the shard reads. If the cursor has not moved, the keys that must be
+		// read together exceed that limit, and only a request without it makes progress.
 		if err == nil && found.Next == o.Cursor {
 			found, err = d.forwardPage(o.ScanRange(ranges[0].Last, false))
 		}
@@ -254,11 +275,13 @@ func (d Database) scanPage(o keyspace.ScanOptions) (page keyspace.KeyPage, err *
 	return page, nil
 }
 
-// randomKey is RANDOMKEY. It returns one of the keys that follow a random position.
+// randomKey answers RANDOMKEY. It scans from a random cursor, and returns a random key of the first page that is not
+// empty. The reply is null if there are no keys.
 func (d Database) randomKey(r *control.Request) {
 	random := rand.New(rand.NewPCG(d.Port.randomKeys.Add(1), uint64(d.Port.Now().UnixNano())))
 	slots := d.slotsOf(nil)
 	from := keyspace.ScanCursor(int(slots.First)+random.IntN(slots.Len()), random.Uint32())
+	// If no key follows the random position, the scan wraps around to the first slot.
 	for _, cursor := range []uint64{from, keyspace.ScanCursor(int(slots.First), 0)} {
 		for cursor < keyspace.ScanEnd {
 			page, err := d.scanPage(keyspace.ScanOptions{Cursor: cursor, Count: 1})
@@ -283,6 +306,8 @@ func (d Database) flushDatabase(r *control.Request) { d.flushSlots(r, d.slotsOf(
 
 func (d Database) flushAll(r *control.Request) { d.flushSlots(r, slot.All, true) }
 
+// flushSlots answers FLUSHDB or, if all is set, FLUSHALL. It makes each shard delete its keys in the slots, and then
+// drops the search indexes. The flush is not atomic across shards.
 func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	if r.Failed(keyspace.CheckFlush(r.Args)) {
 		return
@@ -290,6 +315,7 @@ func (d Database) flushSlots(r *control.Request, slots slot.Range, all bool) {
 	operationFor := func(fragment slot.Range) command.Operation { return keyspace.FlushRange(fragment, all) }
 	// A flush ignores LocalOnly: a leader could move between the commands that a cluster client sends to each node.
 	answers, err := d.forwardAll(d.shardRanges(slots, false), shardsAtOnce, operationFor, func(keyspace.KeyPage) {})
+	// Other shards have already deleted their keys, so the client must not get an error that means "not applied".
 	if err != nil && answers > 0 && err.Code.Outcome() == katakv.OutcomeNotApplied {
 		err = katakv.Errorf(katakv.CodeUnknown,
 			"only some shards have deleted their keys (%s): retry the command", err.Message)
@@ -308,6 +334,8 @@ func (d Database) FinishFlush(all bool, id *command.Idempotent) *katakv.Error {
 	return d.Port.DropIndexes(d.Port.Context, d.Number, all, id)
 }
 
+// clusterGetKeysInSlot answers CLUSTER GETKEYSINSLOT slot count with up to count keys of the slot. The request is
+// forwarded to the slot's leader, so any node can answer it.
 func (d Database) clusterGetKeysInSlot(r *control.Request) {
 	at, ok1 := syntax.ParseInt(r.Args[2])
 	most, ok2 := syntax.ParseInt(r.Args[3])
@@ -326,7 +354,8 @@ func (d Database) clusterGetKeysInSlot(r *control.Request) {
 	}
 }
 
-// clusterCountKeysInSlot asks the leader of the slot, so every node returns the right number.
+// clusterCountKeysInSlot answers CLUSTER COUNTKEYSINSLOT slot. The request is forwarded to the slot's leader, so every
+// node returns the right number.
 func (d Database) clusterCountKeysInSlot(r *control.Request) {
 	op, err := r.Spec.Operation(r.Args)
 	if r.Failed(err) {

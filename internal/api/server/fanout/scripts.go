@@ -16,7 +16,9 @@ import (
 
 // Loaded scripts are stored in a database of their own. Nodes look there for scripts that they do not know.
 
-// forwardScripts runs operations on one internal database. If one fails it writes the error and returns false.
+// forwardScripts runs the operations of a SCRIPT or FUNCTION subcommand on the internal database that stores scripts
+// or functions, instead of the client's database. All operations must name the same database. If the feature level is
+// too low or an operation fails, it writes the error reply and returns false.
 func (d Database) forwardScripts(r *control.Request, operations ...command.Operation) ([]router.Call, bool) {
 	if !r.CheckLevel() {
 		return nil, false
@@ -32,7 +34,8 @@ func (d Database) forwardScripts(r *control.Request, operations ...command.Opera
 	return calls, true
 }
 
-// scriptLoad is SCRIPT LOAD source.
+// scriptLoad answers SCRIPT LOAD source. It checks the script and stores it under its SHA-1 hash in the replicated
+// database of scripts, so that EVALSHA finds it on any node. The reply is the hash.
 func (d Database) scriptLoad(r *control.Request) {
 	source := r.Args[2]
 	if r.Failed(scripting.CheckSource(source)) {
@@ -44,12 +47,13 @@ func (d Database) scriptLoad(r *control.Request) {
 	}
 }
 
-// scriptExists is SCRIPT EXISTS sha1 [sha1 ...].
+// scriptExists answers SCRIPT EXISTS sha1 [sha1 ...] with 1 or 0 for each hash, by looking it up as a key in the
+// replicated database of scripts.
 func (d Database) scriptExists(r *control.Request) {
 	var operations []command.Operation
 	for _, hash := range r.Args[2:] {
 		if len(hash) > katakv.MaxKeyBytes {
-			hash = nil // no script has an empty hash
+			hash = nil // too long for a key; no script has the empty hash either, so the answer is 0
 		}
 		operations = append(operations, scripting.StoredScripts("exists", hash))
 	}
@@ -63,7 +67,8 @@ func (d Database) scriptExists(r *control.Request) {
 	}
 }
 
-// scriptShow is SCRIPT SHOW sha1.
+// scriptShow answers SCRIPT SHOW sha1 with the source of a loaded script, from the replicated database of scripts. A
+// hash that is too long for a key is replaced by the empty one, so that the reply is NOSCRIPT as for any unknown hash.
 func (d Database) scriptShow(r *control.Request) {
 	hash := r.Args[2]
 	if len(hash) > katakv.MaxKeyBytes {
@@ -79,7 +84,8 @@ func (d Database) scriptShow(r *control.Request) {
 	}
 }
 
-// scriptFlush is SCRIPT FLUSH [ASYNC | SYNC].
+// scriptFlush answers SCRIPT FLUSH [ASYNC | SYNC] by emptying the replicated database of scripts. The option is
+// validated as in Redis, and has no effect.
 func (d Database) scriptFlush(r *control.Request) {
 	if len(r.Args) > 3 ||
 		len(r.Args) == 3 && !control.EqualFold(r.Args[2], "async") && !control.EqualFold(r.Args[2], "sync") {
@@ -100,14 +106,15 @@ func (d Database) scriptKill(r *control.Request) {
 var errFunctionsReadOnly = katakv.Errorf(katakv.CodeClosed,
 	"the cluster is read-only: allow writes with 'katakv set read-only=false'")
 
-// function runs a subcommand of FUNCTION on the internal database of functions. Changes are acknowledged once no node
-// calls the old functions any more.
+// function answers a subcommand of FUNCTION by running it on the internal database that stores function libraries.
+// Nodes cache the libraries for scripting.FunctionsLease. The reply to a change is therefore delayed until those leases
+// have expired, so that no node calls the old functions afterwards.
 func (d Database) function(r *control.Request) {
 	op, err := r.Spec.Operation(r.Args)
 	if r.Failed(err) {
 		return
 	}
-	if r.Topology.Map.FeatureLevel < feature.Functions { // nodes of an earlier release have none
+	if r.Topology.Map.FeatureLevel < feature.Functions { // no function can exist yet, so these two need not fail
 		switch r.Spec.Name {
 		case "flush":
 			r.OK()

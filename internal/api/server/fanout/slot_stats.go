@@ -20,7 +20,9 @@ type slotQuery struct {
 	limit int64
 }
 
-// SlotStats is CLUSTER SLOT-STATS. Its only metric is key-count, as with Redis's default configuration.
+// SlotStats answers CLUSTER SLOT-STATS with the number of keys in each slot, either for a range of slots or ordered by
+// that number. With LocalOnly it covers only the slots that this node leads. The only metric is key-count, as with
+// Redis's default configuration.
 func (d Database) SlotStats(r *control.Request) {
 	if !r.CheckLevel() {
 		return
@@ -43,6 +45,7 @@ func (d Database) SlotStats(r *control.Request) {
 	if r.Failed(err) {
 		return
 	}
+	// The sort is stable, so ties stay in slot order. Without ORDERBY, q.order is 0 and all slots tie.
 	slices.SortStableFunc(slots, func(a, b katakv.Slot) int { return q.order * cmp.Compare(keys[a], keys[b]) })
 	slots = slots[:min(len(slots), int(q.limit))]
 	r.W.ArrayHeader(len(slots))
@@ -54,6 +57,8 @@ func (d Database) SlotStats(r *control.Request) {
 	}
 }
 
+// parse reads the arguments of CLUSTER SLOT-STATS into q: either SLOTSRANGE first last, or ORDERBY and its options. It
+// returns Redis's error message if they are invalid, and otherwise an empty string.
 func (q *slotQuery) parse(args [][]byte) (refusal string) {
 	if control.EqualFold(args[0], "orderby") {
 		return q.parseOrder(args[1], args[2:])
@@ -73,6 +78,8 @@ func (q *slotQuery) parse(args [][]byte) (refusal string) {
 	return ""
 }
 
+// parseOrder reads ORDERBY metric [LIMIT n] [ASC | DESC] of CLUSTER SLOT-STATS into q. The default order is descending.
+// As in Redis, LIMIT and the direction may each appear only once. It returns Redis's error message, or an empty string.
 func (q *slotQuery) parseOrder(metric []byte, options [][]byte) (refusal string) {
 	if !control.EqualFold(metric, "key-count") {
 		return "Unrecognized sort metric for ORDERBY."

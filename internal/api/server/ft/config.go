@@ -27,7 +27,8 @@ var settings = []setting{
 	{"TIMEOUT", fmt.Sprint(search.DefaultTimeout.Milliseconds()), "add TIMEOUT to the query"},
 }
 
-// getConfig is FT.CONFIG GET pattern.
+// getConfig answers FT.CONFIG GET pattern with the search settings whose names match. The default dialect comes from
+// the cluster map, and all other values are constants.
 func (x execution) getConfig() (command.Reply, error) {
 	reply := command.Reply{Kind: command.ReplyPairMap}
 	for _, s := range settings {
@@ -41,7 +42,9 @@ func (x execution) getConfig() (command.Reply, error) {
 	return reply, nil
 }
 
-// setConfig is FT.CONFIG SET option value. Like CONFIG SET, it accepts the current value of a fixed setting.
+// setConfig answers FT.CONFIG SET option value. Only the default dialect can be changed. Like CONFIG SET, it accepts
+// the current value of a fixed setting, so that clients which set it at startup do not fail. The value -1 means
+// unlimited.
 func (x execution) setConfig() (command.Reply, error) {
 	at := slices.IndexFunc(settings, func(s setting) bool { return strings.EqualFold(s.name, string(x.Args[2])) })
 	if at < 0 {
@@ -64,6 +67,7 @@ func (s *Service) dialect() placement.SearchDialect {
 	return 0
 }
 
+// setDialect stores the default query dialect in the cluster map, so that it applies on all nodes.
 func (x execution) setDialect(value string) (command.Reply, error) {
 	dialect, err := placement.ParseSearchDialect(value)
 	if err != nil {
@@ -73,8 +77,10 @@ func (x execution) setDialect(value string) (command.Reply, error) {
 	return command.OKReply(), x.settings.Change(x.ctx, change)
 }
 
-// withDialect spells out the default dialect of a query, so that all shards and all pages of a cursor use the same one
-// while the setting changes. A DIALECT of the client comes later, and overrides it.
+// withDialect returns the arguments of a query with the cluster's default dialect inserted as an explicit DIALECT
+// option. All shards and all pages of a cursor then use the same dialect, even if the setting changes meanwhile. The
+// option is inserted before the client's options, so a DIALECT of the client overrides it. Other commands are returned
+// unchanged, and so are all queries while the setting is the built-in default.
 func (s *Service) withDialect(c *Call) [][]byte {
 	optionsAt, dialect := 3, s.dialect()
 	if c.Spec.Name == "ft.hybrid" {

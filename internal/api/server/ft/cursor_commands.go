@@ -13,7 +13,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// openCursor returns the first page of an aggregation, and keeps a cursor if more follow.
+// openCursor answers FT.AGGREGATE ... WITHCURSOR with the first page of rows, given the executed request. If more rows
+// follow, it registers a cursor on this node for FT.CURSOR READ. Otherwise the cursor id in the reply is 0.
 func (x execution) openCursor(ix *schema.Index, r *search.Request) (_ command.Reply, err error) {
 	c := newCursor(x.cursorOwner(ix), ix, x.Args, r)
 	if err = x.fill(c); err != nil {
@@ -26,8 +27,9 @@ func (x execution) openCursor(ix *schema.Index, r *search.Request) (_ command.Re
 	return x.pageReply(page, err)
 }
 
-// fill computes batches until a cursor has more than a page, so that the last page is known as such. If a FILTER drops
-// so many rows that this takes until the timeout, a shorter page will do.
+// fill runs a cursor's aggregation, batch by batch, until the cursor has buffered more than one page of rows or the
+// scan has ended. Reading beyond the page shows whether it is the last one. If a FILTER drops so many rows that the
+// timeout passes first, a shorter page is accepted. Only a timeout without any row is an error.
 func (x execution) fill(c *cursor) error {
 	for begun := clock.Monotonic(); c.scan != nil && len(c.rows) <= c.Rows && c.rowBytes <= maxPageBytes; {
 		if clock.Monotonic()-begun > c.timeout {
@@ -36,10 +38,12 @@ func (x execution) fill(c *cursor) error {
 			}
 			break
 		}
+		// x is a copy. From here on it runs the FT.AGGREGATE that opened the cursor, not the FT.CURSOR READ.
 		x.cursor = c
 		database := uint8(c.index.Database)
 		x.Call = &Call{Args: c.args, Database: database, Client: x.Client, AwaitCapacity: x.AwaitCapacity}
 		_, err := x.runAvailable(c.index)
+		// A cursor survives FT.ALTER, which only adds fields: it continues on the extended index.
 		if coded(err) == definitions.ErrChanged {
 			var ix *schema.Index
 			if ix, err = x.successorOf(c.index); err == nil {
@@ -54,7 +58,8 @@ func (x execution) fill(c *cursor) error {
 	return nil
 }
 
-// successorOf returns the current definition of an index, which FT.ALTER may have extended.
+// successorOf returns the current definition of the index on which a cursor was opened: the same index, or one that
+// FT.ALTER has extended. If the index was dropped or redefined otherwise, it returns definitions.ErrChanged.
 func (x execution) successorOf(opened *schema.Index) (*schema.Index, error) {
 	switch ix, err := x.indexes.Lookup(x.ctx, uint8(opened.Database), opened.Name); {
 	case err != nil:
@@ -66,8 +71,10 @@ func (x execution) successorOf(opened *schema.Index) (*schema.Index, error) {
 	}
 }
 
-// readOwnCursor answers a read of one of this node's cursors. The reader names the index by its current ID.
+// readOwnCursor reads, probes or deletes a cursor that this node holds, for a local client or for another node.
 func (x execution) readOwnCursor(r cursorRead) cursorPage {
+	// The request has the index's current ID, which FT.ALTER changes. If that index succeeds the cursor's, the original
+	// ID is substituted, or the ownership check would reject the read.
 	if c := x.cursors.find(r.ID); c != nil && c.owner.Index != r.Owner.Index {
 		if ix, err := x.successorOf(c.index); err == nil && ix.ID == r.Owner.Index {
 			r.Owner.Index = c.owner.Index
@@ -80,6 +87,8 @@ func (x execution) cursorOwner(ix *schema.Index) cursorOwner {
 	return cursorOwner{User: x.User.Name(), Index: ix.ID}
 }
 
+// pageReply converts a page of a cursor into the client's reply: the decoded rows, and the cursor id for the next page,
+// or 0 after the last. It passes err through, and the reply is then meaningless.
 func (x execution) pageReply(page cursorPage, err error) (command.Reply, error) {
 	result := aggregate.Result{Total: page.Total, Rows: make([]command.Reply, len(page.Rows))}
 	for i := 0; i < len(page.Rows) && err == nil; i++ {
@@ -91,10 +100,11 @@ func (x execution) pageReply(page cursorPage, err error) (command.Reply, error) 
 	}, err
 }
 
-// readCursor is FT.CURSOR READ index cursor [COUNT count].
+// readCursor answers FT.CURSOR READ index cursor [COUNT count] with the next page of an aggregation, from whichever
+// node holds the cursor.
 func (x execution) readCursor(ix *schema.Index) (command.Reply, error) {
 	var read cursorRead
-	// redis-py also repeats MAXIDLE, which stays what FT.AGGREGATE has set.
+	// redis-py also sends MAXIDLE here. It is accepted and ignored: the value from FT.AGGREGATE stays in force.
 	for option := range slices.Chunk(x.Args[4:], 2) {
 		switch n, ok := syntax.ParseWholeNumber(option[len(option)-1]); {
 		case ok && n >= 0 && syntax.EqualFold(option[0], "count"):
@@ -112,7 +122,9 @@ func (x execution) deleteCursor(ix *schema.Index) (command.Reply, error) {
 	return command.OKReply(), err
 }
 
-// askCursor completes a read from the command's arguments, and sends it to the cursor's node.
+// askCursor executes FT.CURSOR READ or DEL on the node that holds the cursor. That node's id is in the high bits
+// of the cursor id, because a client may reconnect to another node between pages. askCursor fills in the cursor id
+// and the owner of read. A cursor of another user, or of a node that has left the cluster, is reported as not found.
 func (x execution) askCursor(ix *schema.Index, read cursorRead) (page cursorPage, _ error) {
 	id, ok := syntax.ParseInt(x.Args[3])
 	if !ok {
@@ -124,6 +136,7 @@ func (x execution) askCursor(ix *schema.Index, read cursorRead) (page cursorPage
 		page = x.readOwnCursor(read)
 	case t.Node(home) != nil:
 		if page, ok = x.readRemoteCursor(x.ctx, home, read); !ok {
+			// A read removes its rows from the cursor, so a retry could silently skip a page.
 			return page, katakv.Errorf(katakv.CodeUnknown,
 				"node %d holds the cursor and did not respond, so rows may be lost: run FT.AGGREGATE again", home)
 		}

@@ -56,8 +56,10 @@ func (s *Service) serveCursor(ctx context.Context, q cursorQuery) *cursorRespons
 	return &cursorResponse{execution{Service: s, Call: new(Call), ctx: ctx}.readOwnCursor(q.Cursor)}
 }
 
-// readRemoteCursor reads a cursor of another node. It returns false if there was no response; the page may then be
-// lost.
+// readRemoteCursor sends a cursor read to the node that holds the cursor, and waits for the page. Computing a page may
+// take very long, so a short timeout cannot detect a failed node. Instead, a goroutine probes the node periodically,
+// and cancels the wait if the node does not answer or is no longer executing a read of the cursor. The result is false
+// if there was no response. The page may then be lost.
 func (s *Service) readRemoteCursor(ctx context.Context, node katakv.NodeID, read cursorRead) (cursorPage, bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

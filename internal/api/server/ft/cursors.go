@@ -28,7 +28,7 @@ const (
 	randomBits = 32
 )
 
-// cursor has the unread rows of an aggregation, and what it takes to compute more. It holds no snapshot.
+// cursor has the unread rows of an aggregation, and the state that is needed to compute more. It holds no snapshot.
 type cursor struct {
 	search.CursorOptions
 	owner   cursorOwner
@@ -37,7 +37,8 @@ type cursor struct {
 	timeout time.Duration
 	total   int64
 
-	// lock holds a token during a read, which owns Rows and these fields.
+	// lock is a mutex that holds a token during a read. It guards Rows and the fields in this block. It is a channel so
+	// that a probe can see whether a read is running.
 	lock     chan struct{}
 	scan     *search.Scan // nil once all rows are computed
 	rows     [][]byte     // encoded by command.AppendReply
@@ -56,6 +57,9 @@ type cursors struct {
 	bytes int
 }
 
+// newCursor returns a cursor over the result of an executed FT.AGGREGATE ... WITHCURSOR. If the request has no Scan,
+// its result is complete, and the cursor buffers all rows. Otherwise the cursor buffers the first batch, and keeps a
+// copy of the arguments to run the query again for each further batch.
 func newCursor(owner cursorOwner, ix *schema.Index, args [][]byte, r *search.Request) *cursor {
 	c := &cursor{CursorOptions: *r.Cursor, owner: owner, index: ix, timeout: r.Timeout, scan: r.Scan}
 	if c.scan == nil {
@@ -73,12 +77,15 @@ func newCursor(owner cursorOwner, ix *schema.Index, args [][]byte, r *search.Req
 	return c
 }
 
+// sliceBytes is the size of a slice header, which each buffered row costs in addition to its bytes.
 const sliceBytes = 24
 
 func (c *cursor) push(row []byte) {
 	c.rows, c.rowBytes = append(c.rows, row), c.rowBytes+sliceBytes+cap(row)
 }
 
+// takeBatch moves the rows of the batch that the scan has just computed into the cursor's buffer. After the last batch
+// it releases the scan and the query's arguments, which marks the cursor as fully computed.
 func (c *cursor) takeBatch() {
 	for _, row := range c.scan.Rows {
 		c.push(row)
@@ -88,6 +95,8 @@ func (c *cursor) takeBatch() {
 	}
 }
 
+// takePage removes the next page from the cursor's buffered rows: at most c.Rows rows (the client's COUNT) and
+// maxPageBytes. The first row is taken whatever its size, so that the cursor always advances.
 func (c *cursor) takePage() cursorPage {
 	page := cursorPage{Found: true, Total: c.total}
 	for size := 0; len(page.Rows) < c.Rows && len(c.rows) > 0; c.rows = c.rows[1:] {
@@ -116,7 +125,9 @@ func (cs *cursors) batchCapacity() int {
 	return max((cs.maxBytes-cs.bytes)/capacityShare, minCapacity)
 }
 
-// add returns the id of the cursor. It is random, so that an id from before a restart finds nothing.
+// add registers a new cursor, starts the timer that deletes it when idle, and returns its id. It fails if the node's
+// cursors would exceed their limit in number or memory. The id begins with this node's id, so that other nodes can
+// forward reads. The rest is random, so that an id from before a restart finds nothing.
 func (cs *cursors) add(self katakv.NodeID, c *cursor) (id uint64, err error) {
 	c.lock, c.bytes = make(chan struct{}, 1), c.memory()
 	cs.mu.Lock()
@@ -143,7 +154,10 @@ func (cs *cursors) find(id uint64) *cursor {
 	return cs.open[id]
 }
 
-// read removes the next page from a cursor, after fill has computed it. It deletes the cursor after the last page.
+// read executes a request on one of this node's cursors: it returns the next page, deletes the cursor, or answers
+// another node's probe of whether a read is running. fill computes the rows for a page. Found is false if the cursor is
+// unknown or has another owner. The cursor is deleted after its last page, but survives an error of fill, so the client
+// can retry.
 func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage) {
 	c := cs.find(r.ID)
 	switch {
@@ -169,10 +183,12 @@ func (cs *cursors) read(r cursorRead, fill func(*cursor) error) (page cursorPage
 	return page
 }
 
-// settle accounts for a cursor after a read and restarts its idle time, or else deletes it.
+// settle updates the node's cursor table after a read, a deletion or an idle timeout. With keep, it recounts
+// the cursor's memory and restarts its idle timer. Otherwise it deletes the cursor.
 func (cs *cursors) settle(id uint64, c *cursor, keep bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+	// The idle timer or FT.CURSOR DEL may have deleted the cursor already. Its bytes must be subtracted only once.
 	if cs.open[id] != c {
 		return
 	}
@@ -186,6 +202,7 @@ func (cs *cursors) settle(id uint64, c *cursor, keep bool) {
 	}
 }
 
+// count returns, for FT.INFO, the number of open cursors on this node, and how many of them belong to one index.
 func (cs *cursors) count(isOfIndex func(*schema.Index) bool) (all, ofIndex int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// create is FT.CREATE.
+// create answers FT.CREATE. It validates the index definition and adds it to the replicated catalog. The user needs
+// read access to all key prefixes of the index, because searches will return the values of those keys.
 func (x execution) create() (command.Reply, error) {
 	m := x.node.Topology().Map
 	if m == nil {
@@ -24,6 +25,7 @@ func (x execution) create() (command.Reply, error) {
 	}
 	ix, err := schema.ParseNew(x.Args[1:], m.FeatureLevel)
 	if err == nil {
+		// The FILTER expression is compiled only to reject an invalid one before the definition is stored.
 		_, err = aggregate.NewFilter(ix)
 	}
 	if err != nil {
@@ -52,7 +54,9 @@ func (x execution) alter(ix *schema.Index) (command.Reply, error) {
 	return okUnless(x.indexes.Alter(x.ctx, ix, next))
 }
 
-// drop is FT.DROPINDEX index [DD] and FT.DROP index [KEEPDOCS]. The index goes last, so a failure can be retried.
+// drop answers FT.DROPINDEX index [DD] and the older FT.DROP index [KEEPDOCS]. Their defaults are opposite:
+// FT.DROPINDEX deletes the indexed keys only with DD, and FT.DROP deletes them unless KEEPDOCS is given. The index is
+// dropped last, because it is needed to find the keys: a command that fails halfway can then be retried.
 func (x execution) drop(ix *schema.Index) (command.Reply, error) {
 	legacy := x.Spec.Name == "ft.drop"
 	deletes := legacy
@@ -84,7 +88,8 @@ const (
 var errRefilled = katakv.Errorf(katakv.CodeUnknown,
 	"documents are added faster than they are deleted, and the index remains: stop the writers, and retry")
 
-// deleteDocuments deletes the indexed keys with ordinary writes.
+// deleteDocuments deletes all keys that an index covers, before the index is dropped. It repeatedly searches the index
+// for up to listedAtOnce keys, and deletes them with ordinary UNLINK commands. The deletion is not atomic.
 func (x execution) deleteDocuments(ix *schema.Index) error {
 	if err := x.authorize(ix, command.NeedsWrite); err != nil {
 		return err
@@ -97,6 +102,7 @@ func (x execution) deleteDocuments(ix *schema.Index) error {
 		}
 		found := r.Reply(resp.Protocol2).Array
 		total := found[0].Int
+		// If a round has not reduced the total, clients add documents at least as fast, and the loop might never end.
 		if total >= before {
 			return errRefilled
 		}
@@ -111,6 +117,9 @@ func (x execution) deleteDocuments(ix *schema.Index) error {
 	}
 }
 
+// unlink deletes the keys from a search result for deleteDocuments, as one batch with an UNLINK for each key, and
+// returns the first error. RetryWrites gives each write a request id, so that the router can retry it after a leader
+// failure.
 func (x execution) unlink(keys []command.Reply) error {
 	spec, calls := command.Named("unlink"), make([]router.Call, len(keys))
 	for i, key := range keys {
@@ -126,7 +135,8 @@ func (x execution) unlink(keys []command.Reply) error {
 	return nil
 }
 
-// setAlias is FT.ALIASADD and FT.ALIASUPDATE. Taking an alias from an index needs access to that one too.
+// setAlias answers FT.ALIASADD and FT.ALIASUPDATE by pointing the alias at ix. If the alias currently names another
+// index, the command would take it from that index, so the user needs read access to both.
 func (x execution) setAlias(ix *schema.Index) (command.Reply, error) {
 	alias := string(x.Args[1])
 	former, err := x.indexes.Lookup(x.ctx, x.Database, alias)
@@ -149,7 +159,8 @@ func (x execution) listAliases(ix *schema.Index) (command.Reply, error) {
 	return namesUnless(x.indexes.Aliases(x.ctx, ix))
 }
 
-// listAllAliases is FT._ALIASLIST. It returns each alias and the name of its index.
+// listAllAliases answers FT._ALIASLIST with each alias of the database and the name of its index. It omits indexes
+// whose keys the user may not read.
 func (x execution) listAllAliases() (command.Reply, error) {
 	catalog, err := x.indexes.Catalog(x.ctx)
 	if err != nil {
@@ -168,7 +179,7 @@ func (x execution) mayRead(ix *schema.Index) bool {
 	return x.User.CheckPrefixes(x.Spec, x.Args, ix.Prefixes, command.NeedsRead).Reason == access.Allowed
 }
 
-// list is FT._LIST.
+// list answers FT._LIST with the names of the database's indexes. It omits those whose keys the user may not read.
 func (x execution) list() (command.Reply, error) {
 	all, err := x.indexes.List(x.ctx, x.Database)
 	var names []string
@@ -180,6 +191,8 @@ func (x execution) list() (command.Reply, error) {
 	return namesUnless(names, err)
 }
 
+// namesUnless returns the names as a set reply, or err if there is one. It checks err itself, because a nil
+// *katakv.Error would become a non-nil error.
 func namesUnless(names []string, err *katakv.Error) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err

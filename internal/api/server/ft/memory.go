@@ -27,6 +27,7 @@ const (
 	bytesPerLargeQuery = 4 << 30
 )
 
+// sizeClass is a memory limit for each query, and a limit on how many queries may run with that much memory.
 type sizeClass struct {
 	search.Memory
 	running chan struct{} // has a token for each query; nil: any number may run
@@ -36,6 +37,10 @@ func largeBytes(nodeBytes int64) int {
 	return int(min(max((nodeBytes-fixedBytes)/largeShare, minLargeBytes), search.MaxReplyBytes))
 }
 
+// sizeClasses returns the small, medium and large memory class for the search queries of a node with nodeBytes of
+// memory. A query starts in the smallest class, and runs again in the next one if it exceeds the limit. Any number of
+// small queries may run, while the other classes have a semaphore that bounds their total memory. Provisional makes a
+// query give up early, since a larger class follows.
 func sizeClasses(nodeBytes int64) []sizeClass {
 	large, queries := largeBytes(nodeBytes), max(nodeBytes/bytesPerLargeQuery, 1)
 	medium := max(large/mediumShare, smallBytes)
@@ -49,7 +54,9 @@ func sizeClasses(nodeBytes int64) []sizeClass {
 var errLargeQueries = katakv.Errorf(katakv.CodeTryAgain,
 	"timeout while other large queries use this node's memory for searches: retry, or ask for fewer results")
 
-// admit runs a query once the class has capacity.
+// admit runs a search query once fewer than the maximum number of queries are running in this memory class, which
+// bounds the memory of all searches. If the timeout passes or ctx ends first, it returns a retryable error. The
+// smallest class has no such limit.
 func (c sizeClass) admit(ctx context.Context, timeout time.Duration, query func() error) error {
 	if c.running == nil {
 		return query()

@@ -23,7 +23,10 @@ import (
 // keeps a polling client from scanning the keys continuously, and is below the usual read timeouts.
 const infoBuildWait = 1500 * time.Millisecond
 
-// run executes a command on all shards. A buildWait of zero waits for the index until the command's timeout.
+// run parses a search command, executes it on all shards, and returns the request with its result. The memory that a
+// query needs is not known in advance. So run tries the size classes from small to large, and starts over in the next
+// one whenever the query exceeds its memory limit. All attempts share the command's timeout. buildWait limits the wait
+// for an index that is still being built; zero waits until the timeout.
 func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration) (r *search.Request, err error) {
 	begun := clock.Monotonic()
 	left := func() time.Duration { return r.Timeout - (clock.Monotonic() - begun) }
@@ -41,6 +44,8 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 		return x.indexes.Run(x.ctx, ix, r, options)
 	}
 	classes := x.classes
+	// A cursor that must list its next keys skips the smallest class: with more memory it needs fewer passes over the
+	// index.
 	if x.cursor != nil && x.cursor.scan.NeedsList() {
 		classes = classes[1:]
 	}
@@ -61,7 +66,9 @@ func (x execution) run(args [][]byte, ix *schema.Index, buildWait time.Duration)
 	return r, err
 }
 
-// runAvailable runs the command. While an altered index is rebuilt, its previous definition answers if it can.
+// runAvailable runs the search command without waiting for a rebuild, if possible. After FT.ALTER, the index with the
+// previous definition remains until the new one is built. That index answers meanwhile if the query uses none of the
+// added fields. Any other query waits for the build.
 func (x execution) runAvailable(ix *schema.Index) (*search.Request, error) {
 	previous := x.indexes.Previous(ix)
 	if previous == nil || !search.IgnoresAddedFields(x.Args, previous, ix) {
@@ -74,7 +81,8 @@ func (x execution) runAvailable(ix *schema.Index) (*search.Request, error) {
 	return r, err
 }
 
-// query is FT.SEARCH, FT.AGGREGATE and FT.TAGVALS.
+// query answers FT.SEARCH, FT.AGGREGATE and FT.TAGVALS by running the command on all shards. With WITHCURSOR, it
+// returns only the first page and opens a cursor for the rest.
 func (x execution) query(ix *schema.Index) (command.Reply, error) {
 	r, err := x.runAvailable(ix)
 	switch {
@@ -89,7 +97,9 @@ func (x execution) query(ix *schema.Index) (command.Reply, error) {
 // infoOptions are those of Valkey. They have no effect: FT.INFO always describes all shards.
 var infoOptions = []string{"LOCAL", "PRIMARY", "CLUSTER", "ALLSHARDS", "SOMESHARDS", "CONSISTENT", "INCONSISTENT"}
 
-// info is FT.INFO.
+// info answers FT.INFO with the definition of an index, its statistics from all shards, and this node's cursor counts.
+// Unlike a search, it waits only briefly for an index that is being built. It then reports the progress of the build,
+// and sends a second request to count the keys.
 func (x execution) info(ix *schema.Index) (command.Reply, error) {
 	for _, option := range x.Args[2:] {
 		if !slices.Contains(infoOptions, strings.ToUpper(string(option))) {
@@ -116,7 +126,8 @@ func (x execution) info(ix *schema.Index) (command.Reply, error) {
 	return r.Reply(x.Protocol), nil
 }
 
-// explain is FT.EXPLAIN and FT.EXPLAINCLI.
+// explain answers FT.EXPLAIN and FT.EXPLAINCLI with a description of the parsed query, without contacting any shard.
+// FT.EXPLAIN returns one string, and FT.EXPLAINCLI an array of its lines.
 func (x execution) explain(ix *schema.Index) (command.Reply, error) {
 	r, err := search.Parse(x.Args, ix, 1, nil)
 	if err != nil {

@@ -117,11 +117,14 @@ func ReadsDocuments(spec *command.Spec) bool {
 // maxAttempts bounds how often a command starts over because its index was altered or replaced meanwhile.
 const maxAttempts = 8
 
-// Execute checks the user's permissions and runs a command. Errors are replies too.
+// Execute checks the user's permissions and runs an FT.* command. Errors are returned as error replies. If the index is
+// altered or replaced while the command runs, the command starts over, up to maxAttempts times in all.
 func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	if c.Denial = c.User.Check(c.Spec, c.Args); c.Denial.Reason != access.Allowed {
 		return command.ErrorReply(c.Denial.Error(c.User))
 	}
+	// Each shard parses the arguments itself. The dialect and the version of the aggregation plan are written into them
+	// here, so that all shards use the same ones.
 	c.Args = s.withDialect(c)
 	if m := s.node.Topology().Map; m != nil && c.Spec.Name == "ft.aggregate" {
 		c.Args = search.ForFeatureLevel(c.Args, m.FeatureLevel)
@@ -134,7 +137,8 @@ func (s *Service) Execute(ctx context.Context, c *Call) command.Reply {
 	}
 }
 
-// coded returns an error as clients see it.
+// coded converts an error to the [*katakv.Error] that clients see. An error of another type becomes an internal error,
+// and nil stays nil.
 func coded(err error) *katakv.Error {
 	refusal, ok := errors.AsType[*katakv.Error](err)
 	if err != nil && !ok {
@@ -143,11 +147,14 @@ func coded(err error) *katakv.Error {
 	return refusal
 }
 
-// onIndex returns a handler for the index that an argument names. It checks that the user may read the index's keys.
+// onIndex adapts the handler of an FT.* command that works on an existing index. The returned handler looks up the
+// index or alias named by argument nameAt, checks that the user may read the index's keys, and calls the Call's OnIndex
+// hook and then handle.
 func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, error)) handler {
 	return func(x execution) (command.Reply, error) {
 		ix, err := x.indexes.Lookup(x.ctx, x.Database, string(x.Args[nameAt]))
 		if ix == nil {
+			// A failed lookup does not prove that the index is missing.
 			x.NoIndex = err == nil
 			return command.Reply{}, cmp.Or(err, x.unknownIndex(x.Args[nameAt]))
 		}
@@ -163,7 +170,8 @@ func onIndex(nameAt int, handle func(execution, *schema.Index) (command.Reply, e
 	}
 }
 
-// unknownIndex returns the error of Redis Stack, which differs between commands. Frameworks compare the texts.
+// unknownIndex returns the error for an index that does not exist. Redis Stack's text for it differs between commands,
+// even in capitalization. Each is reproduced exactly, because client frameworks compare the texts.
 func (x execution) unknownIndex(name []byte) *katakv.Error {
 	switch x.Spec.Name {
 	case "ft.dropindex", "ft.drop":

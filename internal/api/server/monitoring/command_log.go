@@ -62,8 +62,10 @@ func (m *Recorder) LogSizes(c Client, args [][]byte, replyBytes int) {
 	m.Log(LargeReplyLog, c, int64(replyBytes), args, 0)
 }
 
-// Log adds a command to a log if the amount reaches the log's threshold, and then returns the logged arguments. others
-// is the number of further commands in its batch.
+// Log adds a command to the slow log or to one of the logs of large requests and replies, if amount reaches that log's
+// threshold. amount is in microseconds for the slow log, and otherwise in bytes. others is the number of further
+// commands in the same batch. Log returns the arguments as logged, truncated and without passwords, or nil if it has
+// logged nothing.
 func (m *Recorder) Log(kind int, c Client, amount int64, args [][]byte, others int) []string {
 	log := &m.Logs[kind]
 	if threshold := log.Threshold.Load(); amount < threshold || threshold < 0 || log.MaxEntries.Load() == 0 {
@@ -90,10 +92,13 @@ func (log *CommandLog) Trim(most int64) {
 	}
 }
 
-// truncateArgs copies arguments, shortened to the limits of the slow log.
+// truncateArgs copies a command's arguments for a command log, limited in number and length as in Redis's slow log, so
+// that an entry stays small. Notes say how much was omitted. A last note gives others, the number of further commands
+// in the same pipeline.
 func truncateArgs(args [][]byte, others int) []string {
 	shown, left := args, 0
 	if len(args) > maxSlowArgs {
+		// The note about the omitted arguments takes the last place.
 		shown, left = args[:maxSlowArgs-1], len(args)-maxSlowArgs+1
 	}
 	words := make([]string, 0, len(shown)+2)
@@ -118,7 +123,8 @@ func onSlowLog(handle func(*CommandLog, *control.Request)) func(*Recorder, *cont
 	return func(m *Recorder, r *control.Request) { handle(&m.Logs[SlowLog], r) }
 }
 
-// onNamedLog returns the handler of a subcommand of COMMANDLOG, whose last argument names the log.
+// onNamedLog returns the handler of a subcommand of COMMANDLOG, whose last argument names the log. The handler removes
+// that argument before it calls handle, so the same function also serves SLOWLOG, which has no such argument.
 func onNamedLog(handle func(*CommandLog, *control.Request)) func(*Recorder, *control.Request) {
 	return func(m *Recorder, r *control.Request) {
 		last := len(r.Args) - 1
@@ -134,7 +140,8 @@ func onNamedLog(handle func(*CommandLog, *control.Request)) func(*Recorder, *con
 	}
 }
 
-// get is the subcommand GET [count].
+// get answers SLOWLOG GET [count] and COMMANDLOG GET with the newest entries, the newest first. As in Redis, count
+// defaults to 10, and -1 means all.
 func (log *CommandLog) get(r *control.Request) {
 	count := int64(10)
 	if len(r.Args) > 3 {
@@ -160,7 +167,8 @@ func (log *CommandLog) get(r *control.Request) {
 	}
 }
 
-// write writes the entry in SLOWLOG GET's reply.
+// write writes the entry in the format of SLOWLOG GET: id, Unix time, duration or size, arguments, client address and
+// client name.
 func (s *loggedRequest) write(r *control.Request) {
 	r.W.ArrayHeader(6)
 	r.W.Int(s.id)

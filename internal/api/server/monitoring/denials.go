@@ -41,7 +41,8 @@ type denials struct {
 	nextID  int64
 }
 
-// LogDenial records that a user was denied a command, a key, a channel or authentication.
+// LogDenial records that a user was denied a command, a key, a channel or authentication. It increments the counter for
+// INFO and adds an entry to ACL LOG, dropping the oldest entry if the log is full. object names what was denied.
 func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, inMulti bool) {
 	d, stats := &m.denials, m.stats.Load()
 	reason, counter := "auth", &stats.deniedAuth
@@ -65,6 +66,8 @@ func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, i
 	}
 	d.Lock()
 	defer d.Unlock()
+	// As in Redis, a repeat of a recent denial only updates that entry and makes it the newest, so that a retrying
+	// client does not push all other entries out of the log.
 	for i := len(d.entries) - 1; i >= max(0, len(d.entries)-comparedDenials); i-- {
 		old := d.entries[i]
 		if old.reason == next.reason && old.context == next.context &&
@@ -84,7 +87,8 @@ func (m *Recorder) LogDenial(c Client, why access.Reason, object, user string, i
 	d.entries = append(d.entries, next)
 }
 
-// aclLog is ACL LOG [count | RESET].
+// aclLog answers ACL LOG [count | RESET]. It lists this port's latest access denials, the newest first and 10 by
+// default, or clears them.
 func (m *Recorder) aclLog(r *control.Request) {
 	d, count := &m.denials, int64(10)
 	if len(r.Args) > 3 {
@@ -116,7 +120,8 @@ func (m *Recorder) aclLog(r *control.Request) {
 	}
 }
 
-// write writes the entry in ACL LOG's reply.
+// write writes one access denial as a map in the reply of ACL LOG. The age is a double in RESP3, and a string with
+// three decimals in RESP2.
 func (d *denial) write(r *control.Request, now time.Time) {
 	r.W.MapHeader(10)
 	r.W.IntField("count", d.count)

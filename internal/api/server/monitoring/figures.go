@@ -46,7 +46,8 @@ const (
 	mostWaitMicros  = 1 << 23
 )
 
-// Figures returns the port's counters. It never blocks.
+// Figures returns a copy of the port's counters, for the Prometheus metrics among others. connections is the number of
+// open connections, which the Recorder does not track. It reads only atomics, so it never blocks.
 func (m *Recorder) Figures(connections int) Figures {
 	stats := m.stats.Load()
 	f := Figures{
@@ -66,6 +67,8 @@ func (m *Recorder) Figures(connections int) Figures {
 	return f
 }
 
+// waits converts the latency histogram into a coarser, cumulative one for Prometheus. It keeps only the bucket bounds
+// that are powers of two, from leastWaitMicros to mostWaitMicros.
 func (l *latencies) waits() Waits {
 	w := Waits{Sum: time.Duration(l.sum.Load()), Within: make(map[time.Duration]uint64)}
 	for i := range l.counts {

@@ -38,6 +38,8 @@ const (
 	maxHotKeysSeconds          = 1_000_000
 )
 
+// start answers HOTKEYS START METRICS ... [option ...]. It starts a session that samples commands, to find the keys
+// that use the most CPU time or network traffic.
 func (h HotKeys) start(r *control.Request) {
 	p := hotKeysParser{topology: r.Topology, scope: h.Scope, rest: r.Args[2:]}
 	p.options = activity.SessionOptions{Count: defaultHotKeys, Sample: 1}
@@ -69,6 +71,9 @@ func okUnless(r *control.Request, err error) {
 	}
 }
 
+// get answers HOTKEYS GET with the totals and the hottest keys of the running or stopped sampling session, or with null
+// if there is none. The reply has Redis's format: an array with one map, in which some fields appear only if the
+// session was started with the corresponding option (SLOTS, SAMPLE, CPU or NET).
 func (h HotKeys) get(r *control.Request) {
 	s := h.Hub.Session(h.Context, h.Scope, h.User)
 	if s == nil {
@@ -107,6 +112,7 @@ func (h HotKeys) get(r *control.Request) {
 	r.Reply(&command.Reply{Kind: command.ReplyMap, Array: fields})
 }
 
+// keyAmounts returns a flat array of keys and their amounts for HOTKEYS GET. Each amount is divided by unit.
 func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 	reply := command.Reply{Kind: command.ReplyArray}
 	for _, k := range list {
@@ -115,7 +121,9 @@ func keyAmounts(list []activity.KeyAmount, unit int64) command.Reply {
 	return reply
 }
 
-// selectedSlots returns slots as ranges, or without any, those that the port serves. A single slot stands alone.
+// selectedSlots returns the field selected-slots of HOTKEYS GET: the sorted slots, with consecutive ones joined into
+// ranges. A range is [first, last], and a single slot is [slot]. If the session has selected no slots, it lists all
+// that are in scope: those that this node leads, or those of the whole cluster.
 func (h HotKeys) selectedSlots(r *control.Request, slots []katakv.Slot) command.Reply {
 	if len(slots) == 0 {
 		for _, fragment := range activity.ShardRanges(r.Topology, 0, h.Scope == activity.Node) {
@@ -130,12 +138,14 @@ func (h HotKeys) selectedSlots(r *control.Request, slots []katakv.Slot) command.
 			ranges = append(ranges, command.Reply{Kind: command.ReplyArray})
 		}
 		last := &ranges[len(ranges)-1]
+		// The first slot of the range stays, and s becomes its last slot.
 		last.Array = append(last.Array[:min(len(last.Array), 1)], command.IntReply(int64(s)))
 	}
 	return command.Reply{Kind: command.ReplyArray, Array: ranges}
 }
 
-// hotKeysParser parses the arguments of HOTKEYS START. The first error counts.
+// hotKeysParser parses the arguments of HOTKEYS START. It keeps only the first error, so its methods need not return
+// after a failed check.
 type hotKeysParser struct {
 	topology *router.Topology
 	scope    activity.Scope
@@ -144,6 +154,7 @@ type hotKeysParser struct {
 	err      *katakv.Error
 }
 
+// require records an error if condition is false and none is recorded yet. It reports whether there is still no error.
 func (p *hotKeysParser) require(condition bool, format string, args ...any) bool {
 	if !condition && p.err == nil {
 		p.err = katakv.Errorf(katakv.CodeInvalid, format, args...)
@@ -158,7 +169,8 @@ func (p *hotKeysParser) word() (word string) {
 	return word
 }
 
-// number takes a number from least to most. After an error it returns zero.
+// number consumes the next argument as an integer from least to most. Otherwise it records problem as the error. After
+// any error it returns zero.
 func (p *hotKeysParser) number(least, most int64, problem string) int64 {
 	n, ok := syntax.ParseInt([]byte(p.word()))
 	if !p.require(ok && least <= n && n <= most, "%s", problem) {
@@ -167,6 +179,9 @@ func (p *hotKeysParser) number(least, most int64, problem string) int64 {
 	return n
 }
 
+// metrics parses the mandatory clause METRICS count [CPU] [NET] of HOTKEYS START, which selects what keys are ranked
+// by. An unknown metric is ignored if the other one is valid. p.require records the first error, in Redis's words, and
+// parsing continues harmlessly after it.
 func (p *hotKeysParser) metrics() {
 	o := &p.options
 	p.require(len(p.rest) >= 2 && p.word() == "metrics", "METRICS parameter is required")
@@ -183,6 +198,8 @@ func (p *hotKeysParser) metrics() {
 	p.require(o.CPU || o.Net, "METRICS no valid metrics passed. Supported: CPU|NET")
 }
 
+// option parses the next option of HOTKEYS START into p.options: COUNT (how many keys to report), DURATION, SAMPLE (the
+// sampling ratio) or SLOTS. The first error is recorded in p.err.
 func (p *hotKeysParser) option() {
 	p.require(len(p.rest) >= 2, "syntax error")
 	switch o := &p.options; p.word() {
@@ -200,6 +217,9 @@ func (p *hotKeysParser) option() {
 	}
 }
 
+// slots parses the option SLOTS count slot ... of HOTKEYS START, which restricts sampling to those slots. As in Redis
+// Cluster, this node must lead each of them, and none may be repeated. The slots are stored sorted. The first error is
+// recorded in p.err.
 func (p *hotKeysParser) slots() {
 	o, topology := &p.options, p.topology
 	p.require(p.scope == activity.Node, "SLOTS parameter cannot be used in non-cluster mode")

@@ -69,7 +69,7 @@ type InfoField struct {
 type Info struct {
 	InfoConfig
 	started time.Time
-	// runID differs after each start, as in Redis. It tells exporters that the counters began again at zero.
+	// runID differs after each start, as in Redis. Exporters detect by it that the counters have restarted at zero.
 	runID [20]byte
 }
 
@@ -80,11 +80,12 @@ func NewInfo(config InfoConfig) *Info {
 	return s
 }
 
-// beyondDefault are the sections that INFO shows only if it is asked for them by name, or for all or everything, as in
-// Redis.
+// beyondDefault are the sections that INFO shows only if it is asked for them by name, or for all or everything,
+// as in Redis.
 var beyondDefault = []string{"commandstats", "latencystats"}
 
-// Report is INFO [section ...].
+// Report answers INFO [section ...]. As in Redis, "all" and "everything" select every section. Without arguments, or
+// with "default", the per-command statistics are omitted.
 func (s *Info) Report(r *control.Request) {
 	if len(r.Args) == 1 {
 		r.Args = append(r.Args, []byte("default"))
@@ -99,6 +100,7 @@ func (s *Info) Report(r *control.Request) {
 			wanted["default"] && !slices.Contains(beyondDefault, name)
 	}
 	var parts []string
+	// Counting keys is expensive, so only a request that names the section Keyspace starts a fresh count.
 	for _, section := range s.infoSections(shown, wanted["keyspace"]) {
 		if shown(section.Name) {
 			parts = append(parts, section.text())
@@ -107,8 +109,9 @@ func (s *Info) Report(r *control.Request) {
 	r.W.Verbatim("txt", strings.Join(parts, "\r\n"))
 }
 
-// infoSections returns the server's own sections together with the node's. Sections with the same name are merged; of
-// fields with the same name the node's counts.
+// infoSections returns the sections of INFO: those of this Redis port for which shown is true, and all that the node
+// supplies. Sections with the same name are merged. If both have a field with the same name, the node's value wins.
+// recount requests a fresh count of keys instead of a recent one.
 func (s *Info) infoSections(shown func(name string) bool, recount bool) []InfoSection {
 	ofNode := s.Backend.Info()
 	sections := s.ownInfo(shown, recount, cmp.Or(valueOf(ofNode, "master_repl_offset"), "0"))
@@ -123,6 +126,8 @@ func (s *Info) infoSections(shown func(name string) bool, recount bool) []InfoSe
 	return sections
 }
 
+// mergeFields merges the node's fields of an INFO section (theirs) into the port's (own). A field with the same name is
+// replaced in place, which preserves Redis's order, and other fields are appended.
 func mergeFields(own, theirs []InfoField) []InfoField {
 	for _, field := range theirs {
 		at := slices.IndexFunc(own, func(f InfoField) bool { return f.Name == field.Name })
@@ -135,7 +140,9 @@ func mergeFields(own, theirs []InfoField) []InfoField {
 	return own
 }
 
-// ownInfo returns the sections that the server itself knows, in Redis's order. recount asks for a new count of keys.
+// ownInfo returns the sections of INFO that the Redis port produces itself, in Redis's order. It computes only those
+// for which shown is true, since some are expensive. recount requests a fresh count of keys instead of a recent one.
+// offset is this node's replication offset.
 func (s *Info) ownInfo(shown func(name string) bool, recount bool, offset string) []InfoSection {
 	var sections []InfoSection
 	for _, section := range []struct {
@@ -184,8 +191,9 @@ func valueOf(sections []InfoSection, name string) string {
 	return ""
 }
 
-// replicationInfo lists each replica with this node's own offset. The offsets of different nodes cover different
-// shards, and exporters would report any difference as lag.
+// replicationInfo returns the section Replication of INFO, which presents this node as a Redis master and the followers
+// of its shards as replicas. Each replica is listed with this node's own offset. The offsets of different nodes cover
+// different shards, and exporters would report any difference as lag.
 func (s *Info) replicationInfo(offset string) []InfoField {
 	replicas := s.replicas()
 	fields := []InfoField{{"role", "master"}, {"connected_slaves", strconv.Itoa(len(replicas))}}

@@ -28,6 +28,8 @@ func zeros(names ...string) []InfoField {
 	return fields
 }
 
+// serverInfo returns the section Server of INFO: versions, process and uptime, under Redis's field names. The field os
+// is inserted after redis_mode, where Redis has it, and is omitted if uname fails.
 func (s *Info) serverInfo() []InfoField {
 	now := s.Recorder.now()
 	uptime := int64(now.Sub(s.started).Seconds())
@@ -52,6 +54,7 @@ func (s *Info) serverInfo() []InfoField {
 	return fields
 }
 
+// clientsInfo returns the section Clients of INFO: the port's connections, the blocked ones, and their buffered bytes.
 func (s *Info) clientsInfo() []InfoField {
 	n := s.Port.ClientCounts()
 	return append([]InfoField{
@@ -65,6 +68,8 @@ func (s *Info) clientsInfo() []InfoField {
 	}, zeros("clients_in_timeout_table")...)
 }
 
+// persistenceInfo returns the section Persistence of INFO, for tools that monitor Redis. KataKV has no RDB saves or AOF
+// rewrites, and syncs every write to the Raft log. So the values describe a healthy Redis that has just saved.
 func (s *Info) persistenceInfo() []InfoField {
 	return []InfoField{
 		{"loading", "0"},
@@ -81,6 +86,9 @@ func (s *Info) persistenceInfo() []InfoField {
 	}
 }
 
+// statsInfo returns the section Stats of INFO: the port's counters since its start or CONFIG RESETSTAT, and the node's
+// current pub/sub and tracking numbers. Fields of Redis that the port does not count are reported as zero, because
+// monitoring tools expect them.
 func (s *Info) statsInfo() []InfoField {
 	stats := s.Recorder.stats.Load()
 	errors := int64(0)
@@ -119,6 +127,7 @@ func (s *Info) statsInfo() []InfoField {
 		"slave_expires_tracked_keys", "unexpected_error_replies")...)
 }
 
+// commandStats returns the section Commandstats of INFO, with a line for each command that clients have sent.
 func (s *Info) commandStats() (fields []InfoField) {
 	s.Recorder.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
 		calls, us := of.calls.Load(), of.time.Load()/int64(time.Microsecond)
@@ -129,6 +138,8 @@ func (s *Info) commandStats() (fields []InfoField) {
 	return fields
 }
 
+// latencyStats returns the section Latencystats of INFO: the configured latency percentiles of each command that has a
+// histogram. The values are whole microseconds, with ".000" appended to match Redis's format.
 func (s *Info) latencyStats() (fields []InfoField) {
 	percentiles := *s.Recorder.Percentiles.Load()
 	s.Recorder.stats.Load().eachCommand(func(spec *command.Spec, of *commandStatistics) {
@@ -145,6 +156,7 @@ func (s *Info) latencyStats() (fields []InfoField) {
 	return fields
 }
 
+// errorStats returns the section Errorstats of INFO: the number of error replies for each prefix, such as WRONGTYPE.
 func (s *Info) errorStats() (fields []InfoField) {
 	errors := &s.Recorder.stats.Load().errors
 	errors.Lock()
@@ -155,7 +167,8 @@ func (s *Info) errorStats() (fields []InfoField) {
 	return fields
 }
 
-// processorInfo returns the CPU time that the node's process has used.
+// processorInfo returns the section CPU of INFO: the system and user CPU time of the node's process and of its child
+// processes, in seconds.
 func processorInfo() (fields []InfoField) {
 	for _, of := range []struct {
 		who    int
@@ -173,7 +186,9 @@ func processorInfo() (fields []InfoField) {
 	return fields
 }
 
-// keyspaceInfo returns the section Keyspace of INFO. named says that the client has asked for it by name.
+// keyspaceInfo returns the section Keyspace of INFO, with a line for each database that has keys. named is set if the
+// client has requested this section by name, and then the keys are counted anew. Otherwise a recent count may be
+// reused, so that monitoring tools that poll INFO cost little.
 func (s *Info) keyspaceInfo(named bool) (fields []InfoField) {
 	count := s.Keys.Recent
 	if named {
@@ -188,6 +203,9 @@ func (s *Info) keyspaceInfo(named bool) (fields []InfoField) {
 	return fields
 }
 
+// memoryInfo returns the section Memory of INFO, which maps the memory of the Go process to Redis's field names. Sizes
+// that are unknown on this system are omitted. maxmemory and its policy are not about the process: they are the size
+// limit of the port's default database.
 func (s *Info) memoryInfo() []InfoField {
 	m := s.Recorder.readMemory()
 	used := s.usedMemory(m.used)
@@ -222,8 +240,9 @@ func (s *Info) memoryInfo() []InfoField {
 	return append(fields, zeros("active_defrag_running", "lazyfree_pending_objects")...)
 }
 
-// usedMemory returns the value of used_memory. Monitoring divides it by maxmemory to see how full a cache is, so under
-// a limit of all databases it is the size that the limit applies to.
+// usedMemory returns the value of used_memory in INFO, which is normally the memory of the process. Monitoring tools
+// divide it by maxmemory to see how full a cache is. So if one size limit covers all databases, it returns the size of
+// the data that counts toward that limit instead, once that size is known.
 func (s *Info) usedMemory(process int64) int64 {
 	m := s.Backend.Topology().Map
 	if s.LimitedBytes == nil || m == nil || m.Settings.Limits[placement.AllDatabases].MaxBytes == 0 {

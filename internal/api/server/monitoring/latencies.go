@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// latencySteps is how many classes each power of two is divided into. It makes percentiles exact to one eighth.
+	// latencySteps is how many buckets each power of two is divided into. It makes percentiles exact to one eighth.
 	latencySteps    = 8
 	latencyStepBits = 3
 
-	// latencyClasses reach up to 2^27 microseconds, over two minutes: no request takes longer.
+	// latencyClasses is the number of buckets. They reach up to 2^27 microseconds, over two minutes: no request takes
+	// longer.
 	latencyClasses = (27 - latencyStepBits + 1) * latencySteps
 )
 
-// latencies is a histogram of durations. Below latencySteps there is a class for each microsecond, above it
-// latencySteps classes for each power of two.
+// latencies is a log-linear histogram of durations. Below latencySteps microseconds there is a bucket for each
+// microsecond. Above that there are latencySteps buckets for each power of two.
 type latencies struct {
 	counts [latencyClasses]atomic.Uint64
 	sum    atomic.Int64 // nanoseconds
@@ -27,16 +28,20 @@ func (l *latencies) add(times int, took time.Duration) {
 	l.sum.Add(int64(took) * int64(times))
 }
 
+// latencyClass returns the bucket of the log-linear latency histogram that counts a duration. The last bucket also
+// counts all longer durations.
 func latencyClass(took time.Duration) int {
 	us := uint64(max(took, 0) / time.Microsecond)
 	if us < latencySteps {
 		return int(us)
 	}
+	// The position of the highest set bit selects the power of two, and the next latencyStepBits bits select the bucket
+	// within it.
 	shift := bits.Len64(us) - latencyStepBits - 1
 	return min((shift+1)*latencySteps+int(us>>shift)-latencySteps, latencyClasses-1)
 }
 
-// latencyLimit returns the upper bound of a class in microseconds, which is not part of it.
+// latencyLimit returns the exclusive upper bound of a histogram bucket, in microseconds.
 func latencyLimit(class int) uint64 {
 	if class < latencySteps {
 		return uint64(class) + 1
@@ -54,7 +59,8 @@ func (l *latencies) total() uint64 {
 	return total
 }
 
-// percentile returns an upper bound in microseconds for this percentage of the durations.
+// percentile estimates a latency percentile for INFO, in microseconds. It returns the upper bound of the histogram
+// bucket that contains the percentile, or 0 if the histogram is empty. percent is from 0 to 100.
 func (l *latencies) percentile(percent float64) uint64 {
 	wanted, seen := percent/100*float64(l.total()), uint64(0)
 	for i := range l.counts {
@@ -70,7 +76,8 @@ func (l *latencies) percentile(percent float64) uint64 {
 // doubling is a row of LATENCY HISTOGRAM: count durations were less than limit microseconds.
 type doubling struct{ limit, count uint64 }
 
-// doublings returns a row for each power of two at which the count is higher than in the row before.
+// doublings returns the cumulative rows of LATENCY HISTOGRAM. As in Redis, the bounds are powers of two, so the
+// finer buckets between them are summed up. A row that adds nothing to the previous count is omitted.
 func (l *latencies) doublings() []doubling {
 	var rows []doubling
 	seen, listed := uint64(0), uint64(0)

@@ -19,6 +19,8 @@ type memoryUse struct {
 	machine  int64
 }
 
+// readMemory samples the memory use of the process, from the Go runtime and the operating system, for INFO and the
+// MEMORY commands. A value that is not available is zero.
 func (m *Recorder) readMemory() memoryUse {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/total:bytes"},
@@ -28,6 +30,7 @@ func (m *Recorder) readMemory() memoryUse {
 	}
 	metrics.Read(samples)
 	bytesOf := func(i int) int64 {
+		// Uint64 would panic for a metric that this Go version does not support.
 		if samples[i].Value.Kind() != metrics.KindUint64 {
 			return 0
 		}
@@ -41,7 +44,7 @@ func (m *Recorder) readMemory() memoryUse {
 	return use
 }
 
-// human formats a size as Redis does.
+// human formats a number of bytes as Redis does in the "_human" fields of INFO, such as "1.50M". Units are binary.
 func human(n int64) string {
 	for _, unit := range []struct {
 		shift int
@@ -54,7 +57,8 @@ func human(n int64) string {
 	return fmt.Sprintf("%dB", n)
 }
 
-// memoryStats is MEMORY STATS, with the fields that are known here.
+// memoryStats answers MEMORY STATS with the memory of the Go process, under Redis's field names. It omits the fields
+// that have no equivalent here, and the resident size if that is unknown.
 func (m *Recorder) memoryStats(r *control.Request) {
 	use := m.readMemory()
 	fields := 3
@@ -70,6 +74,8 @@ func (m *Recorder) memoryStats(r *control.Request) {
 	}
 }
 
+// memoryDoctor answers MEMORY DOCTOR with advice for an operator: whether the process is above Go's soft memory limit,
+// where the garbage collector slows the node down.
 func (m *Recorder) memoryDoctor(r *control.Request) {
 	use := m.readMemory()
 	text := fmt.Sprintf("The node uses %s. ", human(use.used))

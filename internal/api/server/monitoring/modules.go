@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// modules returns the Redis modules that are built in, once all nodes have their commands.
+// modules returns the names of the Redis modules whose commands are built in and allowed by the cluster's feature
+// level.
 func (s *Info) modules() []string {
 	if m := s.Backend.Topology().Map; m != nil {
 		return command.Modules(m.FeatureLevel)
@@ -15,7 +16,8 @@ func (s *Info) modules() []string {
 	return nil
 }
 
-// ListModules is MODULE LIST, whose reply is also part of HELLO's.
+// ListModules answers MODULE LIST, and writes the same list in the reply of HELLO. KataKV loads no modules. It lists
+// those whose commands are built in, with an empty path and no arguments, because clients detect features this way.
 func (s *Info) ListModules(r *control.Request) {
 	modules := s.modules()
 	r.W.ArrayHeader(len(modules))

@@ -43,7 +43,8 @@ var Handlers = control.Handlers[*Recorder]{
 	"acl|log":           (*Recorder).aclLog,
 }
 
-// NewRecorder returns a Recorder with Redis's defaults. residentBytes returns the memory of the process; it may be nil.
+// NewRecorder returns a Recorder with Redis's defaults: the command logs keep 128 entries each, of commands that take
+// 10 ms or have a request or reply of 1 MiB. residentBytes returns the memory of the process; it may be nil.
 func NewRecorder(now func() time.Time, residentBytes func() int64) *Recorder {
 	m := &Recorder{now: now, residentBytes: residentBytes}
 	for kind, threshold := range [logKinds]int64{SlowLog: 10_000, LargeRequestLog: 1 << 20, LargeReplyLog: 1 << 20} {
@@ -82,16 +83,19 @@ func (m *Recorder) CountSent(bytes int) {
 	}
 }
 
-// CountMulti counts the MULTI of a transaction in a batch, and adds its queued commands to the command rate.
+// CountMulti counts the MULTI of a pipelined transaction that ran as one call of a batch, and adds the transaction's
+// queued commands to the command rate.
 func (m *Recorder) CountMulti(now time.Time, queued int) {
 	m.stats.Load().rate.add(now, 1+queued) // CountBatch has counted EXEC
 	m.CountQueued(multiSpec)
 }
 
-// CountQueued counts a command of such a transaction.
+// CountQueued counts a call of one command of a transaction that CountMulti has counted.
 func (m *Recorder) CountQueued(spec *command.Spec) { m.stats.Load().commands[spec].calls.Add(1) }
 
-// CountControl counts a control command, given its encoded reply.
+// CountControl updates the statistics of INFO for a control command, which is one that the port has answered itself,
+// without a shard. reply is already encoded in RESP, where an error begins with '-'. An error is counted under its
+// first word.
 func (m *Recorder) CountControl(spec *command.Spec, reply []byte, now time.Time, took time.Duration) {
 	stats, failed := m.stats.Load(), 0
 	stats.rate.add(now, 1)

@@ -7,7 +7,8 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// primary returns a plain port of the cluster of which this one is a standby.
+// primary reports whether this cluster is a standby. If so, it returns the address of a plain port of the primary
+// cluster, which ROLE reports as the master.
 func (s *Info) primary() (address string, standby bool) {
 	m := s.Backend.Topology().Map
 	if m == nil {
@@ -28,7 +29,9 @@ func (s *Info) RoleName() string {
 	return "master"
 }
 
-// Role is ROLE.
+// Role answers ROLE in Redis's format. A node of a standby cluster reports itself as a replica ("slave") of the primary
+// cluster, with the state of the replication link. Any other node reports itself as a master, with its replicas. All
+// replication offsets are zero.
 func (s *Info) Role(r *control.Request) {
 	if primary, standby := s.primary(); standby {
 		host, port := control.HostPort(primary)
@@ -51,7 +54,8 @@ func (s *Info) Role(r *control.Request) {
 	}
 }
 
-// linkState returns ROLE's name for the state of replication that INFO reports.
+// linkState returns the state of a standby's link to its primary cluster as ROLE names it: "connect" while the link is
+// down, "sync" during a full copy, and otherwise "connected". It derives the state from the fields of INFO.
 func linkState(info []InfoSection) string {
 	switch {
 	case valueOf(info, "master_link_status") == "down":

@@ -32,8 +32,9 @@ type spikes struct {
 	longest time.Duration
 }
 
-// recordSpike records a command that took at least latency-monitor-threshold. Of several within a second only the
-// longest stays.
+// recordSpike records a command's duration for LATENCY LATEST and LATENCY HISTORY, if it reaches
+// latency-monitor-threshold. A threshold of zero disables recording. As in Redis, only the longest spike of each second
+// is kept, and only the latest maxSpikes.
 func (m *Recorder) recordSpike(took time.Duration) {
 	threshold := time.Duration(m.SpikeMillis.Load()) * time.Millisecond
 	if threshold == 0 || took < threshold {
@@ -70,7 +71,8 @@ func (m *Recorder) latencyLatest(r *control.Request) {
 	r.W.Int(l.longest.Milliseconds())
 }
 
-// latencyHistory is LATENCY HISTORY event.
+// latencyHistory answers LATENCY HISTORY event with the Unix time and the milliseconds of each recorded latency spike,
+// the oldest first. Only the event "command" is recorded, so the reply is empty for Redis's other events.
 func (m *Recorder) latencyHistory(r *control.Request) {
 	l := &m.spikes
 	l.Lock()
@@ -87,7 +89,8 @@ func (m *Recorder) latencyHistory(r *control.Request) {
 	}
 }
 
-// latencyReset is LATENCY RESET [event ...]. It returns the number of event kinds that were deleted.
+// latencyReset answers LATENCY RESET [event ...] by deleting the recorded latency spikes. The reply is the number of
+// event kinds that were deleted. That is at most 1, because only the event "command" is recorded.
 func (m *Recorder) latencyReset(r *control.Request) {
 	wanted := len(r.Args) == 2
 	for _, event := range r.Args[2:] {
@@ -104,6 +107,7 @@ func (m *Recorder) latencyReset(r *control.Request) {
 	r.W.Int(1)
 }
 
+// latencyDoctor answers LATENCY DOCTOR with a summary of the recorded latency spikes and advice for an operator.
 func (m *Recorder) latencyDoctor(r *control.Request) {
 	l := &m.spikes
 	l.Lock()
@@ -125,7 +129,8 @@ func (m *Recorder) latencyDoctor(r *control.Request) {
 	r.W.Verbatim("txt", text)
 }
 
-// latencyHistogram is LATENCY HISTOGRAM [command ...]. Commands that do not exist or were never called are left out.
+// latencyHistogram answers LATENCY HISTOGRAM [command ...] with a cumulative latency histogram for each named command
+// and its subcommands, or for all commands. Commands that do not exist or were never called are omitted.
 func (m *Recorder) latencyHistogram(r *control.Request) {
 	var specs []*command.Spec
 	for _, s := range command.All() {

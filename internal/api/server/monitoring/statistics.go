@@ -22,7 +22,7 @@ type statistics struct {
 	received, sent    atomic.Int64 // bytes
 	reads, writes     atomic.Int64 // calls that moved those bytes
 	hits, misses      atomic.Int64
-	unexpectedErrors  atomic.Int64 // see Figures.Errors
+	unexpectedErrors  atomic.Int64 // see [Figures.Errors]
 	// Commands, keys and channels that users were refused, and wrong passwords.
 	deniedAuth, deniedCommand, deniedKey, deniedChannel atomic.Int64
 
@@ -46,6 +46,8 @@ type commandStatistics struct {
 	latencies atomic.Pointer[latencies]
 }
 
+// newStatistics returns zeroed counters. It creates the entries of all commands and subcommands in advance, so that
+// connections can read the map without a lock.
 func newStatistics() *statistics {
 	s := &statistics{commands: make(map[*command.Spec]*commandStatistics)}
 	for _, spec := range command.All() {
@@ -58,8 +60,9 @@ func newStatistics() *statistics {
 	return s
 }
 
-// countExecuted counts calls of one command that belong to one batch. shared is their share of the batch's duration,
-// took the whole of it, for which the client has waited.
+// countExecuted counts calls of one command that ran in the same batch, of which failed returned an error. shared is
+// their share of the batch's duration, and is added to the command's total time. took is the whole duration, for which
+// the client has waited. It goes into the latency histogram if tracked is set (latency-tracking).
 func (c *commandStatistics) countExecuted(calls, failed int, shared, took time.Duration, tracked bool) {
 	c.calls.Add(int64(calls))
 	c.time.Add(int64(shared))
@@ -69,6 +72,8 @@ func (c *commandStatistics) countExecuted(calls, failed int, shared, took time.D
 	if !tracked {
 		return
 	}
+	// The histogram is allocated on first use, since most commands are never called. If two connections race, both use
+	// the one that was stored first.
 	l := c.latencies.Load()
 	if l == nil {
 		c.latencies.CompareAndSwap(nil, new(latencies))
@@ -77,7 +82,9 @@ func (c *commandStatistics) countExecuted(calls, failed int, shared, took time.D
 	l.add(calls, took)
 }
 
-// countError counts an error by its first word.
+// countError counts an error reply by its first word, for the section Errorstats of INFO. The number of different words
+// is bounded, because a client can produce any. MOVED and NOSCRIPT do not count as unexpected errors, since client
+// libraries handle them as part of normal operation.
 func (s *statistics) countError(word string) {
 	if word != "MOVED" && word != "NOSCRIPT" {
 		s.unexpectedErrors.Add(1)
@@ -89,7 +96,8 @@ func (s *statistics) countError(word string) {
 	}
 }
 
-// CountRejected counts a command that was refused before it was executed. args is nil if it could not be parsed.
+// CountRejected counts a command that was rejected before it was executed, for INFO: the error, and a rejected call of
+// the command or subcommand if that is known. args is nil if the command could not be parsed.
 func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
 	s := m.stats.Load()
 	s.countError(err.Prefix())
@@ -107,7 +115,9 @@ func (m *Recorder) CountRejected(args [][]byte, err *katakv.Error) {
 	}
 }
 
-// CountBatch counts calls that the shards have answered together.
+// CountBatch updates the statistics of INFO for a batch of calls that the shards have answered: calls, errors and
+// latency for each command, and keyspace hits and misses. Calls are not timed singly, so the batch's duration took is
+// divided evenly among them. A call that was redirected with MOVED counts as rejected, not as executed.
 func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Duration) {
 	stats, tracked := m.stats.Load(), m.TrackLatency.Load()
 	stats.rate.add(now, len(calls))
@@ -117,7 +127,7 @@ func (m *Recorder) CountBatch(calls []router.Call, now time.Time, took time.Dura
 		first, spec, failed, rejected := i, calls[i].Operation.Spec, 0, 0
 		for ; i < len(calls) && calls[i].Operation.Spec == spec; i++ {
 			switch reply := &calls[i].Reply; {
-			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom: // it is executed again
+			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeNoRoom: // no error: it is retried
 			case reply.Kind == command.ReplyError && reply.Err.Code == katakv.CodeMoved:
 				stats.countError(reply.Err.Prefix())
 				rejected++
@@ -153,7 +163,9 @@ var (
 	transactionSpec, _ = commandinfo.Lookup([]byte("kata|transaction"))
 )
 
-// ClientSpec returns the command that a client sent, given that of the operation. They differ for transactions.
+// ClientSpec returns the command under which a call appears in statistics and CLIENT LIST: the one that the client
+// sent. That is the command of the call's operation, except for transactions, which run as an internal command and are
+// reported as EXEC or KATA TRANSACTION.
 func ClientSpec(call *router.Call) *command.Spec {
 	if call.Multi != router.NoMulti {
 		return execSpec
@@ -188,7 +200,7 @@ func countHits(reply *command.Reply) (hits, misses int) {
 }
 
 const (
-	// paceSeconds is how many seconds have a count of their own: the last full second, the present one, and two spare
+	// paceSeconds is the size of the ring of per-second counts: the last full second, the current one, and two spare
 	// ones for goroutines that are late.
 	paceSeconds = 4
 	paceBits    = 32
@@ -200,6 +212,9 @@ type commandRate struct {
 	seconds [paceSeconds]atomic.Uint64
 }
 
+// add counts commands in the current second, for instantaneous_ops_per_sec in INFO. It takes no lock. Each element of
+// the ring packs a Unix second and its count into one word, so a single compare-and-swap can both claim an element of
+// an earlier second and restart its count.
 func (p *commandRate) add(now time.Time, commands int) {
 	second := uint64(now.Unix())
 	at := &p.seconds[second%paceSeconds]

@@ -14,7 +14,9 @@ import (
 	"github.com/katakv/katakv/internal/placement"
 )
 
-// clusterParameters are in the cluster map. Those that Redis lacks have the same names as in `katakv set`.
+// clusterParameters returns the parameters of CONFIG GET and CONFIG SET that are stored in the cluster map, and so
+// apply to all nodes. Those without a set function are read-only here. Those that Redis lacks have the same names as in
+// `katakv set`.
 func (c *Config) clusterParameters() []parameter {
 	events := setting("notify-keyspace-events", func(s *placement.Settings) any { return s.KeyspaceEvents.String() })
 	events.set = setKeyspaceEvents
@@ -42,7 +44,8 @@ func (c *Config) clusterParameters() []parameter {
 	}
 }
 
-// setting returns a read-only parameter for a setting of the cluster.
+// setting returns a parameter that shows a cluster setting in CONFIG GET. CONFIG SET cannot change it, and refers to
+// `katakv set` instead. Its value is empty until the node has joined a cluster.
 func setting(name string, get func(*placement.Settings) any) parameter {
 	return parameter{
 		name: name, howToChange: "it is a setting of the whole cluster: use `katakv set " + name + "=VALUE`",
@@ -58,6 +61,7 @@ func setting(name string, get func(*placement.Settings) any) parameter {
 
 func (c *change) add(setting placement.Change) { c.settings = append(c.settings, setting) }
 
+// setKeyspaceEvents adds a new value of notify-keyspace-events to the change, or returns why the value is invalid.
 func setKeyspaceEvents(c *change, value string) (wrong string) {
 	events, err := keyevent.Parse(value)
 	if err != nil {
@@ -67,6 +71,7 @@ func setKeyspaceEvents(c *change, value string) (wrong string) {
 	return ""
 }
 
+// setSearchDialect adds a new value of search-default-dialect to the change, or returns why the value is invalid.
 func setSearchDialect(c *change, value string) (wrong string) {
 	dialect, err := placement.ParseSearchDialect(value)
 	if err != nil {
@@ -83,8 +88,8 @@ func (c *Config) password(s scope) string {
 	return "(redacted)" // only its hash is stored
 }
 
-// setPassword is CONFIG SET requirepass: it replaces the default user's passwords. An empty one means that none is
-// needed.
+// setPassword stages CONFIG SET requirepass, as the equivalent ACL SETUSER rules: the password replaces all passwords
+// of the default user. An empty password means that none is needed.
 func setPassword(c *change, password string) (wrong string) {
 	modifiers := [][]byte{[]byte("resetpass"), []byte(">" + password)}
 	if password == "" {
@@ -110,7 +115,9 @@ func (s scope) limit() (limit placement.DatabaseLimit) {
 
 func eviction(s scope) string { return s.limit().Eviction.String() }
 
-// limitedDatabase returns whose limit CONFIG SET changes: that of all databases, or of the selected one.
+// limitedDatabase returns the database whose size limit CONFIG SET maxmemory and maxmemory-policy change. That is
+// placement.AllDatabases under `katakv redis-server`, or if the shared limit is the one that applies to the client's
+// selected database. Otherwise it is the selected database.
 func (c *Config) limitedDatabase(selected uint8) uint8 {
 	if c.SharedMaxMemory {
 		return placement.AllDatabases
@@ -121,6 +128,7 @@ func (c *Config) limitedDatabase(selected uint8) uint8 {
 	return selected
 }
 
+// setEviction stages CONFIG SET maxmemory-policy as a change of the cluster map, or returns why the value is invalid.
 func (c *Config) setEviction(to *change, value string) (wrong string) {
 	policy, err := placement.ParseEviction(value)
 	if err != nil {
@@ -133,6 +141,9 @@ func (c *Config) setEviction(to *change, value string) (wrong string) {
 
 func maxMemory(s scope) string { return formatInt(s.limit().MaxBytes) }
 
+// setMaxMemory stages CONFIG SET maxmemory as a change of the cluster map, or returns why the value is invalid. The
+// value limits the size of the data in one database or in all together, not the memory of the process. Zero removes the
+// limit. Only the limit of a single database has a minimum.
 func (c *Config) setMaxMemory(to *change, value string) (wrong string) {
 	n, ok := ParseMemory(value)
 	if !ok {
@@ -151,12 +162,14 @@ type memoryUnit struct {
 	bytes  int64
 }
 
-// memoryUnits are the units of Redis's memory values. The last one fits every value.
+// memoryUnits are the units of Redis's memory values. The first suffix that matches is used, so "gb" precedes "b", and
+// the empty suffix, which matches every value, is last.
 var memoryUnits = []memoryUnit{
 	{"gb", 1 << 30}, {"mb", 1 << 20}, {"kb", 1 << 10}, {"g", 1e9}, {"m", 1e6}, {"k", 1e3}, {"b", 1}, {"", 1},
 }
 
-// ParseMemory reads a number of bytes, perhaps with a unit such as mb.
+// ParseMemory parses a size as Redis's configuration does: a number of bytes with an optional unit, where "k" is 1000
+// and "kb" is 1024. It returns false for a malformed or negative value, and for one that overflows an int64.
 func ParseMemory(value string) (int64, bool) {
 	value = strings.ToLower(value)
 	at := slices.IndexFunc(memoryUnits, func(u memoryUnit) bool { return strings.HasSuffix(value, u.suffix) })

@@ -26,7 +26,9 @@ const (
 	maxPercentiles = 64
 )
 
-// localParameters keep their values until the node stops.
+// localParameters returns the parameters that CONFIG SET changes only in the memory of this port or node. They are not
+// replicated, and their values are lost at a restart. Redis's slowlog-* names and Valkey's commandlog-* names for the
+// slow log share the same variables.
 func (c *Config) localParameters() []parameter {
 	m := c.Recorder
 	slow := &m.Logs[monitoring.SlowLog]
@@ -56,7 +58,9 @@ func (c *Config) localParameters() []parameter {
 	}
 }
 
-// fixedParameters cannot change while the node runs.
+// fixedParameters returns the read-only parameters, which clients and tools written for Redis query with CONFIG GET.
+// Each has the explanation that CONFIG SET gives when it rejects a change. A directive from the configuration of
+// `katakv redis-server` replaces the built-in parameter of the same name.
 func (c *Config) fixedParameters() []parameter {
 	fixed := func(name, value, howToChange string) parameter {
 		return parameter{name: name, get: func(scope) string { return value }, howToChange: howToChange}
@@ -79,7 +83,8 @@ func (c *Config) fixedParameters() []parameter {
 	return all
 }
 
-// variable returns a parameter whose value is in the node's memory.
+// variable returns a CONFIG parameter whose value is in the node's memory. Its set function only parses the value and
+// stages the store. CONFIG SET applies the staged stores once all its values have proved valid.
 func variable[T any](
 	name string, load func() T, store func(T), format func(T) string, parse func(string) (_ T, wrong string),
 ) parameter {
@@ -98,6 +103,8 @@ func number(name string, least, most int64, at *atomic.Int64) parameter {
 	return variable(name, at.Load, at.Store, formatInt, parseRange(least, most))
 }
 
+// parseRange returns a parser for a CONFIG SET value that must be an integer from least to most. For any other value
+// the parser returns Redis's error text in wrong.
 func parseRange(least, most int64) func(value string) (n int64, wrong string) {
 	return func(value string) (n int64, wrong string) {
 		n, ok := syntax.ParseInt([]byte(value))
@@ -141,10 +148,13 @@ func formatPercentiles(percentiles *[]float64) string {
 	return strings.Join(words, " ")
 }
 
+// parsePercentiles parses the value of latency-tracking-info-percentiles, the space-separated percentiles that INFO
+// reports for each command. wrong is the error text for an invalid value.
 func parsePercentiles(value string) (_ *[]float64, wrong string) {
 	var percentiles []float64
 	for word := range strings.FieldsSeq(value) {
 		p, err := strconv.ParseFloat(word, 64)
+		// The negated form of the range check also rejects NaN.
 		if err != nil || !(p >= 0 && p <= 100) || len(percentiles) == maxPercentiles {
 			return nil, "latency-tracking-info-percentiles is a list of up to 64 numbers between 0 and 100"
 		}
@@ -169,6 +179,7 @@ var logLevels = []struct {
 	{"error", slog.LevelError},
 }
 
+// formatLogLevel returns the name of a log level for CONFIG GET. Redis's names come first in logLevels, and so win.
 func formatLogLevel(level slog.Level) string {
 	for _, l := range logLevels {
 		if l.level == level {
@@ -209,12 +220,15 @@ var encodingThresholds = [...]struct {
 	{"zset-max-listpack-value", 0, math.MaxInt64, 64},
 }
 
+// encodingParameters returns the parameters by which Redis chooses the in-memory encoding of collections. They have no
+// effect in KataKV. They exist so that applications that set them do not fail, and read back what they have set.
 func encodingParameters() (all []parameter) {
 	for _, p := range encodingThresholds {
 		at := new(atomic.Int64)
 		at.Store(p.initial)
 		all = append(all, number(p.name, p.least, p.most, at))
-		// Thresholds that are older than listpacks also keep their old names.
+		// As in Redis, thresholds that are older than listpacks keep their "ziplist" names, as aliases of the same
+		// value. Sets never had such names.
 		if strings.Contains(p.name, "listpack") && !strings.HasPrefix(p.name, "set-") {
 			all = append(all, number(strings.Replace(p.name, "listpack", "ziplist", 1), p.least, p.most, at))
 		}

@@ -32,7 +32,8 @@ func Check(name, value string) error {
 	}).stage(new(change), name, value)
 }
 
-// stage adds a value to a change, which has no effect until it is applied.
+// stage validates a parameter's value from a configuration file and adds it to a change, which has no effect until it
+// is applied. It fails for an unknown or read-only parameter.
 func (t *Table) stage(c *change, name, value string) error {
 	p := t.find(name)
 	if p == nil || p.set == nil {

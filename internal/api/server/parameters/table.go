@@ -93,7 +93,9 @@ func New(c Config) *Table {
 	return &Table{c, all}
 }
 
-// Get is CONFIG GET pattern .... A parameter asked for by name is returned under the name as the client wrote it.
+// Get answers CONFIG GET pattern [pattern ...] with each matching parameter, once. As in Redis, a parameter that is
+// requested by its exact name is returned in the client's spelling. database is the client's selected database, on
+// which maxmemory depends.
 func (t *Table) Get(r *control.Request, database uint8) {
 	type answer struct {
 		name string
@@ -114,6 +116,7 @@ func (t *Table) Get(r *control.Request, database uint8) {
 			}
 		}
 	}
+	// This node's copy of the cluster map may lag behind a CONFIG SET on another node, so it is refreshed first.
 	if slices.ContainsFunc(answers, func(a answer) bool { return a.inMap }) {
 		mapchange.Latest(t.config.Context, t.config.Backend, t.config.Backend.Health())
 		r.Topology = t.config.Backend.Topology()
@@ -124,7 +127,9 @@ func (t *Table) Get(r *control.Request, database uint8) {
 	}
 }
 
-// Set is CONFIG SET parameter value .... If one value is wrong, nothing changes. by names the client for the log.
+// Set answers CONFIG SET parameter value [parameter value ...]. It validates and stages all values before it applies
+// any, so nothing changes if one is invalid. database is the client's selected database. by has the log attributes that
+// identify the client.
 func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 	args := r.Args[2:]
 	if len(args)%2 != 0 {
@@ -146,7 +151,7 @@ func (t *Table) Set(r *control.Request, database uint8, by ...any) {
 		case p.set != nil:
 			wrong = p.set(&c, value)
 		case strings.EqualFold(value, p.get(scope{r.Topology.Map, database})):
-		// A read-only parameter accepts its current value: many clients set what they need without looking.
+		// A read-only parameter accepts its current value: many clients set what they need without reading it first.
 		default:
 			wrong = "can't set it here: " + p.howToChange
 		}
@@ -173,7 +178,8 @@ func (t *Table) find(name string) *parameter {
 	return &t.all[at]
 }
 
-// apply makes a change take effect, or none of it.
+// apply makes the staged values of one CONFIG SET take effect, all or none: first those in the cluster map, and then
+// the local ones. by has the log attributes that identify the client.
 func (t *Table) apply(c *change, by []any) error {
 	// Only the change of the cluster map can fail, so it goes first.
 	if err := t.commit(c, by); err != nil {
@@ -182,6 +188,7 @@ func (t *Table) apply(c *change, by []any) error {
 	for _, apply := range c.local {
 		apply()
 	}
+	// The maximum length of a command log may have been lowered.
 	for kind := range t.config.Recorder.Logs {
 		log := &t.config.Recorder.Logs[kind]
 		log.Trim(log.MaxEntries.Load())
@@ -189,7 +196,8 @@ func (t *Table) apply(c *change, by []any) error {
 	return nil
 }
 
-// commit changes the cluster map, and returns once every reachable node enforces the change.
+// commit writes the cluster-wide part of a CONFIG SET to the cluster map, and returns once every reachable node
+// enforces it. A new password and other settings are combined into one change, so that they take effect together.
 func (t *Table) commit(c *change, by []any) error {
 	switch {
 	case c.users != nil:

@@ -11,7 +11,9 @@ import (
 	"github.com/katakv/katakv/internal/store/command"
 )
 
-// kindOf returns what a command subscribes or publishes to, judging by the first letter of its name.
+// kindOf returns whether a pub/sub command works on patterns (PSUBSCRIBE), shard channels (SSUBSCRIBE, SPUBLISH) or
+// ordinary channels. The prefix "p" or "s" decides. PUBLISH and SUBSCRIBE begin with those letters without having a
+// prefix.
 func kindOf(name string) channels.Kind {
 	switch {
 	case name[0] == 'p' && name != "publish":
@@ -22,7 +24,8 @@ func kindOf(name string) channels.Kind {
 	return channels.Channel
 }
 
-// Subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It writes one reply for each name.
+// Subscribe answers SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. It registers the connection for each channel or pattern, and
+// writes one confirmation or error for each. A name that is already subscribed is only confirmed.
 func (c *Client) Subscribe(r *control.Request) {
 	s, kind := c.ensureSubscriber(), kindOf(r.Spec.Name)
 	c.Hold() // the confirmation must precede the first message
@@ -44,7 +47,8 @@ func (c *Client) Subscribe(r *control.Request) {
 	}
 }
 
-// Unsubscribe is UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE. Without names it ends all subscriptions of the kind.
+// Unsubscribe answers UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE, with one confirmation for each name, subscribed or
+// not. Without names it ends all subscriptions of the kind.
 func (c *Client) Unsubscribe(r *control.Request) {
 	s, kind, names := c.subscriber.Load(), kindOf(r.Spec.Name), r.Args[1:]
 	if len(names) == 0 && s != nil {
@@ -53,6 +57,7 @@ func (c *Client) Unsubscribe(r *control.Request) {
 		}
 	}
 	if len(names) == 0 {
+		// The client expects a reply even if it had no subscription. As in Redis, that confirmation has a null name.
 		names = [][]byte{nil}
 	}
 	for _, name := range names {
@@ -68,7 +73,9 @@ func (c *Client) Unsubscribe(r *control.Request) {
 	}
 }
 
-// confirm writes the reply for one name, with the number of subscriptions left.
+// confirm writes the confirmation of a subscribe or unsubscribe command for one channel or pattern, with the
+// connection's number of subscriptions. A nil name is written as null. As in Redis, channels and patterns are counted
+// together, and shard channels separately.
 func (c *Client) confirm(r *control.Request, kind channels.Kind, name []byte) {
 	r.W.PushHeader(3)
 	r.W.BulkString(r.Spec.Name)
@@ -96,7 +103,8 @@ func pubsubKind(r *control.Request) channels.Kind {
 	return channels.ChannelKind(r.Spec.Name[0] == 's')
 }
 
-// pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS.
+// pubsubChannels answers PUBSUB CHANNELS [pattern] and PUBSUB SHARDCHANNELS with the sorted names of the matching
+// channels that have a subscriber on any node of the cluster.
 func (c *Client) pubsubChannels(r *control.Request) {
 	if !r.CheckLevel() {
 		return
@@ -113,7 +121,8 @@ func (c *Client) pubsubChannels(r *control.Request) {
 	r.W.StringArray(names...)
 }
 
-// pubsubNumSub is PUBSUB NUMSUB and SHARDNUMSUB.
+// pubsubNumSub answers PUBSUB NUMSUB [channel ...] and PUBSUB SHARDNUMSUB with each named channel and its number of
+// subscribers on all nodes of the cluster.
 func (c *Client) pubsubNumSub(r *control.Request) {
 	if !r.CheckLevel() {
 		return
@@ -136,8 +145,8 @@ func (c *Client) pubsubNumPat(r *control.Request) {
 	}
 }
 
-// Refuses reports whether spec is refused because the connection has subscriptions. In RESP2 a client
-// could not tell its reply from a message.
+// Refuses reports whether a command must be rejected because the connection is a RESP2 subscriber. In RESP2 a client
+// cannot distinguish a reply from a pub/sub message, so Redis allows only a few commands in that state.
 func (c *Client) Refuses(spec *command.Spec) bool {
 	if c.protocol != resp.Protocol2 || !c.Subscribed() {
 		return false

@@ -30,8 +30,8 @@ type Backend interface {
 	// Subscriptions returns what clients of all nodes subscribe to, and how many do: for the given names, or for all
 	// names that match the pattern.
 	Subscriptions(ctx context.Context, kind channels.Kind, pattern []byte, names [][]byte) map[string]int
-	// Tracking returns the table of keys that clients may have in their caches. StartTracking makes leaders report what
-	// they write to it.
+	// Tracking returns the table of keys that clients may have in their caches. StartTracking makes the leaders of all
+	// shards report the keys that they write to that table.
 	Tracking() *tracking.Table
 	StartTracking(ctx context.Context)
 }
@@ -93,7 +93,9 @@ func (p *Port) subscriberOf(id uint64) (of *subscriber, connected bool) {
 	return nil, false
 }
 
-// ensureSubscriber returns the connection's subscriber, and starts it if there is none.
+// ensureSubscriber returns the connection's subscriber: the output queue that orders its replies with pub/sub messages,
+// invalidations and MONITOR lines. The first call creates the queue and starts the goroutine that writes it to the
+// socket, so ordinary connections pay for neither.
 func (c *Client) ensureSubscriber() *subscriber {
 	if s := c.subscriber.Load(); s != nil {
 		return s
@@ -108,14 +110,15 @@ func (c *Client) ensureSubscriber() *subscriber {
 	return s
 }
 
-// Update records a new user or protocol of the connection.
+// Update records the connection's user and RESP version after either has changed. The subscriber has its own copy of
+// both, because other goroutines use them to authorize and encode messages.
 func (c *Client) Update(user *access.User, protocol int) {
 	c.user, c.protocol = user, protocol
 	if s := c.subscriber.Load(); s != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.user, s.protocol = user, protocol
-		s.epoch, s.deleted = 0, false // user may be from an older map than the last one seen here
+		s.epoch, s.deleted = 0, false // forces a refresh, since user may be from an older cluster map
 	}
 }
 
@@ -139,7 +142,8 @@ func (c *Client) Subscribed() bool {
 		c.Subscriptions(channels.ShardChannel) > 0
 }
 
-// Queued returns how many messages and replies are in the queue, and their bytes.
+// Queued returns how many messages and replies wait to be sent to the connection, and their bytes. It includes the
+// messages that are held back until the next reply.
 func (c *Client) Queued() (number int, bytes int64) {
 	s := c.subscriber.Load()
 	if s == nil {
@@ -150,7 +154,8 @@ func (c *Client) Queued() (number int, bytes int64) {
 	return len(s.queue) + len(s.held), int64(s.queued)
 }
 
-// UserDeleted reports whether the client is active and its user was deleted.
+// UserDeleted reports whether the connection has a message queue and its ACL user has been deleted from the cluster
+// map. Such a connection may never send another command, so the server cannot rely on checking the user then.
 func (c *Client) UserDeleted() bool {
 	s := c.subscriber.Load()
 	if s == nil {
@@ -161,7 +166,8 @@ func (c *Client) UserDeleted() bool {
 	return s.userDeletedLocked()
 }
 
-// Reset ends MONITOR, tracking and all subscriptions.
+// Reset ends MONITOR, CLIENT TRACKING and all subscriptions of the connection, for RESET and when it closes. The
+// message queue and its goroutine remain until Close.
 func (c *Client) Reset() {
 	s := c.subscriber.Load()
 	if s == nil {

@@ -13,7 +13,8 @@ type monitor struct {
 	ended bool
 }
 
-// startMonitor is MONITOR. As in Redis, a repeated MONITOR has no reply.
+// startMonitor answers MONITOR, after which the connection receives a line for each command that clients run. As in
+// Redis, it is rejected inside a transaction, and a repeated MONITOR has no reply.
 func (c *Client) startMonitor(r *control.Request) {
 	switch {
 	case r.InExec:
@@ -23,6 +24,7 @@ func (c *Client) startMonitor(r *control.Request) {
 		return
 	}
 	m := &monitor{out: c.ensureSubscriber()}
+	// The reply OK must precede the first line.
 	c.Hold()
 	var err error
 	if m.stop, err = c.port.Activity.Monitor(c.port.Context, c.port.Scope, m); err != nil {
@@ -33,6 +35,8 @@ func (c *Client) startMonitor(r *control.Request) {
 	r.OK()
 }
 
+// stopMonitor ends MONITOR on the connection, if it is on. Other goroutines may still be delivering events, so it first
+// marks the monitor as ended under the queue's lock: no line is queued after that.
 func (c *Client) stopMonitor() {
 	m := c.monitor.Swap(nil)
 	if m == nil {
@@ -44,7 +48,9 @@ func (c *Client) stopMonitor() {
 	m.stop()
 }
 
-// Show queues the events that the user may see. It closes the connection if the user has lost the permission.
+// Show queues a MONITOR line for each command event that the connection's user may see. Permissions may have changed
+// since MONITOR began, so they are checked on every call. If the user was deleted or may no longer run MONITOR, Show
+// closes the connection.
 func (m *monitor) Show(events []activity.Event) {
 	s := m.out
 	s.mu.Lock()
@@ -62,7 +68,8 @@ func (m *monitor) Show(events []activity.Event) {
 	}
 }
 
-// Overflow closes the connection, so that the client does not take the output for complete.
+// Overflow is called when MONITOR events from another node were lost, because this monitor lags too far behind. It
+// closes the connection, so that the client does not mistake the output for complete.
 func (m *monitor) Overflow() {
 	s := m.out
 	s.mu.Lock()

@@ -37,7 +37,8 @@ type subscriber struct {
 	// names are the subscriptions. They belong to the connection's goroutine.
 	names [channels.KindCount]map[string]struct{}
 	count [channels.KindCount]atomic.Int64 // of names
-	// unannounced is set if names has changed since the last reply. It belongs to the connection's goroutine.
+	// unannounced is set if names has changed since the last reply, which makes the next reply wait until the other
+	// nodes know of the change. It belongs to the connection's goroutine.
 	unannounced bool
 
 	mu      sync.Mutex
@@ -47,7 +48,7 @@ type subscriber struct {
 	// held collects messages while holding is set: from SUBSCRIBE until its reply is in the queue.
 	held    [][]byte
 	holding bool
-	// pinned keeps replies from releasing the held messages, while further replies to what was executed are to follow.
+	// pinned keeps Reply from releasing the held messages, because more replies of the same batch will follow.
 	pinned  bool
 	closed  bool
 	writing bool
@@ -56,11 +57,13 @@ type subscriber struct {
 	// user is the connection's user as of the map with this epoch; nil: the user was removed.
 	user  *access.User
 	epoch katakv.Epoch
-	// deleted distinguishes a removed user from a client that has signed out.
+	// deleted distinguishes a removed user from a client that is not authenticated.
 	deleted bool
 }
 
-// Push implements [channels.Subscriber].
+// Push queues a published message for this connection without blocking, and reports whether it will be sent. The
+// encoding is cached in the message, and shared by all subscribers with the same RESP version. Push implements
+// [channels.Subscriber].
 func (s *subscriber) Push(m *channels.Message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +74,9 @@ func (s *subscriber) Push(m *channels.Message) bool {
 	return s.pushLocked(data)
 }
 
-// pushLocked queues a message, or closes the connection if too many wait.
+// pushLocked queues an encoded message for the connection's writer goroutine, and reports whether it did. Publishers
+// must never block. So if too many bytes wait, for this connection or for the whole port, it closes the connection
+// instead. While holding is set, the message is kept aside, because it must follow a reply that is not queued yet.
 func (s *subscriber) pushLocked(data []byte) bool {
 	if s.queued+len(data) > maxPushedBytes || s.port.pushed.Load() > maxTotalPushedBytes {
 		s.port.Logger.Warn("closed a subscriber or monitor that does not read",
@@ -105,7 +110,9 @@ func (s *subscriber) mayReceiveLocked(message *channels.Message) bool {
 	return true
 }
 
-// refreshUserLocked reads the user's current permissions. It returns false if the node has no cluster yet.
+// refreshUserLocked reloads the connection's user if the cluster map has changed, so that ACL changes also apply to a
+// connection that only receives messages. s.user becomes nil if the user was deleted. It returns false if the node has
+// no cluster map yet.
 func (s *subscriber) refreshUserLocked() bool {
 	m := s.port.Backend.Topology().Map
 	if m != nil && m.Epoch != s.epoch {
@@ -124,17 +131,22 @@ func (s *subscriber) accountLocked(bytes int) {
 	s.port.pushed.Add(int64(bytes))
 }
 
-// Reply queues replies, followed by the messages held since the first of them was written. It waits while the queue is
-// full.
+// Reply queues a copy of encoded command replies on a connection that also receives push messages, so that both reach
+// the client in order. Messages that Hold has kept back are queued after the replies, unless Pin is in force. Reply
+// waits while the queue is full, and fails if the connection is closed. The client must be active.
 func (c *Client) Reply(replies []byte) error {
 	s := c.subscriber.Load()
-	if s.unannounced { // a confirmed subscription counts on every node; waiting here costs a pipeline one round trip
+	// Once a subscription is confirmed, PUBLISH on every node must count it. Waiting for the other nodes here, and not
+	// in each SUBSCRIBE, costs a pipeline only one round trip.
+	if s.unannounced {
 		s.unannounced = false
 		s.port.Backend.Channels().AwaitAnnounced()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.queued > maxQueuedReplyBytes && len(s.queue) > 0 && !s.closed { // held messages wait for this reply
+	// s.queued includes the held messages, which only this reply can release. So waiting with an empty queue could
+	// deadlock.
+	for s.queued > maxQueuedReplyBytes && len(s.queue) > 0 && !s.closed {
 		s.changed.Wait()
 	}
 	if s.closed {
@@ -151,7 +163,8 @@ func (c *Client) Reply(replies []byte) error {
 	return nil
 }
 
-// Hold keeps further messages back until after the next reply. The client must be active.
+// Hold keeps further push messages back until the next reply is queued, so that they cannot overtake it. The client
+// must be active.
 func (c *Client) Hold() {
 	s := c.subscriber.Load()
 	s.mu.Lock()
@@ -159,7 +172,8 @@ func (c *Client) Hold() {
 	s.mu.Unlock()
 }
 
-// Pin keeps further messages back until after the next reply that follows Pin(false). The client must be active.
+// Pin is like Hold for a batch whose replies are queued in several steps. It keeps further push messages back until the
+// first reply after Pin(false) is queued. The client must be active.
 func (c *Client) Pin(on bool) {
 	s := c.subscriber.Load()
 	s.mu.Lock()
@@ -167,8 +181,9 @@ func (c *Client) Pin(on bool) {
 	s.mu.Unlock()
 }
 
-// send writes the queue until the subscriber is closed. It has a goroutine of its own, so that a slow client delays no
-// publisher.
+// send writes the queued messages and replies to the socket until the subscriber is closed. It combines small ones into
+// one write, and releases the lock while it writes. It runs on a goroutine of its own, so that a slow client delays no
+// publisher. A failed write closes the connection.
 func (s *subscriber) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,6 +219,7 @@ func (s *subscriber) send() {
 			s.closeLocked()
 			return
 		}
+		// An idle connection must not retain the buffer of a large message.
 		if cap(chunk) > maxPushWriteBytes {
 			chunk = nil
 		}
@@ -221,8 +237,11 @@ func (s *subscriber) closeLocked() {
 	}
 }
 
-// finish waits up to timeout until the queue is sent.
+// finish shuts the subscriber down when its connection ends. It waits until the queue is written to the socket, and
+// then marks the subscriber as closed, which ends the writer goroutine.
 func (s *subscriber) finish(timeout time.Duration) {
+	// A sync.Cond cannot wait with a timeout. So a callback closes the connection when the timeout passes, which
+	// discards the queue and ends the wait below.
 	patience, settled := context.WithTimeout(context.Background(), timeout)
 	defer settled()
 	defer context.AfterFunc(patience, func() {
@@ -242,7 +261,8 @@ func (s *subscriber) finish(timeout time.Duration) {
 	}
 }
 
-// encodeMessage encodes a message for subscribers with this protocol.
+// encodeMessage encodes a published message as subscribers with this RESP version receive it: its type, the matching
+// pattern for a pattern subscription, the channel and the payload.
 func encodeMessage(protocol int, m *channels.Message) []byte {
 	w := resp.NewWriter(nil, protocol)
 	elements := 3

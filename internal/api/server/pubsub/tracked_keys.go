@@ -32,21 +32,28 @@ type shardKey struct {
 	name  string
 }
 
-// Run runs a batch, and tracks the keys that it has read if the connection uses CLIENT TRACKING.
+// Run executes a batch for the connection. If the connection uses CLIENT TRACKING, Run then registers the keys that the
+// batch has read, so that the client gets an invalidation when one changes. BCAST mode needs no registration, since it
+// tracks prefixes. topology is the one from before the batch.
 func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.Topology) {
 	backend, t := c.port.Backend, c.tracking.Load()
 	if t == nil || t.broadcast {
 		backend.Run(ctx, batch)
 		return
 	}
+	// Keys are registered only after they are read. The mark lets the tracking table find the writes that were reported
+	// in between.
 	k := trackedKeys{
 		tracker: t, began: backend.Tracking().Mark(), before: topology,
 		reads: make(map[shardKey]tracking.Read),
 	}
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
+		// A script may read keys that it has not declared, so the shard must report them.
 		call.Operation.ReportsReads = call.Tracked && call.Operation.MayHaveScripts() &&
 			topology.Map.FeatureLevel >= feature.AnySlotScripts
+		// With NOLOOP, the client's own writes must not cause invalidations. A blocking command is exempt, because the
+		// invalidations of its keys would be suspended for as long as it blocks.
 		if t.skipOwnWrite && !batch.Waits() {
 			eachCommand(call, k.suspend)
 		}
@@ -54,6 +61,7 @@ func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.T
 	backend.Run(ctx, batch)
 	k.after = backend.Topology()
 	c.Hold() // an invalidation that overtook the reply would leave a stale value in the client's cache
+	// A transaction that WATCH has aborted has no replies.
 	if batch.Atomic == nil || !batch.Atomic.Changed {
 		for i := range batch.Calls {
 			k.addCall(&batch.Calls[i])
@@ -67,8 +75,9 @@ func (c *Client) Run(ctx context.Context, batch router.Batch, topology *router.T
 	}
 }
 
-// eachCommand calls visit for the operation of a call, or for each command if it is a transaction. The reply is nil for
-// commands of a transaction that was not executed.
+// eachCommand calls visit with each command in a call and its reply, so that CLIENT TRACKING can examine the keys of
+// each. A call is a single command or a whole transaction. The reply is nil for the commands of a transaction that was
+// not executed.
 func eachCommand(call *router.Call, visit func(op *command.Operation, reply *command.Reply)) {
 	t := txn.Of(&call.Operation)
 	if t == nil {
@@ -90,7 +99,10 @@ func mayBeCached(op *command.Operation) bool {
 	return !op.Writes() || op.Spec.Flags.Has(command.SpecScript)
 }
 
-// suspend holds back the invalidations of the keys of a write, until its reply shows whether it has modified them.
+// suspend implements the option NOLOOP of CLIENT TRACKING, before a write runs. It stops tracking the write's keys for
+// this client, so that the client gets no invalidation for its own change. The keys that were tracked are recorded as
+// reads. They are therefore registered again after the batch, when the reply shows whether the write has modified them,
+// and changes by other clients in between are still reported.
 func (k *trackedKeys) suspend(op *command.Operation, _ *command.Reply) {
 	if mayBeCached(op) {
 		return
@@ -104,7 +116,8 @@ func (k *trackedKeys) suspend(op *command.Operation, _ *command.Reply) {
 	}
 }
 
-// addCall adds the reads of a call that has its reply, and with NOLOOP its writes.
+// addCall collects the keys of an answered call for CLIENT TRACKING: those that the client may now cache and, with
+// NOLOOP, those that the client itself has modified. It includes the undeclared keys that scripts have read.
 func (k *trackedKeys) addCall(call *router.Call) {
 	eachCommand(call, func(op *command.Operation, reply *command.Reply) {
 		if reply == nil {
@@ -122,6 +135,7 @@ func (k *trackedKeys) addCall(call *router.Call) {
 	switch reads := call.ScriptReads; {
 	case reads == nil || !call.Tracked:
 	case reads.Truncated:
+		// The list of the script's reads is incomplete, so the client must drop its whole cache.
 		k.tracker.Invalidate(nil)
 	default:
 		for name := range reads.Keys.All() {
@@ -130,6 +144,8 @@ func (k *trackedKeys) addCall(call *router.Call) {
 	}
 }
 
+// addRead records a key that a call has read. If it is unknown at which index the key was read, later changes cannot be
+// recognized, so the key is marked for immediate invalidation.
 func (k *trackedKeys) addRead(call *router.Call, name []byte) {
 	if key, served, known := k.locate(call, name); known {
 		k.add(key, tracking.Read{Began: k.began, Served: served})
@@ -138,7 +154,9 @@ func (k *trackedKeys) addRead(call *router.Call, name []byte) {
 	}
 }
 
-// add adds a read. Of several reads of a key the oldest state counts, and an own write between them is reported.
+// add records a read of a key, to be registered for CLIENT TRACKING after the batch. Of several reads of a key, the
+// lowest log index is kept, since the client may have cached the oldest value. A read also clears an earlier OwnWrite
+// of the key, so a write of the client between two reads does cause an invalidation.
 func (k *trackedKeys) add(key shardKey, read tracking.Read) {
 	if earlier, known := k.reads[key]; known {
 		read.Served = min(read.Served, earlier.Served)
@@ -148,6 +166,8 @@ func (k *trackedKeys) add(key shardKey, read tracking.Read) {
 	k.reads[key] = read
 }
 
+// addOwnWrite records the log index at which a client with NOLOOP has itself modified a tracked key, so that this write
+// causes no invalidation. Only the first write after a read is recorded, because its report ends the tracking.
 func (k *trackedKeys) addOwnWrite(call *router.Call, name []byte) {
 	key, served, known := k.locate(call, name)
 	if read, tracked := k.reads[key]; known && tracked && read.OwnWrite == 0 {
@@ -156,8 +176,10 @@ func (k *trackedKeys) addOwnWrite(call *router.Call, name []byte) {
 	}
 }
 
-// locate returns the shard of a key that a call has used, and the index at which the shard has answered. known is false
-// if the shard has not answered, or was split meanwhile.
+// locate returns the shard of a key that a call has used, and the log index at which that shard has answered. CLIENT
+// TRACKING compares the index with those of later writes. If the shard has answered several fragments of the call, the
+// lowest index is returned, so that no write is missed. known is false if the shard has not answered, or if a split has
+// moved the key to another shard during the batch.
 func (k *trackedKeys) locate(call *router.Call, name []byte) (key shardKey, served katakv.Index, known bool) {
 	at := slot.In(call.Operation.DB, name)
 	before, _ := k.before.ShardAt(at)
@@ -171,8 +193,9 @@ func (k *trackedKeys) locate(call *router.Call, name []byte) (key shardKey, serv
 	return shardKey{before.ID, string(name)}, served, known
 }
 
-// InvalidateReads invalidates the keys of a command that has been executed without tracking, because CLIENT TRACKING ON
-// came before it in the same transaction.
+// InvalidateReads sends invalidations for the keys that a command of a transaction has read. It is for a command that
+// follows CLIENT TRACKING ON in the same transaction. The client regards its keys as tracked, but tracking began only
+// after the command had run, so the client must not cache the reply.
 func (c *Client) InvalidateReads(op *command.Operation) {
 	if !c.TracksReads() || !mayBeCached(op) {
 		return

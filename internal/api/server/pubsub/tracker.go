@@ -20,15 +20,19 @@ type tracker struct {
 	redirect                               uint64
 	broadcast, optIn, optOut, skipOwnWrite bool
 	prefixes                               []string
-	// choice is set by CLIENT CACHING for the next command.
+	// choice is set by CLIENT CACHING YES (with OPTIN) or NO (with OPTOUT). It reverses the mode's default for the next
+	// command.
 	choice bool
 	// started is set before CLIENT TRACKING ON is answered. Earlier messages mean nothing to the client.
 	started atomic.Bool
-	// broken is set once the client that should get the messages was gone.
+	// broken is set once an invalidation has found the target of REDIRECT disconnected.
 	broken atomic.Bool
 }
 
-// Invalidate implements [tracking.Client].
+// Invalidate notifies a client with CLIENT TRACKING that keys have changed; nil means all keys. The message goes to the
+// client's own connection, or to the one named by REDIRECT. If that one has disconnected, the client is notified of the
+// broken redirect instead. Nothing is sent before CLIENT TRACKING ON has completed. Invalidate implements
+// [tracking.Client].
 func (t *tracker) Invalidate(keys []string) {
 	if !t.started.Load() {
 		return
@@ -47,7 +51,9 @@ func (t *tracker) Invalidate(keys []string) {
 	}
 }
 
-// pushInvalidation sends the keys that have changed; nil: all. It returns false if the connection is closed.
+// pushInvalidation queues a CLIENT TRACKING message with the keys that have changed; nil means all keys. In RESP3 it is
+// a push message. A RESP2 connection gets it only as a pub/sub message, if it is the target of a REDIRECT and has a
+// subscription. The result is false if the connection is closed or about to be.
 func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +80,8 @@ func (s *subscriber) pushInvalidation(keys []string, redirected bool) bool {
 	return s.pushLocked(w.Bytes())
 }
 
-// pushBroken says that the client is gone that should get the messages.
+// pushBroken notifies a client with CLIENT TRACKING that its REDIRECT target has disconnected, so that it is
+// missing invalidations. Only RESP3 has such a push message, so a RESP2 client gets nothing.
 func (s *subscriber) pushBroken(redirect uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,11 +95,14 @@ func (s *subscriber) pushBroken(redirect uint64) {
 	s.pushLocked(w.Bytes())
 }
 
-// startTracking replaces the state of CLIENT TRACKING.
+// startTracking enables CLIENT TRACKING with the options in t, replacing any earlier tracker of the connection. It
+// waits until the shard leaders report their writes to this node. The keys of the earlier tracker are no longer tracked
+// but may still be cached, so they are invalidated.
 func (c *Client) startTracking(t *tracker) {
 	table := c.port.Backend.Tracking()
 	t.port, t.own = c.port, c.ensureSubscriber()
 	if t.broadcast && len(t.prefixes) == 0 {
+		// The empty prefix matches every key.
 		t.prefixes = []string{""}
 	}
 	table.Add(t, t.prefixes)
@@ -112,7 +122,8 @@ func (c *Client) stopTracking() {
 	}
 }
 
-// overlap returns two prefixes of which one begins with the other, if there are any.
+// overlap returns a key prefix from each list such that one begins with the other, if there is such a pair. Like Redis,
+// CLIENT TRACKING rejects overlapping prefixes.
 func overlap(added, others []string) (a, b string, found bool) {
 	for _, a := range added {
 		for _, b := range others {

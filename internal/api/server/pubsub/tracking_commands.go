@@ -9,7 +9,8 @@ import (
 	"github.com/katakv/katakv/internal/store/syntax"
 )
 
-// clientTracking is CLIENT TRACKING <ON | OFF> [option ...].
+// clientTracking answers CLIENT TRACKING <ON | OFF> [option ...], which switches the invalidation messages for
+// client-side caching on or off. ON needs a feature level at which all leaders report the keys that they write.
 func (c *Client) clientTracking(r *control.Request) {
 	t, problem := c.parseTracking(r)
 	choice := strings.ToLower(string(r.Args[2]))
@@ -35,7 +36,9 @@ func (c *Client) clientTracking(r *control.Request) {
 	r.OK()
 }
 
-// parseTracking parses the options. Problems are in Redis's words.
+// parseTracking parses the options of CLIENT TRACKING into a tracker that is not started yet. problem is the error
+// message, in Redis's words where Redis has the error. The target of REDIRECT must already have a message queue, which
+// SUBSCRIBE creates.
 func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) {
 	t = &tracker{}
 	for rest := r.Args[3:]; len(rest) > 0; rest = rest[1:] {
@@ -73,11 +76,13 @@ func (c *Client) parseTracking(r *control.Request) (t *tracker, problem string) 
 	return t, ""
 }
 
-// checkTracking returns why the options do not go together, or not with those in force. New prefixes are added to
-// those.
+// checkTracking validates the options of CLIENT TRACKING ON against each other, and against those in force if tracking
+// is already on. It returns Redis's error message, or an empty string. On success it also adds the prefixes in force to
+// t, because repeated commands accumulate prefixes.
 func (c *Client) checkTracking(t *tracker) (problem string) {
 	old := c.tracking.Load()
 	if old == nil {
+		// With tracking off, a stand-in with the same modes passes all comparisons below.
 		old = &tracker{broadcast: t.broadcast, optIn: t.optIn, optOut: t.optOut}
 	}
 	switch {
@@ -108,7 +113,9 @@ func (c *Client) checkTracking(t *tracker) (problem string) {
 	return ""
 }
 
-// clientCaching is CLIENT CACHING <YES | NO>.
+// clientCaching answers CLIENT CACHING <YES | NO>, which makes an exception for the connection's next command. YES
+// tracks its keys in OPTIN mode, and NO leaves them untracked in OPTOUT mode. Both reverse the mode's default, so one
+// flag serves for both.
 func (c *Client) clientCaching(r *control.Request) {
 	choice, t := strings.ToLower(string(r.Args[2])), c.tracking.Load()
 	switch {
@@ -129,6 +136,8 @@ func (c *Client) clientCaching(r *control.Request) {
 
 func (c *Client) clientGetRedir(r *control.Request) { r.W.Int(c.Tracking().Redirect()) }
 
+// clientTrackingInfo answers CLIENT TRACKINGINFO with the connection's tracking options, the id of its REDIRECT target
+// and its prefixes. As in Redis, the id is -1 while tracking is off.
 func (c *Client) clientTrackingInfo(r *control.Request) {
 	flags, redirect, prefixes := []string{"off"}, int64(-1), []string(nil)
 	if t := c.tracking.Load(); t != nil {

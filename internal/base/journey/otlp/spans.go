@@ -31,7 +31,8 @@ type spanRule struct {
 	kind  ptrace.SpanKind
 	begin journey.Kind
 	end   []journey.Kind
-	// samePeer requires that both steps name the same peer, own that a durable step is about the node's own disk.
+	// samePeer requires that both steps name the same peer. own requires that a Durable step is about the node's own
+	// disk.
 	samePeer, own bool
 }
 
@@ -79,7 +80,9 @@ var spanRules = []spanRule{
 	},
 }
 
-// spansOf divides a report into spans. The first is the whole journey. Each span lies within its parent.
+// spansOf converts the steps of a request trace, which are points in time, into OpenTelemetry spans according to
+// spanRules. The first span is the whole request, and each span lies within its parent. Every step also becomes an
+// event of the span in which its node serves the request.
 func spansOf(r journey.Report) []span {
 	var spans []span
 	for i := range r.Steps {
@@ -96,13 +99,16 @@ func spansOf(r journey.Report) []span {
 	return spans
 }
 
-// open returns the span that begins with step i.
+// open returns the OpenTelemetry span that begins with step i of a trace. It ends at the first later step that the rule
+// accepts. Without such a step it is marked as unfinished, and lasts until the end of the trace. It never outlasts its
+// parent. before has the spans that began earlier, among which the parent is.
 func (rule *spanRule) open(steps []journey.Step, i int, before []span) span {
 	s := &steps[i]
 	sp := span{
 		name: rule.name, kind: rule.kind, node: s.Node, parent: serveSpan(before, s), first: s, unfinished: true,
 		start: s.At, end: steps[len(steps)-1].At,
 	}
+	// The span of a node that received a forwarded request is a child of the sender's forward span.
 	if forward := forwardSpan(before, s); s.Kind == journey.Received && forward >= 0 {
 		sp.parent = forward
 	}
@@ -118,7 +124,9 @@ func (rule *spanRule) open(steps []journey.Step, i int, before []span) span {
 	return sp
 }
 
-// endsWith reports whether a later step ends the span that first begins.
+// endsWith reports whether the trace step later ends the span that the step first began under this rule. Both steps
+// must be of the same node and shard. Replicas work in parallel, so some rules also check the peer: the sync of the
+// node's own log must not end with a follower's acknowledgment, nor an append to one follower with another's.
 func (rule *spanRule) endsWith(first, later *journey.Step) bool {
 	if later.Node != first.Node || later.Shard != first.Shard || !slices.Contains(rule.end, later.Kind) {
 		return false
@@ -145,7 +153,9 @@ func serveSpan(spans []span, s *journey.Step) int {
 	return min(0, len(spans)-1)
 }
 
-// forwardSpan returns the span of the forward that brought the request to the step's node, or -1.
+// forwardSpan returns the index of the span in which another node forwarded the request to the step's node, or -1. That
+// span becomes the parent of the receiving node's span. The search runs backwards, so that it finds the latest attempt
+// if the request was retried.
 func forwardSpan(spans []span, s *journey.Step) int {
 	for i := len(spans) - 1; i >= 0; i-- {
 		sp := &spans[i]

@@ -25,7 +25,7 @@ type Trace struct {
 	Version string
 }
 
-// scopeName tells tracing systems which library has made the spans.
+// scopeName identifies the instrumentation library to tracing systems.
 const scopeName = "github.com/katakv/katakv/internal/base/journey/otlp"
 
 // Encode returns a report as a trace in OTLP/JSON. Collectors accept that over HTTP at /v1/traces, and from files. Each
@@ -45,6 +45,8 @@ func Encode(t Trace, r journey.Report) []byte {
 	return encoded
 }
 
+// addNode adds an OpenTelemetry resource for a node, so that tracing systems show each node as an instance of the
+// service "katakv". It returns the list to which the node's spans are appended.
 func (t *Trace) addNode(traces ptrace.Traces, node katakv.NodeID) ptrace.SpanSlice {
 	r := traces.ResourceSpans().AppendEmpty()
 	r.Resource().Attributes().PutStr("service.name", "katakv")
@@ -55,7 +57,8 @@ func (t *Trace) addNode(traces ptrace.Traces, node katakv.NodeID) ptrace.SpanSli
 	return scope.Spans()
 }
 
-// fill fills in span number i.
+// fill converts span number i of a request trace into the OpenTelemetry span out, with its steps as events. Span ids
+// are derived from span numbers, so a child can name its parent. The root span is named after the command.
 func (t *Trace) fill(out ptrace.Span, sp *span, i int) {
 	out.SetTraceID(t.ID)
 	out.SetSpanID(t.spanID(i))
@@ -90,7 +93,8 @@ func (t *Trace) time(at time.Duration) pcommon.Timestamp {
 	return pcommon.Timestamp(t.Start + int64(at))
 }
 
-// describe adds the properties of a step as attributes, except its time and kind.
+// describe adds the properties of a trace step as OpenTelemetry attributes with the prefix "katakv.". It omits the time
+// and the kind, which a span or event already has as its timestamp and name.
 func describe(attributes pcommon.Map, s *journey.Step) {
 	for _, f := range s.Fields(nil) {
 		switch {
